@@ -85,7 +85,11 @@ def check(
     checks: FilePath | None = None,
     *,
     against: FilePath | Failovers | None = None,
-    measured: FilePath | Failovers | Sequence[float] | Mapping[str, Sequence[float]] | None = None,
+    measured: FilePath
+    | Failovers
+    | Sequence[float | Failovers]
+    | Mapping[str, Sequence[float]]
+    | None = None,
     thresholds: Mapping[str, Any] | None = None,
     save: FilePath | None = None,
     allow_changed: bool = False,
@@ -99,10 +103,11 @@ def check(
     Args:
         checks: The path of a TOML file with scenarios and their thresholds.
         against: The path of a baseline, or "REVISION:PATH" for a baseline in git. A result of
-            `measure` can serve as the baseline, too.
+            `measure`, or any file of measured elections, can serve as the baseline, too.
         measured: The path of a file of measured elections, a result of `measure`, a list of
             election times in ms, or a dict of such lists keyed by benchmark name. Use inf for an
-            election that produced no leader.
+            election that produced no leader. Each of several results of `measure` is compared with
+            the result in `against`.
         thresholds: The thresholds for the measured elections, in the same form as the
             [measured.thresholds] table.
         save: The path to which the results are written as a new baseline. A failed check does not
@@ -143,10 +148,17 @@ def check(
     if against is save is None and checklist.needs_baseline(is_measured=measured is not None):
         problem = "all thresholds are relative to a baseline; pass `against`, or `save` a baseline"
         raise InputError(problem, key="against")
+
+    def read_times(path: str) -> dict[str, Elections]:
+        with declared_output("--save", save):
+            return _elections(path, None, failed_if)
+
+    baseline = None
     if isinstance(against, Failovers):
-        baseline: Baseline | None = Baseline.of(_elections(against), against.name)
-    else:
-        baseline = None if against is None else Baseline.load(against)
+        names = [x.name for x in _variants(measured)] or [against.benchmark]
+        baseline = Baseline.of(dict.fromkeys(names, against.elections), against.name)
+    elif against is not None:
+        baseline = Baseline.load(against, None if measured is None else read_times)
     with declared_output("--save", save):
         elections = {} if measured is None else _elections(measured, baseline, failed_if)
     report = runner.check(
@@ -164,6 +176,13 @@ def check(
     return Verdict(report)
 
 
+def _variants(measured: object) -> list[Failovers]:
+    """Return the results of `measure` in a list, if they are all it has and their names differ."""
+    items = measured if isinstance(measured, list | tuple) else ()
+    names = {item.name for item in items if isinstance(item, Failovers)}
+    return [*items] if len(names) == len(items) else []
+
+
 def _elections(
     measured: Any, baseline: Baseline | None = None, failed_if: str | Sequence[str] | None = None
 ) -> dict[str, Elections]:
@@ -173,5 +192,7 @@ def _elections(
         return joined_elections(files.values())
     if isinstance(measured, Failovers):
         return {measured.benchmark: measured.elections}
+    if variants := _variants(measured):
+        return {variant.name: variant.elections for variant in variants}
     named = measured if isinstance(measured, Mapping) else {"": measured}
     return {name: elections_of(times, name or "times", "measured") for name, times in named.items()}

@@ -13,9 +13,10 @@ import json
 import math
 import os
 import platform
+import re
 import shlex
 import zlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
@@ -32,11 +33,13 @@ from ..comparisons.sides import Trials
 from ..errors import BaselineError, InputError
 from ..readers.elections import default_name
 from ..readers.method import Method
+from ..readers.text_files import beginning
 from ..scenarios.layers import flatten
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import FORMULA, STRATEGY, Stop
 from ..statistics.histograms.format_2 import to_format_3
 from ..statistics.histograms.histograms import Histograms
+from ..statistics.quantiles import Sample
 from ..sweeps.specs import contents
 from ..sweeps.specs.identity import Identity, KeyChange, differences, fingerprint
 from ..version import VERSION
@@ -50,6 +53,8 @@ FORMAT = 2
 """The version of the baseline file format."""
 
 _MIB_MAX = 16
+_OWN_KEY = re.compile(r'"(?:format": ?\d|(?:benchmarks|raftfast|scenarios)": ?\{)')
+"""Distinguishes a damaged baseline from the JSON of a benchmark tool."""
 _PLACES = "in the baseline", "now"
 _TRIALS_MAX = 4_000_000
 """The maximum number of trials in a baseline record, unless the new run has at least as many.
@@ -191,6 +196,7 @@ class _Benchmark(msgspec.Struct, frozen=True, omit_defaults=True):
     times_ms: _Times = []
     are_means: bool = False
     method: Method = Method()
+    columns: dict[str, _Times] = {}
 
 
 class _BaselineFile(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -220,13 +226,18 @@ def save(
 def _file_of(
     records: dict[str, Record], backend: str, measured: Mapping[str, Elections]
 ) -> _BaselineFile:
-    times = {
-        name: [ms if math.isfinite(ms) else None for ms in times.sample.by_trial.tolist()]
-        for name, times in measured.items()
-    }
+    def stored(sample: Sample) -> _Times:
+        return [ms if math.isfinite(ms) else None for ms in sample.by_trial.tolist()]
+
+    times = {name: stored(series.sample) for name, series in measured.items()}
     main = main_name(measured)
     benchmarks = {
-        name: _Benchmark([] if name == main else times[name], series.are_means, series.method)
+        name: _Benchmark(
+            [] if name == main else times[name],
+            series.are_means,
+            series.method,
+            {heading: stored(sample) for heading, sample in series.columns.items()},
+        )
         for name, series in measured.items()
         if name or series.are_means or name != main or series.method != Method()
     }
@@ -247,8 +258,13 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
     source: str
 
     @classmethod
-    def load(cls, path: FilePath) -> Baseline:
-        """Read a file, or REVISION:PATH from git. Raises BaselineError if it does not exist."""
+    def load(
+        cls, path: FilePath, read_times: Callable[[str], Mapping[str, Elections]] | None = None
+    ) -> Baseline:
+        """Read a file, or REVISION:PATH from git. Raises BaselineError if it does not exist.
+
+        If the file is not a baseline, `read_times` is used to read it as measured elections.
+        """
         source = os.fspath(path)
         if git.is_revision(source):
             try:
@@ -261,8 +277,13 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         if not os.path.exists(path):
             problem = f"{source}: no such baseline; save one with --save {shlex.quote(source)}"
             raise BaselineError(problem)
-        text = read_text(path, "a baseline", most_mib=_MIB_MAX, renewed_by="--save")
-        return cls.parse(text, source)
+        try:
+            text = read_text(path, "a baseline", most_mib=_MIB_MAX, renewed_by="--save")
+            return cls.parse(text, source)
+        except InputError:
+            if read_times is None or not os.path.isfile(path) or _OWN_KEY.search(beginning(source)):
+                raise
+        return cls.of(read_times(source), source)
 
     @classmethod
     def of(cls, measured: Mapping[str, Elections], source: str) -> Baseline:
@@ -327,8 +348,10 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         for name, benchmark in (self.benchmarks or {"": _Benchmark()}).items():
             times_ms = np.array(benchmark.times_ms or self.measured_ms, dtype=np.float64)
             if times_ms.size:
+                stored = benchmark.columns.items()
+                columns = {key: elections(np.array(x, dtype=np.float64)) for key, x in stored if x}
                 by_name[name] = Elections(
-                    elections(times_ms), benchmark.are_means, benchmark.method
+                    elections(times_ms), benchmark.are_means, benchmark.method, columns=columns
                 )
         return by_name
 

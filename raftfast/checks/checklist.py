@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from .._util.error_messages import Origin, unknown_key
-from ..comparisons.elections import CHANGES
+from ..comparisons.elections import CHANGES, OF_INCIDENTS
 from ..errors import InputError
 from ..scenarios.given import Layer
 from ..scenarios.layers import from_keys, read_toml
@@ -20,6 +20,7 @@ from ..scenarios.scenario import Scenario
 from ..scenarios.schema import KEYS, TABLES, checked
 from ..scenarios.settings import of_preset
 from ..statistics.columns import stop_rule_of
+from ..statistics.metric import Metric
 from ..sweeps.specs.axes import BASE_KEYS
 from ..sweeps.specs.base import Base, BaseSources
 from . import key_lines, thresholds
@@ -177,12 +178,17 @@ def _numbers(table: Mapping[str, Any], source: str) -> dict[str, int]:
 
 def _has(scenario: Scenario, metric: str) -> bool:
     """Return whether the scenario's stop rule allows the metric to be measured."""
-    return metric != CHANGES and stop_rule_of(metric) in (None, scenario.stop.on)
+    return not _is_only_measured(metric) and stop_rule_of(metric) in (None, scenario.stop.on)
+
+
+def _is_only_measured(metric: str) -> bool:
+    return metric in (CHANGES, *OF_INCIDENTS) or Metric.of(metric).column == "failover_ms"
 
 
 def _missing(metric: str) -> str:
-    if metric == CHANGES:
-        return "it applies to measured stalls, and belongs in [measured.thresholds]"
+    if _is_only_measured(metric):
+        rows = "stalls" if metric == CHANGES else "failovers"
+        return f"it applies to measured {rows}, and belongs in [measured.thresholds]"
     return f'it needs stop.on = "{stop_rule_of(metric)}"'
 
 

@@ -24,6 +24,7 @@ from ..comparisons.elections import (
     Elections,
     election_difference,
     election_estimate,
+    further_column,
     is_known,
 )
 from ..comparisons.metric_rows import Comparison, compare
@@ -433,7 +434,11 @@ class MeasuredEvaluation(_Evaluation):
         self._sides = [measured] if reference is None else [reference, measured]
         self._own = own
         thresholds = for_measured(own, *self._sides)
-        self._unknown = [x for x in thresholds if not is_known(x.metric, *self._sides)]
+        self._unknown = [
+            x
+            for x in thresholds
+            if not is_known(x.metric, *(self._sides if x.is_relative else [measured]))
+        ]
         known = [threshold for threshold in thresholds if threshold not in self._unknown]
         super().__init__(name, known, measured.sample.size, is_compared=reference is not None)
 
@@ -448,6 +453,8 @@ class MeasuredEvaluation(_Evaluation):
         yield from self._stand_ins(results)
         for threshold in self._unknown:
             words = "the times are means of several iterations, so quantiles are unknown"
+            if column := further_column(threshold.metric):
+                words = f"one side lacks {column}, or defines it differently; measure both again"
             yield self._pending(threshold, status=UNCHECKED, words=words)
 
     def _stand_ins(self, results: Sequence[CheckResult]) -> Iterator[CheckResult]:
@@ -470,10 +477,10 @@ class MeasuredEvaluation(_Evaluation):
 
     def _find(self, metric: str) -> Difference | None:
         before, after = self._sides
-        return election_difference(metric, before.sample, after.sample)
+        return election_difference(metric, before.sample_of(metric), after.sample_of(metric))
 
     def _estimate(self, metric: str) -> MetricEstimate:
-        return MetricEstimate(*election_estimate(metric, self._sides[-1].sample))
+        return MetricEstimate(*election_estimate(metric, self._sides[-1].sample_of(metric)))
 
 
 def _is_blind(result: CheckResult) -> bool:

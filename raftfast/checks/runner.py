@@ -13,7 +13,7 @@ from .. import engine as engines
 from .._util.aliases import Progress
 from .._util.error_messages import show
 from .._util.outputs import is_same_file
-from ..comparisons.elections import Elections, applies_to
+from ..comparisons.elections import Elections, applies_to, further_column
 from ..errors import BaselineError, InputError, Notice, RunError
 from ..runs.result import need_samples, run
 from ..statistics.quantiles import Sample
@@ -254,6 +254,8 @@ def check(
                 if measured[0].elections.are_stalls
                 else "no stalls were measured"
             )
+            if column := further_column(threshold.metric):
+                words = f"{column} was not measured"
             unused = CheckResult(
                 measured[0].name, threshold.metric, threshold, UNCHECKED, words=words
             )

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from itertools import chain
 from statistics import NormalDist
 
@@ -21,14 +21,17 @@ from ..comparisons.elections import (
     CENSORED,
     CHANGES,
     MEASURED_EXAMPLES,
+    OF_INCIDENTS,
     Elections,
     applies_to,
+    further_column,
     is_known,
     is_measured,
 )
 from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import further_trials
 from ..errors import InputError
+from ..readers.method import LATER_TIMES
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
 from ..statistics.histograms.rows import RATES
@@ -58,13 +61,14 @@ _FORMS = (
 
 def metrics() -> list[str]:
     columns = [f"{name}.{statistic}" for name in (*TIMES, *COUNTS) for statistic in _STATISTICS]
-    rates = [*(f"rate.{name}" for name in RATES), CHANGES]
+    rates = [*(f"rate.{name}" for name in RATES), CHANGES, *OF_INCIDENTS]
     return [*columns, *AGAINST, *rates, THROUGHPUT, DIGEST, ALL]
 
 
 def is_metric(name: str) -> bool:
     """Return whether a metric can have a threshold. `metrics` lacks those that hold a number."""
-    return name in metrics() or (Metric.of(name).is_computable and not Metric.of(name).end)
+    named = Metric.of(name).like_election
+    return named.name in metrics() or (named.is_computable and not named.end)
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +117,10 @@ DEFAULTS = (Threshold(ALL, "+-1%", "ratio", -0.01, 0.01),)
 
 
 DEFAULTS_MEASURED = (
-    *(Threshold(metric, "<= +0", "change", None, 0.0) for metric in (CENSORED, CHANGES)),
+    *(
+        Threshold(metric, "<= +0", "change", None, 0.0)
+        for metric in (CENSORED, CHANGES, *OF_INCIDENTS)
+    ),
     *(Threshold(f"election_ms.{x}", "<= +0%", "ratio", None, 0.0) for x in ("mean", "p50")),
 )
 """The default thresholds for measured elections, which fail on any slowdown.
@@ -143,12 +150,30 @@ def for_measured(own: ByMetric, *sides: Elections) -> list[Threshold]:
     The default for a rate applies unless the user names that rate. The defaults for the times apply
     unless they are "off", or one of the user's thresholds limits a slowdown from the baseline.
     """
-    given = [x for x in chain(*own.values()) if applies_to(x.metric, sides[0])]
-    has_relative = any(limits_slowdown(x) and is_known(x.metric, *sides) for x in given)
-    defaults = [x for x in DEFAULTS_MEASURED if applies_to(x.metric, sides[0])]
+    given = [x for x in chain(*own.values()) if applies_to(x.metric, sides[-1])]
+    limits = [x for x in given if limits_slowdown(x) and is_known(x.metric, *sides)]
+    has_relative = any(not further_column(x.metric) for x in limits)
+    defaults = [x for x in DEFAULTS_MEASURED if applies_to(x.metric, sides[-1])]
     rates = [x for x in defaults if is_rate(x.metric) and x.metric not in own]
+    # If the baseline lacks an incident's column, mention that only if the incident occurred.
+    rates = [x for x in rates if is_known(x.metric, *sides) or sides[-1].hits(x.metric)]
     times = [x for x in defaults if not is_rate(x.metric) and own.get(x.metric) != ()]
-    return [*rates, *given, *([] if has_relative else times)]
+    chosen = [*rates, *given, *([] if has_relative else times)]
+    return [*chosen, *_of_later_times(chosen, own, sides)]
+
+
+def _of_later_times(
+    chosen: Sequence[Threshold], own: ByMetric, sides: Sequence[Elections]
+) -> Iterator[Threshold]:
+    """Apply the relative limits on election_ms to each later time that has none of its own."""
+    limits = [x for x in chosen if x.is_relative and x.high is not None]
+    named = {further_column(x) for x in own if not own[x] or {*own[x]} & {*limits}}
+    for column in LATER_TIMES:
+        differs = len(sides) > 1 and any(side.has_own(column) for side in sides)
+        if differs and column not in named and column in sides[0].columns:
+            for limit in limits:
+                if (metric := Metric.of(limit.metric)).column == "election_ms":
+                    yield replace(limit, metric=f"{column}.{metric.statistic}")
 
 
 def limits_slowdown(threshold: Threshold) -> bool:

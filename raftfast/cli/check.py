@@ -57,7 +57,8 @@ _SHOWN = 3
 @click.option("--save", type=OUTPUT, metavar="FILE", help="Save the results as a baseline.")
 @click.option(
     "--against", metavar="FILE",
-    help="Compare with this baseline. To read it from git, write REVISION:FILE.",
+    help="Compare with this baseline, or with this file of measured elections. To read a baseline "
+    "from git, write REVISION:FILE.",
 )  # fmt: skip
 @click.option(
     "--measured", type=FILE, metavar="FILE.csv", multiple=True,
@@ -154,7 +155,8 @@ def command(
         )
         if save is None and against is None:
             _suggest_baseline(wanted, bool(measured))
-        baseline = None if against is None else Baseline.load(against)
+        read_times = (lambda path: _elections([path], None, "--against")) if measured else None
+        baseline = None if against is None else Baseline.load(against, read_times)
         elections = _elections(measured, baseline) if measured else {}
         # If --column names a benchmark, the user has left out the others on purpose.
         if column := asked("column"):
@@ -218,12 +220,14 @@ def _annotate(commands: Iterable[str]) -> None:
         click.echo(line, err=asked("form") in ("json", "csv"))
 
 
-def _elections(paths: Sequence[str], baseline: Baseline | None) -> dict[str, Elections]:
+def _elections(
+    paths: Sequence[str], baseline: Baseline | None, key: str = "--measured"
+) -> dict[str, Elections]:
     """Read the measured elections from all files, and pool them by benchmark."""
     from ..comparisons.elections import joined_elections
     from .measured import read_series
 
-    files = read_series(paths, "--measured", baseline.methods if baseline else ())
+    files = read_series(paths, key, baseline.methods if baseline else ())
     return joined_elections(files.values())
 
 

@@ -17,6 +17,7 @@ from .options import (
     is_given,
     progress_option,
     quiet_option,
+    tell,
     whole,
 )
 from .output import picture_options, show
@@ -45,7 +46,8 @@ def _loss(text: str) -> float:
         "raftfast measure etcd -n 200 --clusters 4 -o times.csv",
         "raftfast measure etcd -p election-timeout=500 --stall-ms 200..2000",
         "raftfast init --measure",
-        "raftfast measure system.toml -L binary=./old,./new --until decided",
+        "raftfast measure system.toml -L binary=./old,./new --check",
+        "raftfast measure etcd -L pre-vote=true,false --fault rejoin -n 12",
     ),
 )
 @click.argument("systems", nargs=-1, required=True, metavar="SYSTEM ...")
@@ -105,6 +107,10 @@ def _loss(text: str) -> float:
 )  # fmt: skip
 @band_option
 @click.option(
+    "--check", "is_gate", is_flag=True,
+    help="Exit with 3 if a later variant is clearly worse than the first, as `check` decides.",
+)  # fmt: skip
+@click.option(
     "-o", "--output", type=OUTPUT, metavar="FILE.csv",
     help="Write each failover to this file, for `compare`, `check` and `history`.",
 )  # fmt: skip
@@ -122,6 +128,7 @@ def command(
     variables: tuple[str, ...],
     vary: tuple[str, ...],
     band: float,
+    is_gate: bool,
     **options: Any,
 ) -> None:
     """Start a real cluster on loopback, remove its leader repeatedly, and time the failovers.
@@ -145,14 +152,16 @@ def command(
     For cut, rejoin and --who follower, the result is whether the leader changed. Latency, loss and
     cut links need Linux with user namespaces, but no root.
     """
+    from ..checks.api import check
     from ..comparisons.api import compare
     from ..harness.api import MeasurementInterrupted, measure
     from ..output.reports.failovers import FailoversReport
     from ..output.reports.measured import VariantsReport
     from .progress import reporting
 
-    if is_given("band") and len(systems) == 1 and not vary:
-        raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--band")
+    if (is_gate or is_given("band")) and len(systems) == 1 and not vary:
+        key = "--check" if is_gate else "--band"
+        raise InputError("needs two variants: add another system, or -L NAME=A,B", key=key)
     lists = {name: values.split(",") for name, values in _pairs(vary, "-L").items()}
     options |= {"variables": _pairs(variables, "-p"), "vary": lists, "band": band / 100}
     is_partial = False
@@ -165,7 +174,12 @@ def command(
     if len(variants) == 1:
         show(FailoversReport(variants[0], is_partial))
     else:
-        show(VariantsReport(compare(*variants, band=band / 100), variants, is_partial))
+        is_gate &= not is_partial
+        verdict = check(measured=variants[1:], against=variants[0]) if is_gate else None
+        show(VariantsReport(compare(*variants, band=band / 100), variants, is_partial, verdict))
+        if verdict is not None and not verdict.passed:
+            tell(f"breached: {', '.join(dict.fromkeys(x.metric for x in verdict.breaches))}")
+            raise click.exceptions.Exit(verdict.exit_code)
     if is_partial:
         raise KeyboardInterrupt
 

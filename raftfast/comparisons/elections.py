@@ -17,7 +17,7 @@ from .._util.units import MS_MAX
 from ..errors import InputError
 from ..readers.elections import ElectionTimes, read_elections
 from ..readers.headings import ELECTIONS, Wanted
-from ..readers.method import Method
+from ..readers.method import INCIDENTS, LATER_TIMES, Method
 from ..readers.outcomes import checked_rules
 from ..statistics.differences import (
     ALPHA,
@@ -41,12 +41,21 @@ CENSORED = "rate.censored"
 """The name of the metric for the fraction of elections that produced no leader."""
 CHANGES = "rate.leader_changed"
 """The name of the metric for the fraction of stalls that cost the leader its leadership."""
+OF_INCIDENTS = tuple(f"rate.{name}" for name in INCIDENTS)
+"""The fractions of faults that had any such incident. Incidents come in bursts, so their number
+would overstate the evidence."""
 
-_METRICS = (*(f"election_ms.{name}" for name in (*QUANTILES, "mean")), CHANGES, CENSORED)
+_METRICS = (
+    *(f"election_ms.{name}" for name in (*QUANTILES, "mean")),
+    *(f"{column}.{name}" for column in LATER_TIMES for name in ("p50", "mean")),
+    CHANGES, CENSORED, *OF_INCIDENTS,
+)  # fmt: skip
 MEASURED_EXAMPLES = (
-    f"election_ms.mean, election_ms.p99, election_ms.over_3s, {CENSORED} or {CHANGES}"
+    f"election_ms.mean, election_ms.p99, election_ms.over_3s, {CENSORED}, rate.unplanned or "
+    f"{CHANGES}"
 )
 ASKED = ("election_ms",)
+_NO_VERDICT = 5
 
 
 class Elections(NamedTuple):
@@ -57,16 +66,52 @@ class Elections(NamedTuple):
         are_means: Whether each time is the mean of several elections.
         method: How the rows were measured.
         stalls_ms: The length of each stall. A baseline does not store the lengths.
+        columns: The further columns of `raftfast measure`, from `further_columns`.
     """
 
     sample: Sample
     are_means: bool = False
     method: Method = Method()
     stalls_ms: Floats | None = None
+    columns: Mapping[str, Sample] = {}
 
     @property
     def are_stalls(self) -> bool:
         return self.method.stall_ms is not None
+
+    def sample_of(self, metric: str) -> Sample:
+        """Return the values from which a metric is computed."""
+        return self.columns[column] if (column := further_column(metric)) else self.sample
+
+    def hits(self, rate: str) -> int:
+        """Return the number of rows that count towards a rate."""
+        return int(_hits(rate, self.sample_of(rate)).sum())
+
+    def has_own(self, column: str) -> bool:
+        """Return whether one of LATER_TIMES was measured, and differs from election_ms."""
+        later = self.columns.get(column, self.sample)
+        return not np.array_equal(later.by_trial, self.sample.by_trial)
+
+
+def further_column(metric: str) -> str:
+    """Return the one of LATER_TIMES and INCIDENTS from which a metric is computed, or ""."""
+    named = Metric.of(metric)
+    if metric in OF_INCIDENTS:
+        return named.statistic
+    return named.column if named.column in LATER_TIMES else ""
+
+
+def further_columns(
+    parts: Sequence[Mapping[str, Sequence[float | None]]], method: Method
+) -> dict[str, Sample]:
+    """Pool the columns that all parts have, and keep those that have a value in most rows."""
+    columns = {}
+    for name in INCIDENTS if method.stall_ms else (*LATER_TIMES, *INCIDENTS):
+        if all(name in part for part in parts):
+            values = np.array([x for part in parts for x in part[name]], dtype=np.float64)
+            if 2 * (known := values[~np.isnan(values)]).size > values.size:
+                columns[name] = elections(known)
+    return columns
 
 
 def read_files(
@@ -116,8 +161,13 @@ def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, 
         method = msgspec.structs.replace(parts[0].method, looks=max(x.method.looks for x in parts))
         stalls_ms = np.concatenate([part.stalls_ms for part in parts])
         are_means = any(part.are_means for part in parts)
+        alike = [x.columns if x.method.hold_ms == method.hold_ms else {} for x in parts]
         joined[name] = Elections(
-            elections(times_ms), are_means, method, stalls_ms if stalls_ms.size else None
+            elections(times_ms),
+            are_means,
+            method,
+            stalls_ms if stalls_ms.size else None,
+            further_columns(alike, method),
         )
     return joined
 
@@ -180,9 +230,10 @@ def compare_benchmarks(
 
     The p-value of each metric is corrected for the number of pairs (Holm), and for repeated looks.
     The first row of each pair gives the overall verdict. That row shows the rate of failed
-    elections if the rate changed significantly, and otherwise the median or the rate of leader
-    changes. `metrics` names further metrics. Raises InputError if one is not measured, or if stalls
-    are compared with failovers.
+    elections or of an incident if it is clearly higher, and otherwise a median or the rate of
+    leader changes. `metrics` names further metrics.
+
+    Raises InputError if one is not measured, or if stalls are compared with failovers.
     """
     pairs = [
         (i, name, sides[reference], elections)
@@ -217,9 +268,9 @@ def compare_benchmarks(
 
 def is_measured(metric: str) -> bool:
     """Return whether measured elections or stalls have this metric."""
-    named = Metric.of(metric)
+    named = Metric.of(metric).like_election
     return metric in _METRICS or (
-        named.column == "election_ms" and named.is_computable and not named.end
+        named.column in ("election_ms", *LATER_TIMES) and named.is_computable and not named.end
     )
 
 
@@ -234,7 +285,7 @@ def measured_metrics(extra: Sequence[str]) -> list[str]:
 def is_clear(compared: Compared) -> bool:
     """Return whether each pair of a comparison of measured elections has an overall verdict."""
     firsts = (pair.rows[0] if pair.rows else None for pair in compared.pairs)
-    return all(row and _weight(row) < 2 and row.verdict != "undecided" for row in firsts)
+    return all(row and _weight(row) < _NO_VERDICT and row.verdict != "undecided" for row in firsts)
 
 
 def _side(name: str, measured: Elections) -> Side:
@@ -243,9 +294,14 @@ def _side(name: str, measured: Elections) -> Side:
 
 
 def _weight(row: Comparison) -> int:
-    if row.metric == CENSORED:
-        return 0 if row.verdict in ("lower", "higher") else 3
-    return 1 if row.metric in ("election_ms.p50", CHANGES) else 2
+    """Return a row's rank, worst finding first. Ranks from _NO_VERDICT give no overall verdict."""
+    is_worse = row.verdict == "higher"
+    if row.metric in (CENSORED, *OF_INCIDENTS):
+        is_cured = row.metric == CENSORED and row.verdict == "lower"
+        return -1 if is_worse else 0 if is_cured else _NO_VERDICT + 1
+    if is_worse and row.metric in ("election_ms.p50", "failover_ms.p50", "followed_ms.p50"):
+        return 1 if row.metric == "failover_ms.p50" else 2
+    return {"failover_ms.p50": 3, "election_ms.p50": 4, CHANGES: 4}.get(row.metric, _NO_VERDICT)
 
 
 def _compare_pairs(
@@ -259,13 +315,10 @@ def _compare_pairs(
     for metric in metrics:
         differences = {}
         for i, (before, after) in enumerate(pairs):
-            samples = before.sample, after.sample
-            if metric == CENSORED and all(sample.seen == sample.size for sample in samples):
+            if not _is_shown(metric, before, after):
                 continue
-            # If both sides consist of means, still show the median of those means.
-            is_shown = metric == "election_ms.p50" and before.are_means and after.are_means
-            is_shown = is_shown or is_known(metric, before, after)
-            if is_shown and (difference := election_difference(metric, *samples, ALPHA / looks)):
+            samples = before.sample_of(metric), after.sample_of(metric)
+            if difference := election_difference(metric, *samples, ALPHA / looks):
                 size = min(sample.size for sample in samples)
                 differences[i] = Differences(size, paired=False, metrics=((metric, difference),))
         judged = judge([*differences.values()], band=band, correction=correction, looks=looks)
@@ -274,14 +327,28 @@ def _compare_pairs(
     return rows
 
 
+def _is_shown(metric: str, *sides: Elections) -> bool:
+    if not is_known(metric, *sides):
+        # If both sides consist of means, still show the median of those means.
+        return metric == "election_ms.p50" and all(side.are_means for side in sides)
+    if metric in (CENSORED, *OF_INCIDENTS):
+        return any(side.hits(metric) for side in sides)
+    column = further_column(metric)
+    return not column or metric not in _METRICS or any(side.has_own(column) for side in sides)
+
+
 def applies_to(metric: str, measured: Elections) -> bool:
     """Return whether a metric belongs to this kind of rows, which are failovers or stalls."""
+    if column := further_column(metric):
+        return column in measured.columns
     return metric == CENSORED or (metric == CHANGES) == measured.are_stalls
 
 
 def is_known(metric: str, *sides: Elections) -> bool:
     """Return whether a metric can be computed for all sides. Only means can do without single
     times."""
+    if further_column(metric) and len({side.method.hold_ms for side in sides}) > 1:
+        return False
     is_quantile = Metric.of(metric).is_computable
     return all(applies_to(metric, x) and not (is_quantile and x.are_means) for x in sides)
 
@@ -296,7 +363,7 @@ def election_difference(
     a value.
     """
     statistic = Metric.of(metric).statistic
-    if quantile := Metric.of(metric).quantile:
+    if quantile := Metric.of(metric).like_election.quantile:
         return quantile_difference(before, after, quantile, paired=False, alpha=alpha)
     if statistic == "max":
         return maximum_difference(*(election_estimate(metric, x)[0] for x in (before, after)))
@@ -312,7 +379,7 @@ def election_difference(
 def _hits(metric: str, sample: Sample) -> Bools:
     if metric == CENSORED:
         return np.isinf(sample.by_trial)
-    return sample.by_trial > (Metric.of(metric).over_ms or 0.0)
+    return sample.by_trial > (Metric.of(metric).like_election.over_ms or 0.0)
 
 
 def _rates_difference(before: Bools, after: Bools, alpha: float) -> Difference:
@@ -337,7 +404,7 @@ def _rates_difference(before: Bools, after: Bools, alpha: float) -> Difference:
 def election_estimate(metric: str, sample: Sample) -> tuple[float | None, Ends]:
     """Return a metric's value and 95 % interval for a sample of measured elections."""
     statistic = Metric.of(metric).statistic
-    if quantile := Metric.of(metric).quantile:
+    if quantile := Metric.of(metric).like_election.quantile:
         return sample.quantile(quantile), sample.interval(quantile)
     if statistic == "max":  # A failed election is longer than any limit.
         return (

@@ -133,15 +133,8 @@ def measure(  # type: ignore[misc]
     hold_ms, *other_holds = {system.hold_ms for system in named.values()}
     if other_holds:
         raise InputError("must be the same for all variants", key="hold_ms")
-    if not isinstance(loss, int | float) or not 0 <= loss < 1:
-        raise Origin("--loss").wrong(loss, "must be a fraction from 0 to below 1, such as 0.01")
-    method = msgspec.structs.replace(
-        _method(servers, fault, who, for_ms, stall_ms), looks=len(sizes), hold_ms=hold_ms,
-        latency_ms=_range_ms(latency_ms, "--latency-ms") if latency_ms else None, loss=float(loss),
-    )  # fmt: skip
-    if method.needs_switch and not 1 < servers <= SERVERS_MAX:
-        problem = f"must be from 2 to {SERVERS_MAX} with latency, loss or cut links"
-        raise Origin("--servers").wrong(servers, problem)
+    method = _with_network(_method(servers, fault, who, for_ms, stall_ms), latency_ms, loss)
+    method = msgspec.structs.replace(method, looks=len(sizes), hold_ms=hold_ms)
     clusters = min(_whole(clusters, "--clusters", 1), sizes[-1])
     if (count := servers * clusters * len(named)) > _PROCESSES_MAX:
         problem = f"would start {count:,} servers; must be at most {_PROCESSES_MAX}"
@@ -249,6 +242,17 @@ def _method(
     return Method(
         servers=servers, fault=fault, who=who or "leader", for_ms=for_ms, stall_ms=stall_ms
     )
+
+
+def _with_network(method: Method, latency_ms: object, loss: object) -> Method:
+    if not isinstance(loss, int | float) or not 0 <= loss < 1:
+        raise Origin("--loss").wrong(loss, "must be a fraction from 0 to below 1, such as 0.01")
+    ends_ms = _range_ms(latency_ms, "--latency-ms") if latency_ms else None
+    method = msgspec.structs.replace(method, latency_ms=ends_ms, loss=float(loss))
+    if method.needs_switch and not 1 < (method.servers or 0) <= SERVERS_MAX:
+        problem = f"must be from 2 to {SERVERS_MAX} with latency, loss or cut links"
+        raise Origin("--servers").wrong(method.servers, problem)
+    return method
 
 
 def _range_ms(value: Any, key: str) -> tuple[float, float]:

@@ -38,7 +38,7 @@ class Claim:
 
     Attributes:
         follows_s: The times at which the same server has since reported another role.
-        is_hit: Whether a fault or a restart has since given the server a reason to be silent.
+        is_hit: Whether a fault has since given the server a reason to be silent.
     """
 
     server: int
@@ -94,12 +94,7 @@ class ClusterHistory:
             case "leads":
                 self._note_leads(entry, own)
             case "follows":
-                is_survivor = entry.server in self.joined and own is not self.leader
-                self._reports_changes |= is_survivor and episode.act.kind == "fault"
-                episode.followings.append(entry)
-                self.joined.add(entry.server)
-                if own:
-                    own.follows_s.append(entry.at_s)
+                self._note_follows(entry, own)
             case "wavers" if own and own.is_hit:
                 own.follows_s.append(entry.at_s)
             case "start":
@@ -113,15 +108,14 @@ class ClusterHistory:
                 self._echoes.append(len(self.leader.follows_s))
             case "fault" | "force":
                 self.episodes.append(Episode(entry, self.leader))
-                for claim in self.claims.values():
-                    claim.is_hit = True
             case "boot":
                 self.episodes.append(Episode(entry))
                 self.leader, self.claims, self._by_term = None, {}, {}
             case "row":
                 self.episodes = [Episode(entry, self.leader)]
-                for claim in self.claims.values():
-                    claim.is_hit = claim is not self.leader
+        if entry.kind in ("fault", "force", "row"):
+            for claim in self.claims.values():
+                claim.is_hit = entry.kind != "row" or claim is not self.leader
         self.episodes[-1].rivals = self._rivals()
 
     def given_up_s(self, claim: Claim) -> float:
@@ -148,6 +142,16 @@ class ClusterHistory:
                 if not missing:
                     return max(entry.at_s, claim.at_s)
         return None
+
+    def _note_follows(self, entry: HistoryEntry, own: Claim | None) -> None:
+        episode = self.episodes[-1]
+        is_survivor = entry.server != episode.act.server and own is not self.leader
+        if is_survivor and entry.server in self.joined and episode.act.kind == "fault":
+            self._reports_changes = True
+        episode.followings.append(entry)
+        self.joined.add(entry.server)
+        if own:
+            own.follows_s.append(entry.at_s)
 
     def _note_leads(self, entry: HistoryEntry, own: Claim | None) -> None:
         if own and not self._is_election(entry, own):

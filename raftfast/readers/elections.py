@@ -16,9 +16,11 @@ from .._util.error_messages import Origin
 from .._util.units import MS_MAX, time_symbol
 from .._util.wording import counted, joined
 from .benchmarks import Benchmark, Output
-from .cells import NEVER, truth_of
+from .cells import EMPTY, NEVER, truth_of
 from .headings import ELECTIONS, Wanted
 from .method import (
+    INCIDENTS,
+    LATER_TIMES,
     LEADER_CHANGED,
     STALL_MS,
     STALLS,
@@ -32,7 +34,7 @@ from .outcomes import NONE, column_named
 from .reading import Reading, announce
 from .recognition import contents_of
 from .samples import Samples, samples_in
-from .tables import TextTable
+from .tables import Row, TextTable
 
 POOLED = "none"
 """The value of --per that puts all rows into one group."""
@@ -60,12 +62,14 @@ class ElectionTimes(NamedTuple):
         method: How the times were measured and written down.
         stalls_ms: The length of each stall, if the rows are stalls of the leader. `times_ms` then
             holds each row's `outcome_of_stall`.
+        columns: Those of LATER_TIMES and INCIDENTS that a file of `raftfast measure` has.
     """
 
     times_ms: Sequence[float]
     are_means: bool = False
     method: Method = Method()
     stalls_ms: Sequence[float] = ()
+    columns: Mapping[str, Sequence[float]] = {}
 
     @property
     def has_times(self) -> bool:
@@ -90,11 +94,12 @@ def read_elections(
             raise contents.file.fail(f"{problem}; use --failed-if none")
         return _of_benchmarks(contents, wanted)
     method = _method(contents[0])
-    has_stalls = wanted.column is None and any(map(_has_stalls, contents))
+    has_stalls = wanted.column is None and _has_headings(contents, STALL_MS, LEADER_CHANGED)
     # The other columns of `raftfast measure` are known to be neither outcomes nor settings.
-    is_own = bool(method.fault or has_stalls)
+    has_later = _has_headings(contents, "election_ms", *LATER_TIMES, "settled_s")
+    is_own = bool(method.fault or has_stalls or has_later)
     rules = (NONE, *wanted.failed_if) if is_own else wanted.failed_if
-    column = STALL_MS if has_stalls else wanted.column
+    column = STALL_MS if has_stalls else wanted.column or ("election_ms" if has_later else None)
     samples = samples_in(contents, wanted._replace(column=column, failed_if=rules))
     if per is None and is_own:
         per = VARIANT if VARIANT in map(str.lower, samples.names) else POOLED
@@ -125,7 +130,11 @@ def read_elections(
         stall_ms=None,
     )
     return {
-        name: ElectionTimes([samples.times_ms[i] for i in rows], method=method)
+        name: ElectionTimes(
+            [samples.times_ms[i] for i in rows],
+            method=method,
+            columns=_columns(samples, rows) if is_own else {},
+        )
         for name, rows in groups.items()
     }
 
@@ -145,10 +154,25 @@ def _method(table: TextTable) -> Method:
     return first
 
 
-def _has_stalls(table: TextTable) -> bool:
-    return any(
-        {STALL_MS, LEADER_CHANGED} <= {*map(str.lower, row.cells)} for row in table.rows[:20]
-    )
+def _has_headings(tables: Sequence[TextTable], *headings: str) -> bool:
+    rows = (row for table in tables for row in table.rows[:20])
+    return any({*headings} <= {*map(str.lower, row.cells)} for row in rows)
+
+
+def _columns(samples: Samples, indices: Sequence[int]) -> dict[str, list[float]]:
+    def value(row: Row, column: int) -> float:
+        cell = row.cell(column).lower()
+        if cell in EMPTY or NEVER.fullmatch(cell):
+            return math.nan if cell in EMPTY else math.inf
+        if not re.fullmatch(r"\d{1,9}(?:[.,]\d+)?", cell):
+            raise samples.file.fail(f"{samples.names[column]} must be a number", row.line)
+        return float(cell.replace(",", "."))
+
+    return {
+        name.lower(): [value(samples.rows[i], column) for i in indices]
+        for column, name in enumerate(samples.names)
+        if name.lower() in (*LATER_TIMES, *INCIDENTS)
+    }
 
 
 def _stalls(samples: Samples, indices: Sequence[int], method: Method) -> ElectionTimes:
@@ -163,7 +187,9 @@ def _stalls(samples: Samples, indices: Sequence[int], method: Method) -> Electio
         outcomes.append(outcome_of_stall(changed, math.inf if has_failed else None))
     if method.stall_ms is None:  # Without comments, only the stalls themselves show the range.
         method = replace(method, stall_ms=UNSTATED)
-    return ElectionTimes(outcomes, method=method, stalls_ms=lengths_ms)
+    return ElectionTimes(
+        outcomes, method=method, stalls_ms=lengths_ms, columns=_columns(samples, indices)
+    )
 
 
 def default_name(names: Sequence[str]) -> str | None:

@@ -25,7 +25,7 @@ UNSTATED = (0.0, 0.0)
 """The range of the stalls in a file that does not state it."""
 
 _SIGNATURE = "raftfast measure"
-_EXPERIMENT = ("who", "for_ms", "latency_ms", "loss")
+EXPERIMENT = ("who", "for_ms", "latency_ms", "loss")
 """The facts that a file of `raftfast measure` states only if they differ from their defaults."""
 _FACT = re.compile(r"[#\s]*(\w+): *([\w.+-]+)[\s,;]*")
 _NUMBER = re.compile(r"\d{1,12}(?:\.\d+)?(?:e-\d+)?")
@@ -89,9 +89,9 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             and other.column not in ("", self.column)
         ):
             return "the metric", self.column, other.column
-        for name in ("servers", "fault", *_EXPERIMENT, "stall_ms"):
+        for name in ("servers", "fault", *EXPERIMENT, "stall_ms"):
             values = getattr(self, name), getattr(other, name)
-            is_stated = self.fault and other.fault if name in _EXPERIMENT else all(values)
+            is_stated = self.fault and other.fault if name in EXPERIMENT else all(values)
             if is_stated and UNSTATED not in values and _text(values[0]) != _text(values[1]):
                 return name, *map(_text, values)  # type: ignore[return-value]
         return None
@@ -109,7 +109,7 @@ def comments_of(system: str, method: Method, variants: Sequence[str] = ()) -> li
     """Return the comment lines that begin a file of `raftfast measure`."""
     lines = [f"{_SIGNATURE} {VERSION}", f"system: {system}"]
     lines += [f"servers: {method.servers}", f"fault: {method.fault}"]
-    for name in (*_EXPERIMENT, "stall_ms", "hold_ms", "looks"):
+    for name in (*EXPERIMENT, "stall_ms", "hold_ms", "looks"):
         if getattr(method, name) != getattr(Method(), name):
             lines.append(f"{name}: {_text(getattr(method, name))}")
     if len(variants) > 1:

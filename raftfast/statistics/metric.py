@@ -67,12 +67,18 @@ class Metric:
     @property
     def is_share(self) -> bool:
         """Whether the values are from 0 to 1, and are shown in per cent."""
-        return self.column == RATE or self.over_ms is not None
+        return self.column == RATE or self.like_election.over_ms is not None
 
     @property
     def is_time(self) -> bool:
         """Whether the values are in milliseconds."""
-        return self.column in TIMES and self.over_ms is None and self.statistic not in _UNITLESS
+        named = self.like_election
+        return named.column in TIMES and named.over_ms is None and named.statistic not in _UNITLESS
+
+    @property
+    def like_election(self) -> Metric:
+        """The metric, with election_ms in place of failover_ms, which only `measure` records."""
+        return Metric.of(self.name.replace("failover_ms.", "election_ms."))
 
     @property
     def is_better_if_larger(self) -> bool:

@@ -9,7 +9,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..._util.wording import shorten
-from ...comparisons.elections import Elections, changes_by_length
+from ...comparisons.elections import Elections, changes_by_length, is_known
 from ...statistics.summary import wilson
 from .cumulative import draw_curve, set_axes
 from .style import draw_interval, line_style, new_figure, style
@@ -32,8 +32,10 @@ def draw_measured(
     if any(side.are_stalls for side in sides.values()):
         _draw_stalls(axes, sides)
     else:
-        set_axes(axes, [side.sample for side in sides.values()])
-        for i, (name, (sample, *_)) in enumerate(sides.items()):
+        column = "failover_ms" if is_known("failover_ms.p50", *sides.values()) else "election_ms"
+        samples = {name: side.sample_of(column) for name, side in sides.items()}
+        set_axes(axes, [*samples.values()])
+        for i, (name, sample) in enumerate(samples.items()):
             draw_curve(
                 axes,
                 sample,
@@ -55,7 +57,10 @@ def _draw_stalls(axes: Axes, sides: Mapping[str, Elections]) -> None:
         share, least, most = (100 * part for part in wilson(changes, sizes))
         middle_ms, look = (low_ms + high_ms) / 2, line_style(i)
         axes.fill_between(middle_ms, least, most, color=look["color"], alpha=0.2)
+        if len(middle_ms) == 1:
+            axes.vlines(middle_ms, least, most, color=look["color"], alpha=0.2, linewidth=20)
         axes.plot(middle_ms, share, marker="o", label=shorten(name, _NAME_MAX), **look)
     axes.set_ylim(-3, 103)
-    axes.set_xlabel("length of the stall (ms)")
-    axes.set_ylabel("stalls that cost the leadership (%)")
+    noun = "stall" if side.method.stalls_leader else "fault"
+    axes.set_xlabel(f"length of the {noun} (ms)")
+    axes.set_ylabel(f"{noun}s that cost the leadership (%)")

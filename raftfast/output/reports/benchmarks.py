@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..._util.wording import counted, joined
-from ...comparisons.elections import CENSORED, CHANGES
+from ...comparisons.elections import CENSORED, CHANGES, OF_INCIDENTS
 from ...comparisons.metric_rows import Comparison
 from ...readers.elections import default_name
 from .document import Document, Figure, Item, Report, Strong, Table
@@ -63,7 +63,7 @@ class BenchmarksReport(Report):
             (f"{path}: {name}" if len(paths) > 1 else name, row)
             for path in paths
             for name, row in self._rows(path)
-            if row.metric not in (CENSORED, CHANGES)
+            if row.metric not in (CENSORED, CHANGES, *OF_INCIDENTS)
         ]
         return draw_benchmarks(rows, " ".join(map(self._headline, paths)))
 
@@ -80,8 +80,12 @@ class BenchmarksReport(Report):
         for name, report, other in self._sides(path):
             if failures := other.row("censored"):
                 yield f"{name}, no leader", failures
+            incidents = [x for x in other.setbacks if x.metric != CENSORED]
+            yield from ((f"{name}, {x.metric}", x) for x in incidents)
             row = report.main_row(other)
-            if row is not None:
+            if late := report.late_row(other):
+                yield f"{name}, {late.metric}", late
+            elif row is not None and not (incidents and row.verdict == "lower"):
                 yield f"{name} (mean)" if report.are_means else name, row
 
     def _headline(self, path: str) -> str:
@@ -89,7 +93,8 @@ class BenchmarksReport(Report):
         total = counted(sum(1 for _ in self._sides(path)), "benchmark")
         first = next(iter(self.reports.values())).first.path
         phrases = {
-            "more failures": "fails to elect a leader more often", "slower": "is slower",
+            "more failures": "fails to elect a leader more often",
+            "more incidents": "has more incidents", "slower": "is slower",
             "faster": "is faster", "fewer failures": "fails to elect a leader less often",
             "less stable": "loses its leader in more stalls",
             "more stable": "loses its leader in fewer stalls",
@@ -118,6 +123,8 @@ class BenchmarksReport(Report):
 def _verdict(row: Comparison) -> str:
     if row.metric == CENSORED:
         return _OF_FAILURES.get(row.verdict, "undecided")
+    if row.metric in OF_INCIDENTS:
+        return "more incidents" if row.verdict == "higher" else "undecided"
     if row.metric == CHANGES:
         return _OF_STALLS.get(row.verdict, "undecided")
     return _WORDS.get(row.verdict, row.verdict)

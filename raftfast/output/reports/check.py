@@ -12,9 +12,9 @@ from ...checks.evaluate import ADVICE, CHANGED, CheckResult
 from ...checks.github import benchmarks
 from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
 from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
-from ...comparisons.elections import CENSORED
 from ...errors import BaselineError
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
+from .failovers import defects
 from .words import WIDTH, shell
 
 _CSV_HEADER = (
@@ -164,12 +164,8 @@ class CheckReport(Report):
         if breaches:
             which = "1 threshold is" if breaches == 1 else f"{breaches} thresholds are"
             measured = (breach for part in self.report.measured for breach in part.breaches)
-            if any(
-                checked.metric == CENSORED and (checked.value or 0) > (checked.reference or 0)
-                for checked in measured
-            ):
-                return f"too many elections found no leader; {which} breached"
-            return f"{which} breached"
+            found = defects([*measured])
+            return f"{joined(found)}; {which} breached" if found else f"{which} breached"
         undecided = sum(result.status == UNDECIDED for result in self.report.results)
         if undecided:
             return f"no threshold is breached, but {undecided} could not be decided"
@@ -189,6 +185,8 @@ class CheckReport(Report):
         if self.report.baseline is None:
             return facts
         source, made = self.report.baseline.source, self.report.baseline.raftfast
+        if not made.backend:
+            return f"{facts} against {source}"
         return (
             f"{facts} against {source} (saved by raftfast {made.version}, {made.backend} backend)"
         )

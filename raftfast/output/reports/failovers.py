@@ -3,19 +3,38 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ..._util.wording import counted, decimals, duration, percent
+from ...comparisons.elections import CENSORED, CHANGES, further_column
 from ...comparisons.failovers import Failovers
-from ...readers.method import LEADER_CHANGED
+from ...readers.method import LEADER_CHANGED, Method
 from ...statistics.intervals import PERCENTILES
 from ...statistics.summary import histogram
 from .document import Chart, Document, Figure, Item, Report, Strong, Table
 from .run import quantile_table, statistic_rows
 
+if TYPE_CHECKING:
+    from ...checks.evaluate import CheckResult
+
 _BARS = 10
+INCIDENT_NAMES = {
+    "rate.rivals": "two leaders at the same time",
+    "rate.forced_timeouts": "leaderless elections between the stalls",
+    "rate.restarts": "forced restarts of servers that did not join",
+    "rate.unplanned": "unplanned elections",
+}
+_DEFECTS = {
+    CENSORED: "too many elections found no leader",
+    **{metric: f"too many faults had {name}" for metric, name in INCIDENT_NAMES.items()},
+    CHANGES: "too many faults cost the leadership",
+}
+_DELAYS = {
+    "failover_ms": "a leader that lasts is elected too late",
+    "followed_ms": "the survivors follow a new leader too late",
+}
 _FAULTS = {
     "kill": "{} killed",
     "freeze": "{} frozen and restarted",
@@ -26,6 +45,23 @@ _FAULTS = {
     "rejoin": "follower cut off",
     "outage": "all links cut",
 }
+
+
+def defects(breaches: Sequence[CheckResult]) -> list[str]:
+    """Name what the breaches show, worst first, unless that is only a slower election."""
+    risen = {x.metric for x in breaches if (x.value or 0) > (x.reference or 0)}
+    found = [words for metric, words in _DEFECTS.items() if metric in risen]
+    # Each time includes the earlier times, so only the earliest one that rose is a finding.
+    columns = {further_column(metric) for metric in risen - _DEFECTS.keys()}
+    delays = [words for name, words in _DELAYS.items() if name in columns and "" not in columns]
+    return found + delays[:1]
+
+
+def noun_of(method: Method) -> str:
+    """Return what a report calls one row."""
+    if method.stall_ms is not None:
+        return "stall" if method.stalls_leader else "fault"
+    return "cold start" if method.fault == "start" else "failover"
 
 
 def experiment(measured: Failovers) -> str:
@@ -58,11 +94,30 @@ def caveats(measured: Failovers) -> Iterator[str]:
         )
     if measured.method.fault == "start":
         yield "The times include the start of the servers' processes."
-    if unplanned := sum(row.unplanned for row in measured.failovers):
+    if measured.method.fault == "outage":
         yield (
-            f"Besides, {measured.name} had {counted(unplanned, 'leader change')} without a fault. "
-            "If the machine is overloaded, use fewer --clusters."
+            "The times count from the repair. A leader that outlasts the outage needs no election, "
+            "and then looks like no leader."
         )
+    name, rows = measured.name, measured.failovers
+    if void := sum(row.failover_ms not in (None, row.election_ms) for row in rows):
+        yield (
+            f"In {counted(void, noun_of(measured.method))} of {name}, the first new leader lasted "
+            f"less than {measured.method.hold_ms:g} ms. election_ms ends at that leader, and "
+            "failover_ms at the first leader that lasted."
+        )
+    if (followed := measured.elections.columns.get("followed_ms")) and followed.size < len(rows):
+        yield (
+            f"followed_ms of {name} covers only the {followed.size:,} of {len(rows):,} rows in "
+            "which all survivors matched `follows`."
+        )
+    if rivals := next((row.rivals for row in rows if row.rivals), None):
+        yield (
+            f"Two servers of {name} claimed the leadership, and neither matched `follows`, so the "
+            f"cluster was started anew ({'; '.join(rivals)})."
+        )
+    if unplanned := sum(row.unplanned for row in rows):
+        yield f"In all, {name} had {counted(unplanned, 'leader change')} without a fault."
 
 
 class FailoversReport(Report):
@@ -72,9 +127,8 @@ class FailoversReport(Report):
         self.measured, self.is_partial = measured, is_partial
         self.summary = measured.summary()
         self.are_stalls = measured.method.stall_ms is not None
-        self.noun = "cold start" if measured.method.fault == "start" else "failover"
-        if self.are_stalls:
-            self.noun = "stall"
+        self.noun, self.elections = noun_of(measured.method), measured.elections
+        self.main = "failover_ms" if self.elections.has_own("failover_ms") else "election_ms"
 
     def document(self, width: int | None = None) -> Document:
         sections = self._stalls() if self.are_stalls else self._times(width)
@@ -105,12 +159,15 @@ class FailoversReport(Report):
 
     def _headline(self) -> str:
         size, censored = len(self.measured), self.summary["censored"]
-        entry, rows = self.summary["metrics"]["election_ms"], counted(size, self.noun)
+        entry, rows = self.summary["metrics"][self.main], counted(size, self.noun)
         texts = [f"Interrupted after {rows}."] if self.is_partial else []
         if censored:
             texts.append(
                 f"{censored:,} of {rows} had no leader within {duration(self.measured.limit_s)}."
             )
+        for metric, name in INCIDENT_NAMES.items():
+            if further_column(metric) in self.elections.columns and self.elections.hits(metric):
+                texts.append(f"{self.elections.hits(metric):,} of {rows} had {name}.")
         if self.are_stalls:
             changes = entry["count"] + censored
             share, ends = percent(self.summary["rates"][LEADER_CHANGED], least=0)
@@ -130,19 +187,22 @@ class FailoversReport(Report):
         return " ".join(texts)
 
     def _times(self, width: int | None) -> list[list[Item]]:
-        entry, times_ms = self.summary["metrics"]["election_ms"], self.measured.election_ms
+        times_ms, metrics = self.elections.sample_of(self.main).by_trial, self.summary["metrics"]
+        entries = {x: metrics[x] for x in (self.main, "election_ms", "followed_ms") if x in metrics}
         # A percentile is shown only if at least one row is expected beyond it.
         names = [
             x for x, share in PERCENTILES.items() if len(times_ms) * min(share, 1 - share) >= 0.999
         ]
-        sections = [quantile_table({"election_ms": entry}, width, ("mean", *names))]
+        sections = [quantile_table(entries, width, ("mean", *names))]
         edges, counts = histogram(times_ms[np.isfinite(times_ms)], _BARS)
         if (counts > 0).sum() > 1:
-            title = f"election_ms of {counted(int(counts.sum()), 'election')}"
+            title = f"{self.main} of {counted(int(counts.sum()), 'election')}"
             sections.append([Chart(title, edges.tolist(), [counts.tolist()])])
         return sections
 
     def _stalls(self) -> list[list[Item]]:
+        if self.measured.method.for_ms:
+            return []
         rows = [
             [
                 _span((part["from_ms"], part["to_ms"])),

@@ -10,17 +10,18 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._util.wording import counted, numbers, shorten
-from ...comparisons.elections import ASKED, CENSORED, CHANGES
+from ..._util.wording import counted, joined, numbers, shorten
+from ...comparisons.elections import ASKED, CENSORED, CHANGES, OF_INCIDENTS, further_column
 from ...comparisons.result import can_estimate
 from ...comparisons.verdicts import detectable, rounded
 from ...statistics.intervals import PERCENTILES, trials_for
 from ...statistics.metric import Metric
 from ...statistics.summary import histogram
 from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
-from .failovers import caveats, experiment
+from .failovers import INCIDENT_NAMES, caveats, defects, experiment, noun_of
 
 if TYPE_CHECKING:
+    from ...checks.api import Verdict
     from ...comparisons.failovers import Failovers
     from ...comparisons.metric_rows import Comparison
     from ...comparisons.result import Compared
@@ -30,6 +31,8 @@ _BINS = 12
 _OTHER_COLUMNS = 44
 """The width of a table without the two columns that are headed by names."""
 _RATES = {CENSORED: "no leader", CHANGES: "leader changed"}
+_NOTABLE = 0.05
+"""A rise in the share of failures that is mentioned even if it may be chance."""
 
 
 @dataclass(frozen=True)
@@ -45,10 +48,17 @@ class Measured:
         """The number of elections that found no leader."""
         return self.sample.size - self.sample.seen
 
-    def row(self, statistic: str) -> Comparison | None:
-        """Return the comparison for a statistic, or None if it is missing. The statistic can be a
-        quantile, "mean" or "censored"."""
-        return next((x for x in self.rows if Metric.of(x.metric).statistic == statistic), None)
+    def row(self, name: str) -> Comparison | None:
+        """Return the comparison for a metric, a rate or a statistic of election_ms, if any."""
+        names = name, f"election_ms.{name}", f"rate.{name}"
+        return next((row for row in self.rows if row.metric in names), None)
+
+    @property
+    def setbacks(self) -> list[Comparison]:
+        """The rates of failures and incidents that have risen, with the clear rises first."""
+        rates = [row for row in map(self.row, (CENSORED, *OF_INCIDENTS)) if row]
+        risen = [x for x in rates if x.verdict == "higher" or (x.difference or 0) >= _NOTABLE]
+        return sorted(risen, key=lambda row: row.verdict != "higher")
 
     def to_dict(self) -> dict[str, Any]:
         counts = {"elections": self.sample.size, "without_leader": self.without_leader}
@@ -61,11 +71,13 @@ class FilesReport(Report):
     file."""
 
     each = "in each file"
+    noun = "stall"
 
     def __init__(self, compared: Compared) -> None:
         self.compared = compared
         self.are_means = any(side.measured.are_means for side in compared.sides)
         self.are_stalls: bool = compared.sides[0].measured.are_stalls
+        self.noun = noun_of(compared.sides[0].measured.method)
         rows = {pair.name: sorted(pair.rows, key=_order) for pair in compared.pairs}
         self.first, *self.others = (
             Measured(side.name, side.times, rows.get(side.name, ()))
@@ -74,7 +86,7 @@ class FilesReport(Report):
         )
 
     def document(self, width: int | None = None) -> Document:
-        sections: list[list[Item]] = []
+        sections = [self._gate()]
         for other in self.others:
             names = self._names(self.first.path, other.path)
             names = [
@@ -94,6 +106,9 @@ class FilesReport(Report):
             ]
         sections.append([*self._notes()])
         return Document([*sections, self.repeat()], [self._sizes()])
+
+    def _gate(self) -> list[Item]:
+        return []
 
     def _shown(self, other: Measured) -> list[Comparison]:
         fewest = min(self.first.sample.size, other.sample.size)
@@ -137,9 +152,14 @@ class FilesReport(Report):
                     f"The experiments differ in {name}: {then} in {first.name}, {now} in "
                     f"{other.name}."
                 )
+            if len({x.measured.method.hold_ms for x in (first, other) if x.measured.columns}) > 1:
+                yield (
+                    f"{first.name} and {other.name} differ in hold_ms or in the release of "
+                    "raftfast, so unplanned elections, restarts and later times are not compared."
+                )
 
     def _sizes(self) -> str:
-        noun = "stall" if self.are_stalls else "run" if self.are_means else "election"
+        noun = self.noun if self.are_stalls else "run" if self.are_means else "election"
         return "; ".join(
             f"{side.path}: {counted(side.sample.size, noun)}"
             + (f", {side.without_leader:,} without a leader" if side.without_leader else "")
@@ -151,24 +171,47 @@ class FilesReport(Report):
         times are themselves averages."""
         if self.are_stalls:
             return other.row("leader_changed")
-        return other.row("mean" if self.are_means else "p50")
+        return other.row("failover_ms.p50") or other.row("mean" if self.are_means else "p50")
 
     def _finding(self, other: Measured) -> str:
-        """Return the finding. If the share of failed elections has clearly changed, that comes
-        first."""
-        failures = other.row("censored")
-        if failures is None or failures.verdict not in ("lower", "higher"):
-            return self._speed(other)
-        counts = [f"{x.without_leader:,} of {x.sample.size:,}" for x in (other, self.first)]
-        often = "more" if failures.verdict == "higher" else "less"
-        return (
-            f"{other.path} fails to elect a leader {often} often than {self.first.path}: "
-            f"{counts[0]} against {counts[1]}. {self._speed(other)}"
+        """Return the findings, worst first. A side that has a defect is never called faster."""
+        main, failures = self.main_row(other), other.row("censored")
+        worse = [self._failures(other, row) for row in other.setbacks]
+        if late := self.late_row(other):
+            worse.append(
+                f"By {late.metric}, {other.path} is {_slower(late.ratio or 1)} than "
+                f"{self.first.path}{_range(late)}."
+            )
+        cured = (
+            [self._failures(other, failures)] if failures and failures.verdict == "lower" else []
         )
+        if worse and main and main.ratio and main.verdict != "higher" and not self.are_stalls:
+            then, now, *_ = change_cells(main)
+            return " ".join([*worse, *cured, f"{main.metric} is {now} ms against {then} ms."])
+        return " ".join([*worse, *cured, self._speed(other)])
+
+    def late_row(self, other: Measured) -> Comparison | None:
+        """Return a later time that is clearly longer, although the main time is not."""
+        main = self.main_row(other)
+        rows = map(other.row, ("failover_ms.mean", "followed_ms.p50"))
+        is_open = main is not None and main.verdict != "higher"
+        return next((row for row in rows if is_open and row and row.verdict == "higher"), None)
+
+    def _failures(self, other: Measured, row: Comparison) -> str:
+        sides = (row.value, other.sample.size), (row.reference, self.first.sample.size)
+        counts = " against ".join(f"{round((x or 0) * size):,} of {size:,}" for x, size in sides)
+        name = INCIDENT_NAMES.get(row.metric)
+        what = f"has {name}" if name else "fails to elect a leader"
+        often = "less" if row.verdict == "lower" else "more"
+        chance = "" if row.verdict in ("lower", "higher") else ", which may still be chance"
+        return f"{other.path} {what} {often} often than {self.first.path}: {counts}{chance}."
 
     def _speed(self, other: Measured) -> str:
         """Return sentences on how much slower or faster the elections in another file are."""
-        median, p99 = self.main_row(other), other.row("p99")
+        median, p99 = (
+            self.main_row(other),
+            None if other.row("failover_ms.p50") else other.row("p99"),
+        )
         if median is not None and self.are_stalls:
             return self._stability(other, median)
         if median is not None and median.reference == 0:
@@ -195,25 +238,29 @@ class FilesReport(Report):
         if row.verdict in ("lower", "higher"):
             often = "more" if row.verdict == "higher" else "less"
             return (
-                f"Stalls cost the leadership {often} often in {other.path} than in "
-                f"{self.first.path}: {shares}."
+                f"{self.noun.capitalize()}s cost the leadership {often} often in {other.path} "
+                f"than in {self.first.path}: {shares}."
             )
         start = (
             "The result is undecided" if row.verdict == "undecided" else "There is no difference"
         )
         return (
-            f"{start} for the stalls that cost the leadership in {other.path} and in "
+            f"{start} for the {self.noun}s that cost the leadership in {other.path} and in "
             f"{self.first.path}: {shares}."
         )
 
     def _advice(self, other: Measured) -> list[str]:
         """Return notes on whether more elections are needed, and on how to read the table."""
         median, p99 = self.main_row(other), other.row("p99")
+        has_finding = self.late_row(other) or any(x.verdict == "higher" for x in other.setbacks)
         texts = ["There are too few elections to tell."]
-        if median is not None and median.verdict != "undecided":
+        if median is not None and (median.verdict != "undecided" or has_finding):
             texts = []
         elif median is not None and median.more_trials is not None:
-            more, noun = rounded(median.more_trials), "stalls" if self.are_stalls else "elections"
+            more, noun = (
+                rounded(median.more_trials),
+                f"{self.noun}s" if self.are_stalls else "elections",
+            )
             texts = [f"About {more:,} more {noun} {self.each} would settle it."]
         elif (
             median is not None
@@ -228,7 +275,13 @@ class FilesReport(Report):
             texts = [f"These samples would probably have shown {size}."]
         mean = other.row("mean")
         is_open = median is not None and median.verdict == "undecided"
-        if is_open and mean and mean.ratio and mean.verdict in ("lower", "higher"):
+        if (
+            is_open
+            and not (has_finding or other.setbacks)
+            and mean
+            and mean.ratio
+            and mean.verdict in ("lower", "higher")
+        ):
             # Mention the mean, because `raftfast check` tests it as well as the median.
             texts.insert(0, f"Measured by the mean, it is {_slower(mean.ratio)}{_range(mean)}.")
         if self.are_means:
@@ -250,12 +303,36 @@ class VariantsReport(FilesReport):
 
     each = "of each variant"
 
-    def __init__(self, compared: Compared, variants: Sequence[Failovers], is_partial: bool) -> None:
+    def __init__(
+        self,
+        compared: Compared,
+        variants: Sequence[Failovers],
+        is_partial: bool,
+        verdict: Verdict | None = None,
+    ) -> None:
         super().__init__(compared)
         self.variants, self.is_partial = variants, is_partial
+        self.verdict = verdict
+
+    def _gate(self) -> list[Item]:
+        if self.verdict is None:
+            return []
+        if not (breaches := self.verdict.breaches):
+            return [
+                Strong(f"The check passed: no variant is clearly worse than {self.first.path}.")
+            ]
+        found = joined(defects(breaches) or ["elections take longer"])
+        has_names = len(self.others) > 1
+        lines = [f"- {x.scenario}: {x}" if has_names else f"- {x}" for x in breaches]
+        return [Strong(f"The check failed: {found}."), *lines]
 
     def json(self) -> dict[str, Any]:
-        partly = {"interrupted": True} if self.is_partial else {}
+        partly: dict[str, Any] = {"interrupted": True} if self.is_partial else {}
+        if self.verdict is not None:
+            partly |= {
+                "passed": self.verdict.passed,
+                "breaches": [*map(str, self.verdict.breaches)],
+            }
         return {**super().json(), "variants": [x.summary() for x in self.variants], **partly}
 
     def _sizes(self) -> str:
@@ -269,10 +346,15 @@ class VariantsReport(FilesReport):
             yield "The measurement was interrupted."
 
 
-def _order(row: Comparison) -> tuple[bool, float, bool]:
+def _order(row: Comparison) -> tuple[bool, str, float, bool]:
     """Return the position of a metric in the table: percentiles, other times, and then shares."""
-    metric = Metric.of(row.metric)
-    return metric.is_share, metric.quantile or 1.0, row.metric == CENSORED
+    metric = Metric.of(row.metric).like_election
+    return (
+        metric.is_share,
+        further_column(row.metric),
+        metric.quantile or 1.0,
+        row.metric == CENSORED,
+    )
 
 
 def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
@@ -309,7 +391,8 @@ def _places(*times_ms: float | None) -> int:
 
 
 def _change(row: Comparison) -> list[str]:
-    name = _RATES.get(row.metric) or CodeText(Metric.of(row.metric).statistic)
+    short = row.metric.removeprefix("election_ms.").removeprefix("rate.").replace("_ms.", " ")
+    name = _RATES.get(row.metric) or CodeText(short)
     return [name, *change_cells(row)]
 
 

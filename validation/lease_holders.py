@@ -31,8 +31,10 @@ from pathlib import Path
 from typing import Any
 
 from raftfast.harness.cluster import RealCluster
+from raftfast.harness.faults import Injector
 from raftfast.harness.processes import ProcessGroups, send
 from raftfast.harness.system import System
+from raftfast.readers.method import Method
 
 MEMBERS = range(1, 4)
 PORTS: dict[int, int] = {}
@@ -187,15 +189,14 @@ def restart_all(cluster: RealCluster) -> float:
         cluster.sleep(1)  # A wrapper script may end before the server does.
         server.kill()
         cluster.start(i)
-        cluster.restore()
+        cluster.await_all()
         cluster.sleep(1)
     return 1000 * (cluster.elected_s - began_s)
 
 
 def crash(cluster: RealCluster) -> tuple[float, float]:
     """Kill and restart the leader. Returns the ms until the next leader, and the Unix time."""
-    row = cluster.crash("kill")
-    cluster.restore()
+    row = Injector(cluster).trial()
     return row.election_ms, row.at_s
 
 
@@ -223,9 +224,11 @@ def measure(folder: Path, processes: ProcessGroups, options: argparse.Namespace)
     """Run the cluster, and write a line for each crash and each restart of all members."""
     # PD renews its lease after a third of the lease's time.
     variables = {**tables(options)["settings"], "settle_s": (0, PD_LEASE_S / 3)}
-    cluster = RealCluster(System.load("etcd", variables), len(MEMBERS), processes, "etcd")
-    cluster.restore()
-    PORTS.update({i: cluster.ports[i, "port.client"] for i in MEMBERS})
+    method = Method(servers=len(MEMBERS), fault="kill")
+    cluster = RealCluster(System.load("etcd", variables), method, processes, "etcd")
+    cluster.boot(stagger_s=0.5)
+    cluster.await_all()
+    PORTS.update({i: cluster.network.port(i, "port.client") for i in MEMBERS})
     log: list[tuple[float, str, str]] = []
     if options.lease == "kubernetes":
         for number in range(options.contenders):

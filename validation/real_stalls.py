@@ -21,25 +21,18 @@ import shutil
 import signal
 import threading
 import time
-import urllib.request
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import mean
 
 import numpy as np
-from real_etcd import (
-    CLIENT_PORT,
-    SERVERS,
-    Cluster,
-    Server,
-    enter_namespaces,
-    folder_for_servers,
-)
+from real_etcd import SERVERS, Cluster, Server
 
 import raftfast
 from raftfast._util.units import DAY_MS, MONTH_DAYS
 from raftfast.clusters.cluster_data import ClusterData
 from raftfast.clusters.cluster_files import read_cluster
+from raftfast.harness.processes import ProcessGroups
 from raftfast.runs.long_run.stalls import of_scenario
 from raftfast.runs.long_run.trials import LongTrials
 
@@ -146,9 +139,7 @@ def save_data(cluster: Cluster, folder: Path) -> float:
     rates = []
     for server in cluster.servers:
         shutil.copy(server.log, folder / f"{server.name}.log")
-        address = f"http://{server.address}:{CLIENT_PORT}/metrics"
-        with urllib.request.urlopen(address, timeout=10) as page:
-            metrics = page.read().decode()
+        metrics = server.request("/metrics", limit_s=10).decode()
         (folder / f"{server.name}.metrics.txt").write_text(metrics)
         values = dict(line.rsplit(" ", 1) for line in metrics.splitlines() if line[0] != "#")
         uptime_s = time.time() - float(values["process_start_time_seconds"])
@@ -168,16 +159,15 @@ def main() -> None:
     add("--seed", type=int, default=1, help="of the stalls (%(default)s)")
     add("--save", type=Path, help="write logs, metrics and the stalls to this new folder")
     options = parser.parse_args()
-    enter_namespaces()
 
     timeouts = [int(ms) for ms in options.timeouts_ms.split(",")]
     low_ms, high_ms = map(float, options.stall_ms.split(".."))
     law = (options.every_s, (low_ms / 1000, high_ms / 1000))
     seconds = 60 * options.minutes
     done: dict[int, tuple[list[Pause], int]] = {}
-    with folder_for_servers() as folder:
+    with contextlib.closing(ProcessGroups()) as processes:
         clusters = [
-            Cluster(i, folder, (ms // HEARTBEATS, ms), WRITES_PER_S, options.seed)
+            Cluster(i, processes, (ms // HEARTBEATS, ms), WRITES_PER_S, options.seed)
             for i, ms in enumerate(timeouts)
         ]
 
@@ -194,7 +184,7 @@ def main() -> None:
             thread.start()
         for thread in threads:
             thread.join()
-        results = options.save or folder / "results"
+        results = options.save or processes.folder / "results"
         fsyncs_per_s = {}
         for cluster, ms in zip(clusters, timeouts, strict=True):
             fsyncs_per_s[ms] = save_data(cluster, results / str(ms))

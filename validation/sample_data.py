@@ -19,12 +19,15 @@ import re
 import signal
 import time
 from bisect import bisect_right
+from contextlib import closing
 from datetime import UTC, datetime
 from itertools import accumulate
 from pathlib import Path
 
-from real_etcd import Cluster, enter_namespaces, folder_for_servers
+from real_etcd import Cluster
 from real_stalls import save_data
+
+from raftfast.harness.processes import ProcessGroups
 
 DAYS = 30
 PAUSES = 40
@@ -111,9 +114,9 @@ def main() -> None:
     )
     parser.add_argument("folder", type=Path, help="the files in it are replaced")
     folder: Path = parser.parse_args().folder
-    enter_namespaces()
-    with folder_for_servers() as work:
-        cluster = Cluster(0, work, TIMEOUTS, WRITES_PER_S, seed=2)
+    with closing(ProcessGroups()) as processes:
+        work = processes.folder
+        cluster = Cluster(0, processes, TIMEOUTS, WRITES_PER_S, seed=2)
         cluster.leader()
         time.sleep(UNDISTURBED_S)
         save_data(cluster, work / "undisturbed")

@@ -21,6 +21,7 @@ from ..comparisons.elections import (
     Elections,
     election_difference,
     election_estimate,
+    further_column,
     is_known,
     is_measured,
 )
@@ -230,7 +231,10 @@ def trends(
         limits = for_measured(checklist.measured, *runs.values()) if checklist else ()
         chosen = [*dict.fromkeys(metrics or [x.metric for x in limits] or _OF_MEASURED)]
         known = [x for x in chosen if is_measured(x) and is_known(x, *runs.values())]
-        all_trends += _of_measured(part_name(name), runs, known)
+        for column in dict.fromkeys(map(further_column, known)):
+            own = {i: x._replace(sample=x.columns.get(column, x.sample)) for i, x in runs.items()}
+            of_column = [x for x in known if further_column(x) == column]
+            all_trends += _of_measured(part_name(name), own, of_column)
     return all_trends
 
 
@@ -328,7 +332,8 @@ def _of_measured(
 
     # All time metrics share the same steps. Steps show most clearly in the fastest elections, so
     # search those first. Then search the overall mean for any remaining steps.
-    timed = [i for i in versions if runs[i].sample.seen and not runs[i].are_stalls]
+    has_times = any(Metric.of(metric).is_time for metric in metrics)
+    timed = [i for i in versions if has_times and runs[i].sample.seen]
     # With few runs, the correction for the possible places of a step has no slack.
     caution = min(1.0, max(0.25, len(versions) / 30))
     places: list[int] = []

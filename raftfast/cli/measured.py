@@ -13,14 +13,21 @@ import click
 import numpy as np
 
 from .._util.files import is_special
+from .._util.toml import inline
 from .._util.units import MS_MAX, TIMES_MS
 from ..comparisons.elections import Elections, compare_benchmarks, joined_elections, read_files
-from ..comparisons.measured import compare_measured, single_times
-from ..comparisons.misfit import DELAY, delayed, explain
+from ..comparisons.measured import (
+    compare_changes,
+    compare_measured,
+    experiment_keys,
+    simulated_ms,
+    single_times,
+)
+from ..comparisons.misfit import DELAY, explain
 from ..comparisons.verdicts import SIGNIFICANT
 from ..errors import InputError
 from ..output.reports.benchmarks import BenchmarksReport
-from ..output.reports.fit import Fit, FitReport
+from ..output.reports.fit import ChangesReport, Fit, FitReport
 from ..output.reports.measured import FilesReport
 from ..readers.elections import ElectionTimes, default_name
 from ..readers.method import Method
@@ -135,19 +142,26 @@ def compare_with_measured(
     sides = variants(words, common, axes) if axes else sides_of(words, common)
     measured = [part for path in paths for part in _with_time(path)]
     results: dict[Variant, Result] = {}
-    fits = []
+    fits, shares = [], []
+    if len({method.stall_ms is None for *_, method in measured}) > 1:
+        raise InputError("only some files have stalls; compare them separately", key="--measured")
     for path, times, method in measured:
         by_scenario = []
         for side in (_as_measured(side, method) for side in sides):
             if side not in results:
-                results[side] = _simulate(side, settings)
+                results[side] = _simulate(side, method, settings)
+            if method.stall_ms:
+                shares.append((path, side.name, compare_changes(times, results[side])))
+                continue
             result, limit_ms = results[side], results[side].scenario.stop.limit_ms
-            fit = compare_measured(times, delayed(result, delay_ms), limit_ms=limit_ms)
+            fit = compare_measured(times, simulated_ms(result, method, delay_ms), limit_ms=limit_ms)
             by_scenario.append((side.name, result, fit))
+        if method.stall_ms:
+            continue
         by_scenario.sort(key=lambda fit: fit[2].statistic)
         _, result, fit = by_scenario[0]
         medians = fit.quantiles[1].measured, fit.quantiles[1].simulated
-        if fit.p >= SIGNIFICANT or None in medians:
+        if fit.p >= SIGNIFICANT or None in medians or result.scenario.stop.on == "duration":
             fits.append(Fit(path, by_scenario))
             continue
         with reporting(0, "kinds of change") as progress:
@@ -156,8 +170,8 @@ def compare_with_measured(
                 jobs=settings.jobs, progress=progress,
             )  # fmt: skip
         fits.append(Fit(path, by_scenario, explanation, was_searched=True))
-    best = fits[0].fits[0][1]
-    show(FitReport(fits), best.trials, best.seed)
+    best = fits[0].fits[0][1] if fits else next(iter(results.values()))
+    show(FitReport(fits) if fits else ChangesReport(shares), best.trials, best.seed)
     unsafe = [(side, result) for side, result in results.items() if result.violations]
     for side, result in unsafe:
         report_violations(result, side.source)
@@ -180,7 +194,7 @@ def _without_delay(common: ScenarioSource) -> tuple[ScenarioSource, float]:
 
 
 def _as_measured(side: Variant, method: Method) -> Variant:
-    """Give a scenario the size and the start that a file states, unless the user chose others."""
+    """Give a scenario the experiment that a file states, except for the keys that the user set."""
     scenario, source = side.load(), side.source
     if method.servers not in (None, scenario.cluster.nodes):
         if scenario.is_given("cluster.nodes"):
@@ -192,10 +206,18 @@ def _as_measured(side: Variant, method: Method) -> Variant:
             source = replace(
                 source, overrides=(f"cluster.nodes={method.servers}", *source.overrides)
             )
-    if method.fault and source.builtin is None and not scenario.is_given("scenario.kind"):
-        kind = "cold-start" if method.fault == "start" else "leader-crash"
-        if scenario.scenario.kind != kind:
-            source = replace(source, overrides=(f"scenario.kind={kind}", *source.overrides))
+    has_own_fault = source.builtin is not None or scenario.is_given("scenario.kind")
+    keys = experiment_keys(method)
+    if has_own_fault and "scenario.event" in keys:
+        problem = f"has a scenario of its own; remove it to simulate the fault {method.fault}"
+        raise InputError(f"{side.name} {problem}", key="--measured")
+    if has_own_fault or keys.get("scenario.kind") == scenario.scenario.kind:
+        keys.pop("scenario.kind", None)
+    for key, value in keys.items():
+        if scenario.is_given(key):
+            advise(f"{side.name} sets {key}, so the value of the measurement is not used")
+        else:
+            source = replace(source, overrides=(f"{key}={inline(value)}", *source.overrides))
     if method.fault != "start" and source.load(warns=False).scenario.kind == "cold-start":
         advise(f"{side.name} is a cold start; to simulate a failover, add --scenario leader-crash")
     return replace(side, source=source)
@@ -221,9 +243,9 @@ def _with_time(path: str) -> list[tuple[str, Floats, Method]]:
     return measured
 
 
-def _simulate(side: Variant, settings: RunOptions) -> Result:
+def _simulate(side: Variant, method: Method, settings: RunOptions) -> Result:
     scenario = side.load()
-    if scenario.stop.on == "duration":
+    if scenario.stop.on == "duration" and "scenario.event" not in experiment_keys(method):
         problem = "needs a scenario that ends with a failover, such as --scenario leader-crash"
         raise InputError(problem, key="--measured")
     need_samples(settings.trials or scenario.trials, settings.jobs)

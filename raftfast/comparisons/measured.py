@@ -13,10 +13,16 @@ import numpy as np
 from .._util.array_types import Floats
 from ..errors import InputError
 from ..readers.elections import ElectionTimes, default_name
-from ..statistics.differences import Ends
+from ..readers.method import UNSTATED, Method
+from ..runs.result import Result
+from ..statistics.differences import Difference, Ends
 from ..statistics.intervals import PERCENTILES
 from ..statistics.quantiles import Sample, quantile_difference
-from .elections import QUANTILES, read_files
+from .elections import CHANGES, QUANTILES, election_difference, elections, read_files
+from .misfit import delayed
+
+_SETTLED_MS, _WATCHED_MS = (5000, 7000), 60_000
+"""When a simulated fault begins, and the least time for which the cluster is watched afterwards."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,9 +82,9 @@ def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Fl
         raise InputError(
             f"{path}: no election has a time" + (f" in {name}" if name else ""), key=key
         )
-    if series[name].stalls_ms:
-        problem = "has stalls, but only failovers can be compared with a scenario"
-        raise InputError(f"{path}: {problem}; measure without --stall-ms", key=key)
+    if series[name].method.stall_ms == UNSTATED:
+        problem = "has stalls, but not the comment lines that say how to simulate them"
+        raise InputError(f"{path}: {problem}; use the whole file of `raftfast measure`", key=key)
     if series[name].are_means:
         problem = "has means of several iterations, which vary less than single elections"
         raise InputError(f"{path}: {problem}; measure one iteration in each run", key=key)
@@ -88,6 +94,51 @@ def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Fl
 def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) -> Floats:
     """Read a file and return its `single_times`. The options are passed to `read_files`."""
     return single_times(str(path), key, read_files([str(path)], key, **options)[str(path)])
+
+
+def experiment_keys(method: Method) -> dict[str, Any]:
+    """Return the scenario keys that repeat the network and the fault of a measurement."""
+    keys: dict[str, Any] = {"network.loss": method.loss} if method.loss else {}
+    if method.latency_ms:
+        keys |= {"network.latency_ms": _uniform(*method.latency_ms), "network.ordered": True}
+    if not method.stall_ms and method.fault not in ("isolate", "outage"):
+        kind = "cold-start" if method.fault == "start" else "leader-crash"
+        return keys | {"scenario.kind": kind} if method.fault else keys
+    victim = 0 if method.stalls_leader or method.fault == "isolate" else 1
+    action = {"kill": "crash", "freeze": "crash", "pause": "pause"}.get(method.fault, "isolate")
+    everyone = [*range(method.servers or 3)]
+    event: dict[str, Any] = {"do": action, "who": everyone if method.fault == "outage" else victim}
+    if method.fault == "cut":
+        event = {"do": "block", "from": 0, "to": victim}
+    lengths_ms = method.stall_ms or (method.for_ms, method.for_ms)
+    if method.fault != "isolate":
+        event["for_ms"] = _uniform(*lengths_ms)
+    return keys | {
+        "scenario.kind": "steady", "cluster.leader": 0,
+        "scenario.event": [event | {"at_ms": [*_SETTLED_MS]}],
+        "stop.duration_ms": _SETTLED_MS[1] + 2 * lengths_ms[1] + _WATCHED_MS,
+    }  # fmt: skip
+
+
+def _uniform(low: float, high: float) -> object:
+    return low if low == high else {"uniform": [low, high]}
+
+
+def simulated_ms(result: Result, method: Method, delay_ms: float = 0.0) -> Floats:
+    """Return the times that `measure` would have recorded in a run with `experiment_keys`."""
+    if result.scenario.stop.on != "duration":
+        return delayed(result, delay_ms)
+    repair_ms = method.for_ms if method.fault == "outage" else 0.0
+    times_ms = np.maximum(result.samples["longest_outage_ms"] - repair_ms + delay_ms, 0.0)
+    return np.where(result.samples["leader_changes"] > 0, times_ms, np.nan)
+
+
+def compare_changes(outcomes: Floats, result: Result) -> Difference:
+    """Compare the share of measured faults that cost the leadership with the simulated share."""
+    sides = elections(result.samples["leader_changes"]), elections(outcomes)
+    difference = election_difference(CHANGES, *sides)
+    assert difference is not None
+    return difference
 
 
 def compare_measured(

@@ -91,9 +91,11 @@ class Injector:
             self._watch_return(length_s)
         # An election that began in the last moment of a stall may need a second round.
         watch_s = 2 * self._usual_s() if self.method.stalls_leader else self._patience_s()
-        cluster.wait(lambda: history.leader is not old, watch_s)
-        if history.leader is not old or history.given_up_s(old) < math.inf:
+        if history.leader is old:
+            self._has_change(watch_s)
+        if history.given_up_s(old) < math.inf and not self.method.stalls_leader:
             cluster.wait(lambda: history.leader is not old, self.system.limit_s)
+        if history.leader is not old:
             self._await_lasting()
             if victim == old.server != cluster.leader and not old.follows_s:
                 history.joined.discard(victim)

@@ -122,7 +122,8 @@ class ClusterHistory:
         """Return when a leader matched `follows` more often than healthy leaders do, or inf."""
         # The first leader may also have reported that it had joined, so prefer the later leaders.
         echoes = max(self._echoes[1:] or self._echoes or [0])
-        return min(claim.follows_s[echoes:], default=math.inf)
+        # If healthy leaders match `follows` again and again, another match shows nothing.
+        return min(claim.follows_s[echoes:], default=math.inf) if echoes < 2 else math.inf
 
     def lasting(self, claims: list[Claim]) -> Claim:
         """Return the first of some consecutive claims that is not void."""
@@ -220,9 +221,8 @@ def _outcome(
     row = Failover(math.inf, old.server if old else None, failover_ms=math.inf)
     if method.stall_ms is not None and old:
         row = row._replace(stall_ms=since_ms(episode.repaired_s))
-        # The leader's lines after a forced election say nothing about the stall.
-        end_s = history.episodes[-1].act.at_s if episode is not history.episodes[-1] else math.inf
-        if not claims and history.given_up_s(old) >= end_s:
+        # After a stall of the leader, the forced election shows whether the cluster is stuck.
+        if not claims and (method.stalls_leader or history.given_up_s(old) == math.inf):
             return row._replace(election_ms=None, failover_ms=None, new_leader=old.server)
         row = row._replace(leader_changed=True)
     if not claims:

@@ -84,7 +84,7 @@ class SwitchedNetwork:
             self.process = subprocess.Popen(
                 [unshare, "--map-current-user", "--keep-caps", sys.executable, "-I", "-S",
                  switch.__file__, json.dumps([size, latency_ms or (0, 0), loss])],
-                stdin=theirs, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
+                stdin=theirs.fileno(), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
                 env={**os.environ, "PATH": search_path()}, start_new_session=True,
             )  # fmt: skip
         try:

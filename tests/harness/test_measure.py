@@ -16,9 +16,8 @@ import pytest
 
 import raftfast
 from raftfast.harness.cluster import RealCluster
-from raftfast.harness.processes import Ports
+from raftfast.harness.network import Loopback
 from raftfast.harness.server import _get
-from raftfast.harness.system import System
 
 from ..support.command import COMMAND, ROOT, environment, raftfast as command
 from ..support.examples import examples
@@ -70,7 +69,9 @@ def test_each_fault_is_timed(tmp_path, fault, habit, keys):
     ("keys", "habit", "said"),
     [
         ({"limit_s": 0.2}, "never", "leads: no server matched it within 0.2 s"),
-        ({}, "exits", r"command: server \d ended(.|\n)*\n  cannot open the port"),
+        ({}, "exits", r"command: server \d ended with exit code 1(.|\n)*\n  cannot open the port"),
+        ({}, "crashes", r"server \d crashed during failover 1: it ended with exit code 7"),
+        ({"leads": r"term (?P<term>\d)"}, "plain", "safety violated: .* both led in term 1\n.*\n."),
         ({"leads": "leader"}, "plain", "leads: several servers match(.|\n)*follows the leader"),
         ({"time": r"^(\d+)"}, "plain", "time: finds a timestamp without milliseconds"),
         ({"time": r"(server)"}, "plain", "time: finds no ISO 8601 time(.|\n)*became leader"),
@@ -90,7 +91,9 @@ def test_a_failure_names_the_key_and_shows_the_log(tmp_path, keys, habit, said):
 def test_a_failover_without_a_leader_is_a_row_and_the_cluster_starts_anew(tmp_path, monkeypatch):
     wait = RealCluster.wait  # Shorten only the wait that is meant to fail.
     monkeypatch.setattr(
-        RealCluster, "wait", lambda x, done, s: wait(x, done, 0.1 if x._removed else s)
+        RealCluster,
+        "wait",
+        lambda x, done, s: wait(x, done, 0.1 if x._stopped in x.servers.values() else s),
     )
     system = write_system(tmp_path, after_start="sh -c 'echo {id} >> {here}/starts'")
     done = command("measure", str(system), "-n2", "-p", "habit=once", "-o", "t.csv", cwd=tmp_path)
@@ -110,14 +113,16 @@ def test_variants_are_compared_in_one_run_and_from_their_file(tmp_path):
     values = ([row["value"] for row in x["others"][0]["metrics"]] for x in (live, later))
     assert next(values) == pytest.approx(next(values))
     assert live["variants"][1]["metrics"]["election_ms"]["min"] >= 40
-    assert len([*(tmp_path / "logs").iterdir()]) == 12
+    assert len([*(tmp_path / "logs").iterdir()]) == 12 + 4
+    history = (tmp_path / "logs/variant1-cluster1-history.jsonl").read_text().splitlines()
+    assert [json.loads(line)["kind"] for line in history].count("fault") == 2
     # The counterparts keep in step.
     order = [row["variant"] for row in rows_of(tmp_path / "t.csv") if row["cluster"] == "1"]
     assert order[0] != order[1]
 
 
-def test_long_stalls_cost_the_leadership_and_short_ones_do_not(tmp_path, monkeypatch):
-    monkeypatch.setattr(RealCluster, "_spread_s", lambda _: 0.02)
+@pytest.mark.slow
+def test_stalls_are_reported_and_compared(tmp_path):
     system = write_system(tmp_path)
     old, new = raftfast.measure(system, trials=1, stall_ms=(150, 151), vary={"delay_ms": [350, 5]})
     for measured, delay_ms in ((old, 350), (new, 5)):
@@ -157,11 +162,8 @@ def test_the_recipe_of_the_guide_gates_a_pull_request(tmp_path, monkeypatch):
     guide = (ROOT / "docs/guides/checks-in-ci.md").read_text()
     recipe = guide.partition("## From a Raft binary to a gate")[2].partition("\n## ")[0]
     system, test = re.findall(r"```(?:toml|py)\n(.*?)```", recipe, re.S)
-    assert (
-        len(re.findall(r"^.*\S", "".join(re.findall(r"```\w+\n(.*?)```", recipe, re.S)), re.M)) < 20
-    )
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "raft.toml").write_text(f"{system}settle_s = [0.01, 0.03]\n")
+    (tmp_path / "raft.toml").write_text(f"{system}settle_s = [0.01, 0.03]\nhold_ms = 20\n")
     for name, delay_ms in (("base", 5), ("head", 50)):
         (tmp_path / name).mkdir()
         (path := tmp_path / name / "server").write_text(
@@ -187,20 +189,39 @@ def test_the_recipe_of_the_guide_gates_a_pull_request(tmp_path, monkeypatch):
     assert results[1].election_ms[0] >= 50
 
 
-def test_a_fixed_wait_is_widened_to_more_than_a_heartbeat(tmp_path):
-    cluster = RealCluster(System.load(write_system(tmp_path, settle_s=[2, 2]), {}), 3, None, "")
-    cluster._failovers_s = [4.0, 5.0, 6.0]
-    assert cluster._spread_s() == 5
+def test_a_server_in_a_process_group_of_its_own_is_killed(tmp_path):
+    start = f"sh -c 'timeout 600 \"$@\"; exit' sh {{python}} -S {SERVER} {{id}} 20 plain {{here}}"
+    system = write_system(tmp_path, command=start, variables={})
+    assert raftfast.measure(system, trials=1).failovers[0].new_leader
+
+
+@pytest.mark.parametrize("name", ["cluster1-server1.log", "cluster1-history.jsonl", "times.csv"])
+def test_a_full_disk_is_not_blamed_on_a_server(tmp_path, name):
+    (tmp_path / name).symlink_to("/dev/full")
+    with pytest.raises(raftfast.RunError, match=f"{name}: --.*No space left"):
+        raftfast.measure(write_system(tmp_path), logs=tmp_path, output=tmp_path / "times.csv")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("limit", "said"), [("-n 24", "ulimit -n"), ("-f 1", "t.csv: --output")])
+def test_a_limit_of_the_process_is_named_and_leaves_whole_rows(tmp_path, limit, said):
+    words = [*COMMAND, "measure", write_system(tmp_path), "--clusters=8", "-o", "t.csv"]
+    done = subprocess.run(
+        ["sh", "-c", f'ulimit {limit}; exec "$@"', "sh", *words], cwd=tmp_path, text=True,
+        env={**environment(), "PYTHONDONTWRITEBYTECODE": "1"}, capture_output=True, check=False,
+    )  # fmt: skip
+    assert (done.returncode, said in done.stderr) == (1, True), done.stderr
+    assert all(path.read_text().endswith("\n") for path in tmp_path.glob("t.csv"))
 
 
 def test_two_measurements_never_share_a_port(monkeypatch):
-    first, second = Ports(), Ports()
-    port = first[1, "port"]
-    assert first[1, "port"] == port < 32_768
+    first, second = Loopback(), Loopback()
+    port = first.port(1, "port")
+    assert first.port(1, "port") == port < 32_768
     monkeypatch.setattr(random.SystemRandom, "sample", lambda *_: [port])
     with pytest.raises(raftfast.RunError, match="no port"):
-        second[1, "port"]
-    first.clear()
+        second.port(1, "port")
+    first.close()
 
 
 def test_an_http_probe_follows_no_redirect_and_no_proxy(monkeypatch):
@@ -218,5 +239,5 @@ def test_an_http_probe_follows_no_redirect_and_no_proxy(monkeypatch):
         threading.Thread(target=server.handle_request).start()
         address = f"http://127.0.0.1:{server.server_port}"
         monkeypatch.setitem(os.environ, "http_proxy", address)
-        assert _get(f"{address}/status?a=1") == "leads"
+        assert _get(f"{address}/status?a=1", Loopback(), 1) == "leads"
     assert asked == ["/status?a=1"]

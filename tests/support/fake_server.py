@@ -48,7 +48,9 @@ while True:
     elif time.monotonic() - missing_s >= delay_s and habit != ("once" if leader else "never"):
         fcntl.flock(shared, fcntl.LOCK_EX)
         if int(os.pread(shared, 20, 0) or 0) == leader:
-            say(f"server {number} became leader")
+            if leader and habit == "crashes":
+                os._exit(7)
+            say(f"server {number} became leader in term 1")
             os.pwrite(shared, b"%20d" % os.getpid(), 0)
         fcntl.flock(shared, fcntl.LOCK_UN)
     known = leader

@@ -49,12 +49,16 @@ _FAULTS = {
 
 def defects(breaches: Sequence[CheckResult]) -> list[str]:
     """Name what the breaches show, worst first, unless that is only a slower election."""
-    risen = {x.metric for x in breaches if (x.value or 0) > (x.reference or 0)}
-    found = [words for metric, words in _DEFECTS.items() if metric in risen]
-    # Each time includes the earlier times, so only the earliest one that rose is a finding.
-    columns = {further_column(metric) for metric in risen - _DEFECTS.keys()}
-    delays = [words for name, words in _DELAYS.items() if name in columns and "" not in columns]
-    return found + delays[:1]
+    rises = {x.metric: (x.value or 0) - (x.reference or 0) for x in breaches}
+    found = [words for metric, words in _DEFECTS.items() if rises.get(metric, 0) > 0]
+    earlier_ms = 0.0
+    for column in ("election_ms", *_DELAYS):
+        rise_ms = max([0.0, *(rise for name, rise in rises.items() if name.startswith(column))])
+        # Each time includes the earlier times, so it is a finding only if it rose much further.
+        if column in _DELAYS and rise_ms > 2 * earlier_ms:
+            found.append(_DELAYS[column])
+        earlier_ms = max(earlier_ms, rise_ms)
+    return found
 
 
 def noun_of(method: Method) -> str:

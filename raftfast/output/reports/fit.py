@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from ...comparisons.measured import MeasuredComparison, MeasuredQuantile
     from ...comparisons.misfit import Explanation
     from ...runs.result import Result
+    from ...statistics.differences import Difference
 
 _QUANTILE = (
     "quantile", "measured", "measured_low", "measured_high", "simulated", "simulated_low",
@@ -129,6 +130,32 @@ class FitReport(Report):
         if len(self.fits) == 1:
             return _QUANTILE, self.fits[0].rows()
         return ("file", *_QUANTILE), [[fit.path, *row] for fit in self.fits for row in fit.rows()]
+
+
+@dataclass
+class ChangesReport(Report):
+    """Shows how often a fault cost the leadership, for each measured file and each scenario."""
+
+    shares: Sequence[tuple[str, str, Difference]]
+
+    def document(self, width: int | None = None) -> Document:
+        findings = [
+            Strong(
+                f"The fault cost the leadership in {100 * (x.value or 0):.0f} % of the rows of "
+                f"{path}, and in {100 * (x.reference or 0):.0f} % of the trials of {name}. The "
+                f"shares {'differ' if x.p < SIGNIFICANT else 'do not differ'} clearly."
+            )
+            for path, name, x in self.shares
+        ]
+        return Document([*([finding] for finding in findings), self.repeat()])
+
+    def json(self) -> object:
+        header, rows = self.csv()
+        return [dict(zip(header, row, strict=True)) for row in rows]
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        rows = [[path, name, x.value, x.reference, x.p] for path, name, x in self.shares]
+        return ("measured_file", "scenario", "measured", "simulated", "p"), rows
 
 
 def _p(compared: MeasuredComparison) -> str:

@@ -187,7 +187,9 @@ class FilesReport(Report):
         )
         if worse and main and main.ratio and main.verdict != "higher" and not self.are_stalls:
             then, now, *_ = change_cells(main)
-            return " ".join([*worse, *cured, f"{main.metric} is {now} ms against {then} ms."])
+            has_middle = 2 * other.without_leader < other.sample.size
+            middle = [f"{main.metric} is {now} ms against {then} ms."] if has_middle else []
+            return " ".join([*worse, *cured, *middle])
         return " ".join([*worse, *cured, self._speed(other)])
 
     def late_row(self, other: Measured) -> Comparison | None:

@@ -1,0 +1,159 @@
+"""`compare`, `check` and `measure --check` judge every column, wherever the rows come from."""
+
+from __future__ import annotations
+
+import json
+import math
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast.comparisons.failovers import Failover, Failovers
+from raftfast.harness.api import is_decided
+from raftfast.harness.times_file import writing
+from raftfast.readers.method import Method
+
+from ..support.command import raftfast as command
+
+pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def variant(name, base_ms=300, method=(), **cells):
+    """Return twenty rows, and write them to NAME.csv."""
+    rows = (
+        Failover(ms, failover_ms=ms, followed_ms=ms + 1)._replace(**cells)
+        for ms in range(base_ms, base_ms + 20)
+    )
+    method = Method(**{"servers": 3, "fault": "kill", "hold_ms": 250.0, **dict(method)})
+    measured = Failovers(name, "raft", method, 5, None, (*rows,))
+    with writing(f"{name}.csv", [measured]) as record:
+        for row in measured.failovers:
+            record(0, row)
+    return measured
+
+
+def said(*words):
+    done = command(*words)
+    return done.returncode, " ".join(done.stdout.split())
+
+
+@pytest.mark.parametrize(
+    ("cells", "metric", "words"),
+    [({"unplanned": 2}, "rate.unplanned", "unplanned elections"),
+     ({"restarts": 1}, "rate.restarts", "forced restarts"),
+     ({"rivals": ("a", "b")}, "rate.rivals", "two leaders"),
+     ({"failover_ms": 1200}, "failover_ms.p50", "leader that lasts"),
+     ({"followed_ms": 1200}, "followed_ms.p50", "follow a new leader too late")],
+)  # fmt: skip
+def test_a_faster_build_with_a_defect_fails_and_is_not_called_faster(
+    monkeypatch, cells, metric, words
+):
+    old, same, new = variant("old"), variant("same"), variant("new", 200, **cells)
+    raftfast.check(measured="old.csv", save="old.json")
+    for against in (old, "old.csv", "old.json"):
+        assert raftfast.check(measured=same, against=against)
+        for measured in (new, "new.csv"):
+            assert metric in [
+                x.metric for x in raftfast.check(measured=measured, against=against).breaches
+            ]
+    assert raftfast.check(measured=new, against=old, thresholds={metric: "off"})
+    assert raftfast.compare(old, new).pairs[0].rows[0].metric == metric
+    assert is_decided([old, new], 0.01)
+    assert "faster" not in said("compare", "old.csv", "new.csv")[1]
+    monkeypatch.setattr("raftfast.harness.api.measure", lambda *_, **__: (old, same, new))
+    for line in ("check --measured new.csv --against old.csv", "measure a b c --check"):
+        code, text = said(*line.split())
+        assert (code, words in text) == (3, True), text
+    assert said("measure", "a", "b", "c")[0] == 0
+
+
+def test_leaderless_failovers_lead_the_verdict_even_if_they_may_be_chance():
+    old, new = variant("old"), variant("new", 200)
+    new = replace(new, failovers=(*new.failovers[2:], *[Failover(math.inf)] * 2))
+    text = " ".join(str(raftfast.compare(old, new)).split())
+    assert "2 of 20 against 0 of 20, which may still be chance" in text
+    assert "faster" not in text
+
+
+def test_the_later_times_share_the_limit_on_elections():
+    old, limit = variant("old"), {"election_ms.p50": "<= +20%"}
+    assert raftfast.check(measured=variant("new", 330), against=old, thresholds=limit)
+    assert not raftfast.check(
+        measured=variant("new", followed_ms=400), against=old, thresholds=limit
+    )
+    for limit in ({"failover_ms.over_1s": "<= 10%"}, {"failover_ms.p50": "<= 1s"}):
+        assert raftfast.check(measured=old, thresholds=limit)
+        assert not raftfast.check(measured=variant("new", failover_ms=1200), thresholds=limit)
+
+
+def test_a_column_with_another_definition_is_not_compared():
+    variant("old", method={"hold_ms": 0.0})
+    verdict = raftfast.check(measured=variant("new", unplanned=1), against="old.csv")
+    assert [x.status for x in verdict.results if x.metric == "rate.unplanned"] == ["unchecked"]
+    assert "are not compared" in said("compare", "old.csv", "new.csv")[1]
+
+
+@pytest.mark.parametrize(
+    "fact", [{"latency_ms": (2.0, 3.5)}, {"loss": 1e-5}, {"for_ms": 8000.0}, {"who": "follower"}]
+)
+def test_a_check_notices_another_experiment(fact):
+    assert raftfast.check(measured=variant("old", method=fact), against="old.csv")
+    with pytest.raises(raftfast.BaselineError, match=f"differs in {min(fact)}"):
+        raftfast.check(measured=variant("new"), against="old.csv")
+
+
+def test_the_output_of_a_benchmark_tool_serves_as_a_baseline_but_a_damaged_one_does_not(tmp_path):
+    times_s = [0.1 + i / 1000 for i in range(20)]
+    results = [{"command": "failover", "mean": 0.11, "times": times_s, "exit_codes": [0] * 20}]
+    (tmp_path / "old.json").write_text(json.dumps({"results": results}))
+    assert not raftfast.check(measured=variant("new"), against="old.json", save="new.json")
+    (tmp_path / "new.json").write_text((tmp_path / "new.json").read_text()[:200])
+    with pytest.raises(raftfast.InputError, match="damaged"):
+        raftfast.check(measured="new.csv", against="new.json")
+
+
+@pytest.mark.parametrize(
+    ("method", "low_ms", "high_ms"),
+    [({"latency_ms": (75, 75)}, 1450, 1700), ({"fault": "isolate"}, 1100, 1350),
+     ({"fault": "outage", "for_ms": 20_000}, 10, 15_000)],
+)  # fmt: skip
+def test_the_simulator_repeats_the_network_and_the_fault(monkeypatch, method, low_ms, high_ms):
+    monkeypatch.setattr("raftfast.cli.measured.explain", lambda *_, **__: None)
+    variant("real", method=method)
+    fit = json.loads(said("compare", "etcd-3.5", "real.csv", "-n200", "--json")[1])
+    assert low_ms < fit["quantiles"][1]["simulated"] < high_ms
+
+
+@pytest.mark.parametrize("fault", ["cut", "rejoin"])
+def test_the_simulator_shows_whether_a_cut_costs_the_leadership(fault):
+    variant("real", method={"fault": fault, "stall_ms": (8000, 8000)}, stall_ms=8000)
+    shares = json.loads(said("compare", "etcd-3.5", "etcd-3.4", "real.csv", "-n50", "--json")[1])
+    assert [(x["measured"], x["simulated"]) for x in shares] == [(0, 0), (0, 1)]
+
+
+def false_alarms(size, bursts, stay, checks=1000):
+    """A burst begins in a share `bursts` of rows, and reaches the next row with chance `stay`."""
+    generator, template = np.random.default_rng(size), variant("any")
+
+    def rows():
+        count = 0
+        for ms in generator.uniform(1000, 2000, (size, 2)).min(axis=1):
+            is_hit = generator.random() < bursts or (count and generator.random() < stay)
+            count = int(generator.geometric(0.2)) if is_hit else 0
+            last_ms = ms + 1300 * (generator.random() < 0.02)
+            yield Failover(ms, unplanned=count, failover_ms=last_ms, followed_ms=last_ms + 1)
+
+    sides = ([replace(template, failovers=(*rows(),)) for _ in "ab"] for _ in range(checks))
+    return sum(not raftfast.check(measured=new, against=old) for old, new in sides)
+
+
+@pytest.mark.slow
+def test_bursts_on_both_sides_rarely_fail_the_gate():
+    assert false_alarms(40, 0.15, 0.3) <= 50

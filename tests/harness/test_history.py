@@ -1,0 +1,80 @@
+"""The rows that follow from scripted histories. An entry is "MS KIND [SERVER [TERM]]"."""
+
+from __future__ import annotations
+
+import math
+
+import pytest
+
+from raftfast.harness.history import ClusterHistory, HistoryEntry, judge
+from raftfast.readers.method import Method
+
+BOOT = "-3000 boot, -2000 follows 2, -2000 follows 3, -2000 leads 1"
+KILL = f"{BOOT}, 0 calm, 0 fault 1"
+ECHO = f"{BOOT}, -2000 follows 1, 0 calm, 0 fault 1"
+TERMS = f"{BOOT} 4, 0 calm, 0 fault 1"
+REPEATS = f"{BOOT}, -1000 leads 1, 0 calm, 0 fault 1"
+
+
+def played(script, is_probed=False):
+    history = ClusterHistory(0.25, is_probed)
+    for line in script.split(", "):
+        ms, kind, *numbers = line.split()
+        history.add(HistoryEntry(int(ms) / 1000, kind, *map(int, numbers), line=line))
+    return history
+
+
+@pytest.mark.parametrize(
+    ("start", "rest", "expected"),
+    [
+        (KILL, "310 follows 3", {"followed_ms": 310}),
+        # A claim is void only if it ends within the hold, and another claim follows.
+        (KILL, "310 follows 2", {}),
+        (KILL, "310 follows 2, 1200 leads 2", {"failover_ms": 1200}),
+        (KILL, "310 follows 3, 540 follows 2, 900 leads 2", {"failover_ms": 900}),
+        (KILL, "560 follows 2, 900 leads 2", {"unplanned": 1}),
+        (KILL, "400 leads 3, 900 follows 2", {"failover_ms": 400, "followed_ms": 900}),
+        # A leader that matches `follows` as usual has not given up.
+        (ECHO, "300 follows 2, 2000 leads 3", {"unplanned": 1}),
+        (ECHO, "300 follows 2, 310 leads 2", {}),
+        (ECHO, "300 follows 2, 400 follows 2, 2000 leads 3", {"failover_ms": 2000}),
+        # A repeated line is no election, unless it has another term.
+        (KILL, "900 leads 2, 1500 leads 2", {}),
+        (REPEATS, "310 follows 2, 900 leads 2, 1000 leads 1", {}),
+        (REPEATS, "900 follows 1, 1000 leads 1", {"unplanned": 1}),
+        (TERMS, "310 follows 2, 900 leads 2 6, 950 leads 3 5", {"terms": 2}),
+        (TERMS, "900 leads 2 7", {"terms": 2, "unplanned": 1}),
+        # A silent former leader is a rival only if the silence is suspicious.
+        (KILL, "900 leads 3", {"unplanned": 1}),
+        (KILL, "400 leads 3",
+         {"failover_ms": 400, "rivals": ("server 2: 300 leads 2", "server 3: 400 leads 3")}),
+        (KILL, "310 follows 3, 800 start 1, 900 leads 1",
+         {"followed_ms": 310, "unplanned": 1,
+          "rivals": ("server 2: 300 leads 2", "server 1: 900 leads 1")}),
+        (KILL, "800 start 1, 900 restart 1, 950 follows 1", {"restarts": 1}),
+    ],
+)  # fmt: skip
+def test_a_row_tells_what_happened_after_the_first_claim(start, rest, expected):
+    history = played(f"{start}, 300 leads 2{' 6' * (start == TERMS)}, {rest}")
+    row = judge(history, Method(servers=3, fault="kill"))
+    usual = {"election_ms": 300, "failover_ms": 300, "followed_ms": None, "terms": None}
+    usual |= {"unplanned": 0, "restarts": 0, "rivals": ()}
+    assert {name: getattr(row, name) for name in usual} == usual | expected
+    assert not history.twins
+
+
+def test_two_leaders_of_one_term_violate_safety_unless_the_cluster_is_new():
+    assert [x.server for x in played(f"{TERMS}, 1 leads 2 5, 2 leads 3 4").twins] == [1, 3]
+    assert not played(f"{TERMS}, 1 boot, 2 leads 3 4").twins
+
+
+@pytest.mark.parametrize(("answer", "time_ms"), [("wavers", 700), ("leads", math.inf)])
+def test_a_probe_finds_a_leader_that_is_elected_again_after_an_outage(answer, time_ms):
+    history = played(f"{BOOT}, 0 fault, 900 {answer} 1, 4000 repair, 4700 leads 1", is_probed=True)
+    assert judge(history, Method(servers=3, fault="outage")).election_ms == time_ms
+
+
+def test_a_leader_that_steps_down_for_good_has_not_survived_a_cut():
+    history = played(f"{BOOT}, 0 calm, 0 fault 2, 50 repair 2, 60 follows 1")
+    row = judge(history, Method(servers=3, fault="cut", stall_ms=(50, 50)))
+    assert (row.leader_changed, row.election_ms) == (True, math.inf)

@@ -19,7 +19,6 @@ from ..statistics.differences import Difference, Ends
 from ..statistics.intervals import PERCENTILES
 from ..statistics.quantiles import Sample, quantile_difference
 from .elections import CHANGES, QUANTILES, election_difference, elections, read_files
-from .misfit import delayed
 
 _SETTLED_MS, _WATCHED_MS = (5000, 7000), 60_000
 """When a simulated fault begins, and the least time for which the cluster is watched afterwards."""
@@ -122,6 +121,11 @@ def experiment_keys(method: Method) -> dict[str, Any]:
 
 def _uniform(low: float, high: float) -> object:
     return low if low == high else {"uniform": [low, high]}
+
+
+def delayed(result: Result, delay_ms: float) -> Floats:
+    """Return the election times of a run, plus a constant."""
+    return np.maximum(result.samples["election_ms"] + delay_ms, 0.0)
 
 
 def simulated_ms(result: Result, method: Method, delay_ms: float = 0.0) -> Floats:

@@ -14,7 +14,7 @@ from .._util.aliases import Progress
 from .._util.array_types import Floats
 from ..errors import InputError
 from ..runs.result import run
-from .measured import compare_measured
+from .measured import compare_measured, delayed
 
 if TYPE_CHECKING:
     from ..runs.result import Result
@@ -100,11 +100,6 @@ def explain(
     if fit.p < _FITS:
         return None
     return Explanation(best.kind, best.value, best.override, fit.statistic, fit.p)
-
-
-def delayed(result: Result, delay_ms: float) -> Floats:
-    """Return the election times of a run, plus a constant."""
-    return np.maximum(result.samples["election_ms"] + delay_ms, 0.0)
 
 
 @dataclass(frozen=True)

@@ -107,7 +107,7 @@ def test_the_summary_of_stalls_counts_leader_changes_by_length():
     summary = measured.summary()
     assert [summary[x] for x in ("trials", "censored", "unplanned")] == [5, 1, 3]
     assert summary["metrics"]["election_ms"]["restricted_mean"] == (300 + 2000) / 2
-    assert [x["value"] for x in summary["rates"].values()] == [0.2, 0.4]
+    assert [summary["rates"][x]["value"] for x in ("censored", "leader_changed")] == [0.2, 0.4]
     ranges = [[*x.values()][:5] for x in summary["by_stall_ms"]]
     assert ranges == [[200, 1000, 2, 0, 0], [1000, 1800, 3, 2, 2 / 3]]
     assert measured.rows()[1] == {

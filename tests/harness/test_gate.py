@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -40,7 +41,7 @@ def variant(name, base_ms=300, method=(), **cells):
 
 
 def said(*words):
-    done = command(*words)
+    done = command(*words, cwd=Path.cwd())
     return done.returncode, " ".join(done.stdout.split())
 
 

@@ -86,7 +86,7 @@ class FilesReport(Report):
         )
 
     def document(self, width: int | None = None) -> Document:
-        sections = [self._gate()]
+        sections = [gate] if (gate := self._gate()) else []
         for other in self.others:
             names = self._names(self.first.path, other.path)
             names = [

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from types import SimpleNamespace
 
 import pytest
@@ -144,3 +145,31 @@ def test_failovers_are_collected_until_the_verdict_is_clear(
     assert (collected, new.method.looks, new.method.servers) == (sizes, looks, 5)
     assert (new.name, new.limit_s, new.method.fault) == ("limit_s=9", 9, "kill")
     assert [row.at_s for row in new.failovers] == [*range(1 - sizes[-1], 1)]
+
+
+def test_a_relative_path_to_a_folder_becomes_absolute(tmp_path, monkeypatch):
+    (tmp_path / "base/src").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path)
+    loaded = System.load(write_system(tmp_path), {"habit": "base/src"})
+    assert loaded.variables["habit"] == str(tmp_path / "base/src")
+
+
+@pytest.mark.parametrize("given", [{}, {"pre-vote": False}])
+def test_etcd_inherits_no_settings_and_gets_pre_vote_only_if_it_is_set(monkeypatch, given):
+    for name in ("ETCD_WAL_DIR", "ETCD_PRE_VOTE"):
+        monkeypatch.setenv(name, "true")
+    every = server.environment_of(System.load("etcd", {"binary": sys.executable, **given}), str)
+    own = {name: value for name, value in every.items() if name.startswith("ETCD_")}
+    assert own == ({"ETCD_PRE_VOTE": "false"} if given else {})
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [("--for 8", "with a unit"), ("--fault start --for 1s", "cannot be combined"),
+     ("--fault cut --who follower", "needs --fault kill"), ("--loss 5", "below 1"),
+     ("--latency-ms 1 --servers 27", "from 2 to 26"), ("--check", "needs two variants"),
+     ("-L hold_ms=1,2", "the same for all")],
+)  # fmt: skip
+def test_an_impossible_experiment_is_refused(tmp_path, words, said):
+    done = command("measure", str(write_system(tmp_path)), *words.split())
+    assert (done.returncode, said in done.stderr) == (2, True), done.stderr

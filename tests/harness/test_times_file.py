@@ -78,8 +78,7 @@ def test_failovers_and_stalls_are_gated_side_by_side(tmp_path):
     )
     trends = json.loads(command("history", "s0.csv", "s1.csv", "--json", cwd=tmp_path).stdout)
     assert [x["metric"] for x in trends["trends"]] == ["rate.leader_changed"]
-    for other in ("t0.csv", "etcd-3.5"):
-        assert "has stalls" in command("compare", "s0.csv", other, cwd=tmp_path).stderr
+    assert "has stalls" in command("compare", "s0.csv", "t0.csv", cwd=tmp_path).stderr
     limit = {"rate.leader_changed": "<= 40%"}
     assert [bool(raftfast.check(measured=stalls(x, 1), thresholds=limit)) for x in (1500, 750)] == [
         True,

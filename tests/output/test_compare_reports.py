@@ -43,11 +43,13 @@ def test_measured_times_are_faster_or_slower_by_their_ratio():
     tail = row(P99, 2.0, 3.0, ratio_ci95=(1.2, None))
     failures = row(CENSORED, 0.01, 0.06, (0.02, 0.07), verdict="higher")
     expected = """a: 400 elections, 4 without ... b fails to elect a leader more often than a: 30 of
-        500 against 4 of 400. b is 10 % faster than a (95 % interval: -1.2 to 15 %). At p99, it is
-        50 % slower. ... p50 | 100.0 | 90.0 | -10.0 % | -15.0 to +1.2 % / p99 | 2.00 | 3.00 |
+        500 against 4 of 400. election_ms.p50 is 90.0 ms against 100.0 ms.
+        ... p50 | 100.0 | 90.0 | -10.0 % | -15.0 to +1.2 % / p99 | 2.00 | 3.00 |
         +50.0 % | +20.0 to ? % / no leader | 1.0 % | 6.0 % | +5.0 points | +2.0 to +7.0 / ... 198,
         4], ... 235, 30]]"""
-    assert_says(files(failures, tail, median, failed=(4, 30)), expected)
+    assert_says(files(failures, tail, median, failed=(4, 30)), expected, ["faster"])
+    faster = "b is 10 % faster than a (95 % interval: -1.2 to 15 %). At p99, it is 50 % slower."
+    assert_says(files(tail, median), faster)
     few = files(median, tail, sizes=(366, 500))
     assert_says(few, "p99 needs 368 elections", ["At p99", "p99 |"])
     assert_says(files(replace(median, verdict="same")), "b is as fast as a: 10 % faster")

@@ -48,7 +48,7 @@ class Injector:
             self._replace_leader("fault")
         row = judge(self.history, method)
         # After a cut, TCP's backoff would reach into the next row.
-        if method.fault in CUTS or row.election_ms == math.inf or row.rivals:
+        if method.fault in CUTS or row.election_ms == math.inf or self.history.episodes[-1].rivals:
             cluster.close()
         self._rows += 1
         self._rows_followed += row.followed_ms is not None

@@ -330,7 +330,7 @@ def test_undecided_elections_and_those_without_a_leader(two_files, capsys):
     lines[3] = "3,,timeout"
     Path("few.csv").write_text("\n".join(lines[:11]))
     out = " ".join(compare(capsys, "before.csv", "few.csv").split())
-    assert "The result is undecided: few.csv is " in out
+    assert "1 of 10 against 0 of 300, which may still be chance" in out
     assert "These samples would probably have shown a slowdown of" in out
     assert "few.csv: 10 elections, 1 without a leader " in out
     assert "Elections without a leader count as longer than all others." in out

@@ -121,7 +121,7 @@ def caveats(measured: Failovers) -> Iterator[str]:
             f"cluster was started anew ({'; '.join(rivals)})."
         )
     if unplanned := sum(row.unplanned for row in rows):
-        yield f"In all, {name} had {counted(unplanned, 'leader change')} without a fault."
+        yield f"In all, {name} had {counted(unplanned, 'unplanned election')}."
 
 
 class FailoversReport(Report):

@@ -232,9 +232,9 @@ def trends(
         chosen = [*dict.fromkeys(metrics or [x.metric for x in limits] or _OF_MEASURED)]
         known = [x for x in chosen if is_measured(x) and is_known(x, *runs.values())]
         for column in dict.fromkeys(map(further_column, known)):
-            own = {i: x._replace(sample=x.columns.get(column, x.sample)) for i, x in runs.items()}
-            of_column = [x for x in known if further_column(x) == column]
-            all_trends += _of_measured(part_name(name), own, of_column)
+            group = [x for x in known if further_column(x) == column]
+            samples = {i: run._replace(sample=run.sample_of(group[0])) for i, run in runs.items()}
+            all_trends += _of_measured(part_name(name), samples, group)
     return all_trends
 
 

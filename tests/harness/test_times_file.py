@@ -169,5 +169,5 @@ def test_the_report_has_the_median_the_failures_and_the_unplanned_changes():
         "Interrupted after 5 failovers. 1 of 5 failovers had no leader within 30 s."
     )
     assert re.search(r"takes 300(\.0)? ms, and the slowest with a leader took 900", headline)
-    assert "every 15 ms" in " ".join(notes) and "4 leader changes without a fault" in notes[-1]
+    assert "every 15 ms" in " ".join(notes) and "4 unplanned elections" in notes[-1]
     assert report.json()["interrupted"]

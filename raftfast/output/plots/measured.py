@@ -9,7 +9,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..._util.wording import shorten
-from ...comparisons.elections import Elections, changes_by_length, is_known
+from ...comparisons.elections import CHANGES, Elections, changes_by_length, is_known
 from ...statistics.summary import wilson
 from .cumulative import draw_curve, set_axes
 from .style import draw_interval, line_style, new_figure, style
@@ -29,6 +29,9 @@ def draw_measured(
         title, f"{facts}; shaded: 95 % confidence", 4.5 + 0.12 * len(sides), made=made
     )
     axes = figure.subplots()
+    if all(side.are_stalls and side.method.for_ms for side in sides.values()):
+        _draw_shares(axes, sides)
+        return figure
     if any(side.are_stalls for side in sides.values()):
         _draw_stalls(axes, sides)
     else:
@@ -57,10 +60,16 @@ def _draw_stalls(axes: Axes, sides: Mapping[str, Elections]) -> None:
         share, least, most = (100 * part for part in wilson(changes, sizes))
         middle_ms, look = (low_ms + high_ms) / 2, line_style(i)
         axes.fill_between(middle_ms, least, most, color=look["color"], alpha=0.2)
-        if len(middle_ms) == 1:
-            axes.vlines(middle_ms, least, most, color=look["color"], alpha=0.2, linewidth=20)
         axes.plot(middle_ms, share, marker="o", label=shorten(name, _NAME_MAX), **look)
     axes.set_ylim(-3, 103)
-    noun = "stall" if side.method.stalls_leader else "fault"
-    axes.set_xlabel(f"length of the {noun} (ms)")
-    axes.set_ylabel(f"{noun}s that cost the leadership (%)")
+    axes.set_xlabel("length of the stall (ms)")
+    axes.set_ylabel("stalls that cost the leadership (%)")
+
+
+def _draw_shares(axes: Axes, sides: Mapping[str, Elections]) -> None:
+    for i, side in enumerate(sides.values()):
+        share, least, most = (100 * x for x in wilson(side.hits(CHANGES), side.sample.size))
+        axes.barh(-i, most - least, 0.3, least, color=line_style(i)["color"], alpha=0.2)
+        axes.plot(share, -i, marker="o", **line_style(i))
+    axes.set_yticks(-np.arange(len(sides)), [shorten(name, _NAME_MAX) for name in sides])
+    axes.set(xlim=(-3, 103), xlabel="faults that cost the leadership (%)")

@@ -23,7 +23,6 @@ from .method import (
     LATER_TIMES,
     LEADER_CHANGED,
     STALL_MS,
-    STALLS,
     UNSTATED,
     VARIANT,
     Method,
@@ -118,7 +117,8 @@ def read_elections(
         used = {"stall": len(samples.rows)}
         announce(reading._replace(used=used, column=LEADER_CHANGED, unit=None, left_out={}))
         return {
-            f"{STALLS} {name}".strip(): _stalls(samples, x, method) for name, x in groups.items()
+            f"{method.stalls_name} {name}".strip(): _stalls(samples, x, method)
+            for name, x in groups.items()
         }
     announce(reading)
     method = replace(

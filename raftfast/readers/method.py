@@ -79,6 +79,11 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     def stalls_leader(self) -> bool:
         return self.stall_ms is not None and self.who == "leader" and self.fault not in CUTS
 
+    @property
+    def stalls_name(self) -> str:
+        """The name of the benchmark, if the rows are stalls."""
+        return self.fault if self.for_ms else STALLS
+
     def conflict(self, other: Method) -> tuple[str, object, object] | None:
         """Return the first fact of the experiment that is known to differ, with both values."""
         # Two tables may have different headings, but two metrics of one tool are different things.

@@ -13,7 +13,8 @@ from ..readers.method import CUTS, cut_links
 from .cluster import RealCluster
 from .history import AT_ONCE_S, judge
 
-_SETTLINGS_MAX = 20
+_FULL_SETTLINGS, _SETTLINGS_MAX = 8, 20
+"""If this many leaders in a row do not last for `settle_s`, the wait is shortened, or given up."""
 _PATIENCE_FAILOVERS, _PATIENCE_HOLDS = 3, 12
 """The wait for a line that may never come is the longer of this many failovers and holds."""
 
@@ -170,7 +171,7 @@ class Injector:
     def _settle(self) -> float:
         """Wait for a random time in which one server leads all others, and return that time."""
         cluster = self.cluster
-        for _ in range(_SETTLINGS_MAX):
+        for attempt in range(_SETTLINGS_MAX):
             if not cluster.servers:
                 # Servers that start together would also tick together.
                 began_s = cluster.boot(stagger_s=self._spread_s() / 2)
@@ -184,6 +185,8 @@ class Injector:
                 cluster.close()
                 continue
             settled_s = self.system.settle_s[0] + self._random.uniform(0, self._spread_s())
+            if attempt >= _FULL_SETTLINGS:
+                settled_s = min(settled_s, self.history.hold_s)
             if not self._has_change(settled_s):
                 cluster.record("calm")
                 return settled_s

@@ -119,6 +119,16 @@ def test_a_leader_counts_only_within_the_limit(script, delay_s, row):
     assert script.prepare()()[:3] == row
 
 
+def test_a_cluster_that_never_settles_still_gives_a_row(script):
+    turns = [
+        (x % 2 + 1, kind, x + late)
+        for x in range(9)
+        for kind, late in (("leads", 0), ("follows", 0.9))
+    ]
+    script.instead["start 3"] = [(3, "follows", 0), *turns[1:-1]]
+    assert script.prepare()()[:5] == (400, 1, 2, 0.25, 8)
+
+
 def test_a_row_waits_for_a_leader_that_lasts_and_for_its_followers(script):
     script.instead["SIGKILL 1"] = [
         (2, "leads", 0.3), (2, "follows", 0.4), (2, "leads", 3), (3, "follows", 5)

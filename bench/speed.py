@@ -2,8 +2,9 @@
 
     pip install simpy && python bench/speed.py --save
 
-prints a table, and writes it into docs/background/performance.md, with its picture. All programs
-take turns, as the speed of a machine drifts; the table has the medians. It needs a C compiler.
+prints a table, and writes it into docs/background/performance.md, with its picture. It also renews
+the README's figures. All programs take turns, as the speed of a machine drifts; the table has the
+medians. It needs a C compiler.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ import resource
 import subprocess
 import sys
 import tempfile
+import textwrap
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -35,11 +37,16 @@ from raftfast.scenarios import preset
 
 BENCH = Path(__file__).resolve().parent
 DOCUMENT = BENCH.parent / "docs/background/performance.md"
+README = BENCH.parent / "README.md"
 PICTURE = DOCUMENT.parents[1] / "images" / "speed.svg"
 FIGURES = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*(?=<!-- end -->)", re.DOTALL)
+HEADLINE = re.compile(r"\*\*Speed\.\*\*.*?(?=\[Performance\])", re.DOTALL)
 
 MEAN_MS = 180.8
 """The mean time to a first leader, which every program must reproduce: all have the same model."""
+
+COMMAND = "the same, whole command `raftfast run -n 1e7`"
+IN_C, IN_SIMPY, INTERPRETED = "the same in C", "the same with SimPy", "the same, interpreted"
 
 STRATEGIES = ("slots", "exponential-backoff", "adaptive", "escape", "priority")
 """The strategies that are measured in the first row's election."""
@@ -148,9 +155,10 @@ def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
             Row(f"the same, vector path {path}", 1_000_000, run(1_000_000, {}, path=path), "other")
             for path in engine.vector_paths()[1:]
         ),
-        Row("the same in C", 1_000_000, (program, "1000000"), "other"),
-        Row("the same with SimPy", 1000, (sys.executable, BENCH / "election.py", "1000"), "other"),
-        Row("the same, interpreted", 5000, run(5000, {}, "python"), "other"),
+        Row(COMMAND, 10**7, (*command, "run", "-n", "1e7", "-q", "--jobs=1"), "whole"),
+        Row(IN_C, 1_000_000, (program, "1000000"), "other"),
+        Row(IN_SIMPY, 1000, (sys.executable, BENCH / "election.py", "1000"), "other"),
+        Row(INTERPRETED, 5000, run(5000, {}, "python"), "other"),
         *(
             Row(f"strategy {name}", 1_000_000, run(1_000_000, {"strategy": name}))
             for name in STRATEGIES
@@ -190,30 +198,57 @@ def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
 def table(now: Mapping[Row, float], before: Mapping[Row, float]) -> list[str]:
     """The table in Markdown. now, before: CPU times in s, of today and of an earlier commit."""
     first = next(iter(now.values()))
+    in_c = next((seconds for row, seconds in now.items() if row.name == IN_C), None)
     lines = []
     for row, seconds in now.items():
         unit, factor = ("s", 1) if seconds >= 1 else ("ms", 1e3) if seconds >= 1e-3 else ("us", 1e6)
         faster = seconds / first if row.kind == "other" else before.get(row, 0.0) / seconds
+        verdict = f"{amount(faster)} times as fast" if faster else ""
+        if in_c and not before and (not lines or row.name == COMMAND):
+            verdict = f"{amount(in_c / seconds)} times as fast as C"
         lines.append(
             [
                 row.name,
                 f"{amount(factor * seconds)} {unit}",
                 amount(1 / seconds) if row.units > 1 else "",
-                f"{amount(faster)} times as fast" if faster else "",
+                verdict,
             ]
         )
     head = [["", "CPU time", "in a second", "raftfast is"], ["---", "--:", "--:", "--:"]]
     return [f"| {' | '.join(cells)} |" for cells in (*head, *lines)]
 
 
+def headline(now: Mapping[Row, float]) -> str:
+    """The README's paragraph on speed."""
+    first, seconds = next(iter(now.values())), {row.name: x for row, x in now.items()}
+
+    def rounded(number: float) -> str:
+        return f"{float(f'{number:.2g}'):,g}"
+
+    text = (
+        f"**Speed.** On one core of {_processor()}, the engine simulates and records "
+        f"{rounded(1e-6 / first)} million elections a second, each of them the first election of a "
+        f"five-server cluster. That is {rounded(seconds[IN_C] / first)} times the speed of a "
+        f"hand-tuned event loop in C, and {rounded(seconds[IN_SIMPY] / first)} times the speed of "
+        "a SimPy model. The whole command `raftfast run -n 1e7`, with its start and its summary, "
+        f"reaches {rounded(1e-6 / seconds[COMMAND])} million elections a second, or "
+        f"{rounded(seconds[IN_C] / seconds[COMMAND])} times the speed of the C program. If you "
+        "have no C compiler, the same code runs as plain Python. It then gives the same results, "
+        f"but takes {rounded(seconds[INTERPRETED] / first)} times as long."
+    )
+    return textwrap.fill(text, 110, break_on_hyphens=False) + "\n"
+
+
 @style()
 def draw(now: Mapping[Row, float]) -> None:
-    """Draw how much one core simulates in a second, without whole commands."""
+    """Draw how much one core simulates in a second."""
     rates = {row: 1 / seconds for row, seconds in reversed(now.items()) if row.units > 1}
     figure = new_figure("What one core simulates in a second", height_in=1 + 0.3 * len(rates))
     axes = figure.subplots()
     colours = [COLOURS[row.kind == "other"] for row in rates]
-    bars = axes.barh([row.name for row in rates], rates.values(), color=colours, log=True)
+    bars = axes.barh(
+        [row.name.replace("`", "") for row in rates], rates.values(), color=colours, log=True
+    )
     axes.bar_label(bars, [*map(amount, rates.values())], padding=3)
     axes.set_xlim(1, 20 * max(rates.values()))
     axes.set_xlabel("logarithmic scale; orange: other ways to simulate the first election")
@@ -238,8 +273,10 @@ def main() -> None:
     )
     parser.add_argument("--presets", action="store_true", help="leader crashes of all presets")
     parser.add_argument("--rounds", type=int, default=7, metavar="N")
-    parser.add_argument("--save", action="store_true", help="renew docs/background/performance.md")
+    parser.add_argument("--save", action="store_true", help="renew the figures in the documents")
     options = parser.parse_args()
+    if options.save and options.only:
+        parser.error("--save needs all rows; leave out --only")
     presets = ("etcd-3.5", "etcd-3.4", "consul", "tikv", "mongodb", "kafka")
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
@@ -259,6 +296,7 @@ def main() -> None:
     if options.save:
         how = f"Medians of {options.rounds} rounds on one core of {_processor()}"
         text = "\n".join([f"{how}, in {time.strftime('%B %Y')}:", "", *table(now, {}), ""])
+        README.write_text(HEADLINE.sub(lambda _: headline(now), README.read_text("utf-8")), "utf-8")
         DOCUMENT.write_text(FIGURES.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8")
         draw(now)
 

@@ -173,6 +173,7 @@ def _summaries() -> Callable[[int], int]:
     from raftfast.runs.engine_config import engine_config
     from raftfast.runs.worker import Worker
     from raftfast.statistics.columns import BLOCK, Columns
+    from raftfast.statistics.histograms.counted import CountedTrials
     from raftfast.statistics.histograms.exact import ExactSummary
 
     worker = Worker(engine_config(Scenario.from_dict({})), "compiled")
@@ -180,9 +181,10 @@ def _summaries() -> Callable[[int], int]:
 
     def run(count: int) -> int:
         columns = Columns()
+        counted = CountedTrials(kept=columns)
         for first in range(0, count, BLOCK):
-            columns.add(first, values[:, : count - first])
-        ExactSummary(columns, 1).summary(limit_ms=60_000.0)
+            counted.add(first, values[:, : count - first])
+        ExactSummary(columns, 1, counted).summary(limit_ms=60_000.0)
         return events * count // BLOCK
 
     return run

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import math
 import os
 import time
@@ -52,6 +53,7 @@ _INVARIANTS = {
 }
 _ALWAYS_BYTES = 1 << 24
 """Runs may always keep this many bytes, because histograms alone would need about as many."""
+_COUNTED_MIN = 100_000
 _COLUMN_BYTES = 8
 _TRIAL_BYTES = 60
 """The peak memory use per trial in bytes, measured on runs of a million trials or more.
@@ -118,9 +120,12 @@ def run(
     engine = engine or engines.name()
     config = engine_config(scenario)
     warn_if_unrepeatable(scenario)
-    is_lasting, began = scenario.stop.lasting_ms is not None, time.perf_counter()
-    keeps_samples = fits_memory(scenario.trials, jobs)
-    columns = Columns() if keeps_samples else CountedTrials(engine, is_lasting)
+    began = time.perf_counter()
+    slowest_by = "election_ms" if scenario.stop.lasting_ms is None else "unavailable_ms"
+    kept = Columns() if fits_memory(scenario.trials, jobs) else None
+    # A short run is counted only on request, because setting up the histograms takes too long.
+    is_short = scenario.trials < _COUNTED_MIN
+    columns = kept if kept is not None and is_short else CountedTrials(slowest_by, kept)
     try:
         batch = run_batch(
             config, scenario.seed, scenario.trials, jobs=jobs, engine=engine, progress=progress,
@@ -141,6 +146,8 @@ def _without_gaps(
 ) -> Columns | CountedTrials:
     if isinstance(columns, Columns):
         return columns.without_gaps()
+    if columns.kept is not None:
+        return columns.kept.without_gaps()
     # Counted trials cannot be taken back, so finish the chunks that the workers had begun.
     for first, count in columns.gaps():
         columns.add(first, worker.run(seed, first, count)[0])
@@ -216,7 +223,8 @@ class Result(Displayed):
         backend: The backend that ran the trials, "compiled" or "python".
         samples: A float64 array for each measurement, indexed by trial. A missing value, such as
             the election_ms of a censored trial, is nan.
-        elapsed_s: The time that the simulation took in seconds, excluding parsing and statistics.
+        elapsed_s: The time that the simulation took in seconds. It excludes parsing and
+            statistics, except for the histograms that a long run fills on the way.
         events: The number of message deliveries and timers that were handled.
 
     Example:
@@ -229,10 +237,14 @@ class Result(Displayed):
         self.backend = engine
         self.elapsed_s = batch.elapsed_s
         self.events = batch.events
-        self._columns = batch.columns
         self._config = config
-        columns = batch.columns
-        self._exact = ExactSummary(columns, batch.jobs) if isinstance(columns, Columns) else columns
+        columns, counted = batch.columns, None
+        if isinstance(columns, CountedTrials) and columns.kept is not None:
+            counted, columns = columns, columns.kept
+        self._columns = columns
+        self._exact = (
+            ExactSummary(columns, batch.jobs, counted) if isinstance(columns, Columns) else columns
+        )
         self._summary_s = 0.0
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -478,9 +490,7 @@ class Result(Displayed):
         """
         stop = self.scenario.stop
         began = time.perf_counter()
-        entries, rates = self._exact.summary(
-            limit_ms=stop.horizon_ms, outage_ms=self.scenario.outage_ms
-        )
+        entries, rates = copy.deepcopy(self._statistics)
         if stop.lasting_ms is not None:
             outages = entries["unavailable_ms"]
             rates["availability"] = summary.availability(outages, stop.lasting_ms)
@@ -515,6 +525,11 @@ class Result(Displayed):
             "events": self.events,
             **({} if self.has_samples else {"slowest_trials": self.slowest_trials}),
         }
+
+    @cached_property
+    def _statistics(self) -> tuple[dict[str, Any], dict[str, Any]]:
+        scenario = self.scenario
+        return self._exact.summary(limit_ms=scenario.stop.horizon_ms, outage_ms=scenario.outage_ms)
 
     def _frame(self, pandas: Any) -> Any:
         columns = {name: self.samples[name] for name in COLUMNS}

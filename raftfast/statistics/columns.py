@@ -9,6 +9,7 @@ import threading
 import weakref
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import repeat
 from typing import TYPE_CHECKING, Any
 
 from .._util.limits import NS_PER_MS
@@ -150,22 +151,28 @@ class Columns(_Arrays):
         # Without this method, pickle would treat the object as a dict and store every array.
         return Columns, (), {"_chunks": self._chunks}
 
-    def add(self, first: int, block: NDArray[np.int64]) -> None:
-        """Add a chunk of trials, in which `block[c, i]` is column c of trial `first + i`."""
-        lows, highs = block.min(axis=1).tolist(), block.max(axis=1).tolist()
+    def add(self, first: int, block: NDArray[np.int64], bounds: Any = None) -> None:
+        """Add a chunk of trials, in which `block[c, i]` is column c of trial `first + i`.
+
+        If a `HistogramBuilder` has just counted the chunk, its `bounds` save reading it twice.
+        """
+        if bounds is None:
+            bounds = zip(block.min(axis=1).tolist(), block.max(axis=1).tolist(), repeat(False))
         packed: list[int | NDArray[np.integer]] = []
-        seen: dict[tuple[int, int], int] = {}  # Maps each range to the last column that had it.
-        for column, (low, high) in enumerate(zip(lows, highs, strict=True)):
+        seen: dict[tuple[int, int], int] = {}
+        for column, (low, high, is_copy) in enumerate(bounds):
             # Compare only times: they take the most memory, and two time columns with the same
-            # range are probably equal.
-            twin = seen.get((low, high)) if COLUMNS[column] in TIMES else None
-            if low == high:
+            # first value and upper bound are probably equal.
+            key = block.item(column, 0), high
+            twin = seen.setdefault(key, column) if COLUMNS[column] in TIMES else column
+            if is_copy:
+                packed.append(packed[0])
+            elif low == high:
                 packed.append(low)
-            elif twin is not None and (block[twin] == block[column]).all():
+            elif twin != column and (block[twin] == block[column]).all():
                 packed.append(packed[twin])
             else:
                 packed.append(self._memory.copy(block[column], smallest(low, high)))
-            seen[low, high] = column
         self._chunks[first] = (block.shape[1], packed)
 
     def copy(self) -> Columns:
@@ -188,11 +195,7 @@ class Columns(_Arrays):
 
         if name not in COLUMNS:
             raise KeyError(name)
-        out = np.empty(self.trials)
-        at = 0
-        for count, values in self._walk(COLUMNS.index(name)):
-            out[at : at + count] = values
-            at += count
+        out = self.integers(name, 0, self.trials, "f8")
         out[out < 0] = np.nan
         if name in TIMES:
             out /= NS_PER_MS
@@ -233,11 +236,11 @@ class Columns(_Arrays):
                 row[:] = values if isinstance(values, int) else values[here]
         return out
 
-    def integers(self, name: str, start: int, end: int) -> NDArray[np.int64]:
+    def integers(self, name: str, start: int, end: int, dtype: str = "i8") -> NDArray[Any]:
         """Return the engine's values of one measurement: times in ns, and -1 if it is missing."""
         import numpy as np
 
-        out, column = np.empty(end - start, dtype=np.int64), COLUMNS.index(name)
+        out, column = np.empty(end - start, dtype=dtype), COLUMNS.index(name)
         for there, here, packed in self._pieces(start, end):
             values = packed[column]
             out[there] = values if isinstance(values, int) else values[here]
@@ -270,15 +273,9 @@ class Columns(_Arrays):
 
     def total(self, name: str) -> int:
         """Return the exact sum of a column of counts."""
-        return sum(
-            values * count if isinstance(values, int) else int(values.sum(dtype="int64"))
-            for count, values in self._walk(COLUMNS.index(name))
-        )
-
-    def _walk(self, index: int) -> Iterator[tuple[int, int | NDArray[np.integer]]]:
-        for first in sorted(self._chunks):
-            count, packed = self._chunks[first]
-            yield count, packed[index]
+        column = COLUMNS.index(name)
+        chunks = ((count, packed[column]) for count, packed in self._chunks.values())
+        return sum(x * n if isinstance(x, int) else int(x.sum(dtype="i8")) for n, x in chunks)
 
 
 def weighted_sums(values: NDArray[np.int64]) -> NDArray[np.uint64]:
@@ -309,7 +306,8 @@ def block_digest(sums: NDArray[np.uint64]) -> bytes:
 
     if missing := -len(sums) % FOLD_SIZE:
         sums = np.concatenate([sums, np.zeros(missing, dtype=np.uint64)])
-    numbers = (sums.reshape(-1, FOLD_SIZE) @ _powers()).astype("<u8", copy=False).data
+    powers = np.uint64(TRIAL_WEIGHT) ** np.arange(FOLD_SIZE, dtype=np.uint64)
+    numbers = (sums.reshape(-1, FOLD_SIZE) @ powers).astype("<u8", copy=False).data
     size = BLOCK // FOLD_SIZE
     starts = range(0, len(numbers), size)
     return b"".join([hashlib.sha256(numbers[at : at + size]).digest() for at in starts])
@@ -323,14 +321,6 @@ def weights() -> NDArray[np.uint64]:
     digested = COLUMNS.index(_LAST_DIGESTED) + 1
     weights = [_weight(name) for name in COLUMNS[:digested]]
     return np.array(weights + [0] * (len(COLUMNS) - digested), dtype=np.uint64)
-
-
-@functools.cache
-def _powers() -> NDArray[np.uint64]:
-    import numpy as np
-
-    powers = [pow(TRIAL_WEIGHT, n, 1 << 64) for n in range(FOLD_SIZE)]
-    return np.array(powers, dtype=np.uint64)
 
 
 def _weight(name: str) -> int:

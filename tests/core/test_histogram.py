@@ -10,7 +10,8 @@ import pytest
 from hypothesis import given, settings, strategies as st
 
 from raftfast.core.constants import HISTOGRAM_BINS
-from raftfast.statistics.columns import COLUMNS, weighted_sums
+from raftfast.engine import VECTOR_WIDTHS
+from raftfast.statistics.columns import COLUMNS, Columns, weighted_sums
 from raftfast.statistics.histograms import bins
 from raftfast.statistics.histograms.histograms import Histograms, new_builder
 
@@ -38,6 +39,34 @@ def expected_bin(value: int) -> int:
 @settings(max_examples=examples(15))
 @given(columns(most=100))
 def test_bins_and_sums_equal_plain_counting(both, values):
+    for engine in both:
+        assert_counted(counted(new_builder(engine), values), values)
+
+
+@pytest.mark.parametrize("share", [0.0, 0.3])
+@pytest.mark.parametrize("path", VECTOR_WIDTHS)
+def test_every_vector_path_counts_and_stores_columns_that_change(both, monkeypatch, path, share):
+    monkeypatch.setenv("RAFTFAST_VECTORS", path)
+    rng, size = np.random.default_rng(1), 4301
+    ends = [(-1, 6), (0, 9), (7, 60), (-1, 2048), (2040, 2056), (0, 128), (0, 129), (0, 2**51)]
+    values = np.array([rng.integers(*ends[i % len(ends)], size) for i in range(len(COLUMNS))])
+    values[0] = rng.integers(0, 2**31, size) >> rng.integers(0, 31, size)
+    values[0, 5] = -1
+    # Copies of the first column that differ in only one trial, if in any.
+    for column, trial in {8: 0, 9: 100, 10: 101, 11: 2500, 12: size - 1, 14: []}.items():
+        values[column] = values[0]
+        values[column, trial] = 12_345
+    values[15, 1:] = 0
+    values[16], values[16, ::700] = 1, 0  # More equal values than a small counter can hold.
+    values[CENSORED] = rng.random(size) < share
+    builder, kept = new_builder("compiled"), Columns()
+    for start, end in pairwise([0, 101, size]):
+        kept.add(start, values[:, start:end], counted(builder, values[:, start:end]).bounds())
+    assert_counted(builder, values)
+    assert np.array_equal(kept.cut(0, size), values)
+
+
+def assert_counted(builder, values):
     keys = Counter()
     large = {}
     for column, row in enumerate(values.tolist()):
@@ -49,12 +78,11 @@ def test_bins_and_sums_equal_plain_counting(both, values):
     exact = {
         side: (min(row), max(row), sum(row), sum(x * x for x in row)) for side, row in large.items()
     }
-    for engine in both:
-        found = Histograms.from_builder(counted(new_builder(engine), values))
-        assert dict(zip(found.keys.tolist(), found.counts.tolist(), strict=True)) == keys
-        assert found.keys.tolist() == sorted(keys)
-        assert found.large == exact
-        assert (found.trials, found.censored) == (values.shape[1], values[CENSORED].sum())
+    found = Histograms.from_builder(builder)
+    assert dict(zip(found.keys.tolist(), found.counts.tolist(), strict=True)) == keys
+    assert found.keys.tolist() == sorted(keys)
+    assert found.large == exact
+    assert (found.trials, found.censored) == (values.shape[1], values[CENSORED].sum())
 
 
 @given(st.integers(2048, TOP))

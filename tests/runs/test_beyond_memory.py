@@ -47,19 +47,30 @@ def test_the_command_says_so_and_shows_the_tail(monkeypatch, tmp_path):
     assert (done.returncode, done.stdout) == (2, "") and "must be fewer" in done.stderr
 
 
-def test_an_interruption_keeps_the_trials_without_a_gap(monkeypatch):
+@pytest.mark.parametrize(("memory_bytes", "kept"), [(600, 30), (1e9, 10)])
+def test_an_interruption_keeps_the_trials_without_a_gap(monkeypatch, memory_bytes, kept):
     def interrupted(config, seed, trials, *, engine, onto, **_):
         assert isinstance(onto, CountedTrials)
         for first in (0, 20):
             onto.add(first, batch.Worker(config, engine).run(seed, first, 10)[0])
         raise KeyboardInterrupt
 
-    expected = raftfast.run(trials=30).digest
-    monkeypatch.setattr(results, "_memory_bytes", lambda *_: 600)
+    expected = raftfast.run(trials=kept).digest
+    monkeypatch.setattr(results, "_memory_bytes", lambda *_: memory_bytes)
     monkeypatch.setattr(results, "run_batch", interrupted)
     with pytest.raises(raftfast.RunInterrupted) as caught:
-        raftfast.run(trials=100)
+        raftfast.run(trials=1_000_000)
     assert caught.value.result.digest == expected
+
+
+@compiled
+def test_chunks_may_arrive_in_any_order():
+    whole, counted = raftfast.run(trials=3 * CHUNK_MAX + 9).samples, CountedTrials()
+    for first, end in [(3 * CHUNK_MAX + 4, whole.trials), (CHUNK_MAX, 2 * CHUNK_MAX), (5, 7)]:
+        counted.add(first, whole.cut(first, end))
+    for first, count in counted.gaps():
+        counted.add(first, whole.cut(first, first + count))
+    assert counted.digest == whole.digest()
 
 
 def test_samples_are_whole_for_an_encoder():

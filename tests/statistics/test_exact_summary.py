@@ -64,11 +64,21 @@ def assert_same(columns, jobs=1, **limits):
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_runs(name, monkeypatch, both):
-    monkeypatch.setattr(exact, "_TASK_TRIALS", 2 * BLOCK)
+    monkeypatch.setattr(exact, "_TASK_TRIALS", exact.CHUNK_MAX)
     for trials in (1, 2, 37, 5 * BLOCK + 123):
         result = raftfast.run(SCENARIOS[name], trials, jobs=2)
         limits = {"limit_ms": result.scenario.stop.horizon_ms}
         assert_same(result.samples, 3, **limits, outage_ms=result.scenario.outage_ms)
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_counting_trials_as_they_arrive_changes_nothing(name, monkeypatch, both):
+    later = raftfast.run(SCENARIOS[name], BLOCK + 123)
+    monkeypatch.setattr("raftfast.runs.result._COUNTED_MIN", 1)
+    at_once = raftfast.run(SCENARIOS[name], later.trials, jobs=3)
+    assert at_once.digest == at_once.samples.digest() == later.digest
+    assert at_once.histograms() == later.histograms()
+    assert at_once.summary()["metrics"] == later.summary()["metrics"]
 
 
 @settings(max_examples=examples(20))
@@ -100,6 +110,8 @@ def test_the_reported_time_includes_the_summary():
     assert reported["elapsed_s"] > result.elapsed_s
     assert reported["trials_per_s"] == 100 / reported["elapsed_s"]
     assert result.summary() == reported
+    reported["metrics"]["election_ms"].clear()
+    assert result.summary()["metrics"]["election_ms"]
 
 
 def test_work_on_several_cores_keeps_its_order_and_passes_on_errors():

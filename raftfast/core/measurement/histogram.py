@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from array import array
+from typing import Any
 
 from ..constants import *
 from ..primitives.arrays import integers
@@ -26,6 +27,9 @@ class HistogramBuilder:
     Each sum is stored in two parts (limbs), with LIMB_BITS bits in the lower limb. As a result,
     sums are never rounded and never wrap around in either backend, and the order of the trials does
     not matter.
+
+    Some times usually equal the election time. While column c has equalled column 0 in every trial,
+    `is_copy[c]` is 1, and only column 0 is counted.
     """
 
     def __init__(
@@ -42,15 +46,24 @@ class HistogramBuilder:
         self.counts = counts
         self.trials = 0
         self.overflowed = 0
-        self.lowest = 0  # see `find_range` and `find_keys`
+        self.lowest = 0  # see `find_bounds` and `find_keys`
         self.highest = 0
-        # The range of bins that each column may have used. Bins outside this range need not be read
-        # or cleared.
-        self.first_bin = integers([HISTOGRAM_BINS] * columns)
+        # A bound on the bins for single values that each column has used.
         self.last_bin = integers([-1] * columns)
         self.minimum = integers([HISTOGRAM_VALUE_END] * (2 * columns))
         self.maximum = integers(2 * columns)
         self.sums = integers(20 * columns)
+        self.is_copy = integers([0] + [1] * (columns - 1))
+        self.lows = integers(columns)
+        self.highs = integers(columns)
+        # The censored trials of the current block.
+        self.cut = integers(HISTOGRAM_BLOCK)
+        self.cut_size = 0
+        # The start and the weight of each column that varies within the current block.
+        self.varying = integers(columns)
+        self.factors = array("Q", [0] * columns)
+        self.varying_size = 0
+        self.bins = integers(HISTOGRAM_BLOCK)  # see `count_times`
 
     def clear(self) -> None:
         """Reset the histograms to zero trials."""
@@ -66,8 +79,8 @@ class HistogramBuilder:
             for i in range(10 * series, 10 * series + 10):
                 self.sums[i] = 0
         for column in range(self.columns):
-            self.first_bin[column] = HISTOGRAM_BINS
             self.last_bin[column] = -1
+            self.is_copy[column] = column > 0
         self.trials = 0
         self.overflowed = 0
 
@@ -83,50 +96,102 @@ class HistogramBuilder:
             self.overflowed = 1
             return
         self.trials += end - start
+        for column in range(self.columns):
+            self.lows[column] = HISTOGRAM_VALUE_END
+            self.highs[column] = -1
         with nogil:
             while start < end:
                 until = min(start + HISTOGRAM_BLOCK, end)
                 self.add_block(values, stride, start, until, sums)
                 start = until
 
+    def bounds(self) -> Any:
+        """Return each column's `find_bounds` over the last call to `add`, and its `is_copy`."""
+        return [(self.lows[c], self.highs[c], self.is_copy[c]) for c in range(self.columns)]
+
     def add_block(
         self, values: array[int], stride: int, start: int, end: int, sums: array[uint64]
     ) -> None:
         """Count at most HISTOGRAM_BLOCK trials, with the same arguments as `add`."""
-        self.find_range(values, self.censored * stride + start, end - start)
-        any_censored = self.lowest != 0 or self.highest != 0
-        for i in range(start, end):
-            sums[i] = 0
-        shared: uint64 = 0  # the weighted sum of the constant columns (a frequent case)
+        flags = self.censored * stride
+        self.find_bounds(values, flags + start, end - start)
+        self.cut_size = 0
+        if self.lowest or self.highest:
+            for i in range(start, end):
+                self.cut[self.cut_size] = i
+                self.cut_size += values[flags + i] != 0
+        copies: uint64 = 0  # the total weight of the copies of column 0
+        for column in range(1, self.columns):
+            if self.is_copy[column] and self.differs(values, column * stride, start, end):
+                self.separate(column)
+            if self.is_copy[column]:
+                copies = (copies + self.weights[column]) & MASK_64
+        constants: uint64 = 0  # the weighted sum of the constant columns (a frequent case)
+        self.varying_size = 0
         for column in range(self.columns):
-            base = column * stride
-            self.find_range(values, base + start, end - start)
-            minimum = self.lowest
-            maximum = self.highest
-            weight = self.weights[column]
-            if minimum == maximum:
-                shared = (shared + weight * minimum) & MASK_64
-            elif weight != 0:
-                for i in range(start, end):
-                    sums[i] = (sums[i] + weight * values[base + i]) & MASK_64
-            if maximum >= HISTOGRAM_VALUE_END or (
-                maximum >= LONG_VALUE and self.trials > LONG_TRIALS_MAX
-            ):
-                self.overflowed = 1
-                break
-            self.first_bin[column] = min(self.bin_of(minimum), self.first_bin[column])
-            self.last_bin[column] = max(self.bin_of(maximum), self.last_bin[column])
-            is_small = minimum >= -1 and maximum < EXACT_END
-            if is_small and maximum - minimum <= 2 * WIDTH and not any_censored:
-                self.count_few(2 * column, values, base + start, end - start)
+            if self.is_copy[column]:
                 continue
-            for censored in range(2 if any_censored else 1):
-                if maximum < LONG_VALUE:
-                    self.count(2 * column + censored, any_censored, values, stride, start, end)
-                else:
-                    self.count_long(2 * column + censored, values, stride, start, end)
-        for i in range(start, end):
-            sums[i] = (sums[i] + shared) & MASK_64
+            base = column * stride
+            self.find_bounds(values, base + start, end - start)
+            self.lows[column] = min(self.lowest, self.lows[column])
+            self.highs[column] = max(self.highest, self.highs[column])
+            weight = self.weights[column]
+            if column == 0:
+                weight = (weight + copies) & MASK_64
+            if self.lowest == self.highest:
+                constants = (constants + weight * self.lowest) & MASK_64
+            elif weight != 0:
+                self.varying[self.varying_size] = base
+                self.factors[self.varying_size] = weight
+                self.varying_size += 1
+            self.count_column(column, values, stride, start, end)
+        self.weigh(values, start, end, constants, sums)
+
+    def differs(self, values: array[int], base: int, start: int, end: int) -> int:
+        """Return whether the column that begins at `base` differs from column 0."""
+        if values[start] != values[base + start]:
+            return 1
+        bits = every(0)
+        for step in range((end - start) // WIDTH):
+            at = start + step * WIDTH
+            bits |= load_lanes(values, at) ^ load_lanes(values, base + at)
+        for i in range(end - (end - start) % WIDTH, end):
+            bits |= values[i] ^ values[base + i]
+        return any_lane(bits != 0)
+
+    def separate(self, column: int) -> None:
+        """Give a copy of column 0 its own counts."""
+        self.is_copy[column] = 0
+        self.lows[column] = self.lows[0]
+        self.highs[column] = self.highs[0]
+        self.last_bin[column] = self.last_bin[0]
+        for series in range(2):
+            self.minimum[2 * column + series] = self.minimum[series]
+            self.maximum[2 * column + series] = self.maximum[series]
+            for shared in range(2):
+                self.find_keys(series, shared)
+                for key in range(self.lowest, self.highest + 1):
+                    self.counts[2 * column * HISTOGRAM_BINS + key] = self.counts[key]
+        for i in range(20):
+            self.sums[20 * column + i] = self.sums[i]
+
+    def weigh(
+        self, values: array[int], start: int, end: int, constants: uint64, sums: array[uint64]
+    ) -> None:
+        """Set the sum of each trial to `constants` plus its weighted values in `varying`."""
+        size = self.varying_size
+        for step in range((end - start) // WIDTH):
+            at = start + step * WIDTH
+            total = to_words(every(0)) | constants
+            for k in range(size):
+                words = to_words(load_lanes(values, self.varying[k] + at))
+                total = (total + words * self.factors[k]) & MASK_64
+            for lane in range(WIDTH):
+                sums[at + lane] = word_of(total, lane)
+        for i in range(end - (end - start) % WIDTH, end):
+            sums[i] = constants
+            for k in range(size):
+                sums[i] = (sums[i] + self.factors[k] * values[self.varying[k] + i]) & MASK_64
 
     def fold(self, sums: array[uint64], count: int, weight: uint64) -> int:
         """Fold `count` sums into values for `block_digest` to hash. Return how many there are."""
@@ -138,91 +203,156 @@ class HistogramBuilder:
             sums[i] = number
         return size
 
-    def find_range(self, values: array[int], start: int, size: int) -> None:
-        """Set `lowest` and `highest` to the extremes of the `size` values at index `start`."""
-        lows = every(values[start])
-        highs = lows
+    def find_bounds(self, values: array[int], start: int, size: int) -> None:
+        """Set `lowest` and `highest` to bounds on the `size` values at index `start`.
+
+        The bounds are equal if the values are, and `highest` has as many bits as the maximum. They
+        come from bitwise operations, which are several times as fast as comparisons.
+        """
+        in_all = every(-1)
+        in_any = every(0)
         for step in range(size // WIDTH):
             vector = load_lanes(values, start + step * WIDTH)
-            lows = earlier(lows, vector)
-            highs = later(highs, vector)
+            in_all &= vector
+            in_any |= vector
         for i in range(start + size - size % WIDTH, start + size):
-            lows = earlier(lows, values[i])
-            highs = later(highs, values[i])
-        self.lowest = values[start]
-        self.highest = values[start]
+            in_all &= values[i]
+            in_any |= values[i]
+        lowest = -1
+        highest = 0
         for lane in range(WIDTH):
-            self.lowest = min(self.lowest, lane_of(lows, lane))
-            self.highest = max(self.highest, lane_of(highs, lane))
+            lowest &= lane_of(in_all, lane)
+            highest |= lane_of(in_any, lane)
+        if highest < 0 and lowest != highest:  # Missing values have hidden the other bits.
+            for i in range(start, start + size):
+                lowest = min(lowest, values[i])
+                highest = max(highest, values[i])
+        self.lowest = lowest
+        self.highest = highest
 
-    def count_few(self, series: int, values: array[int], start: int, size: int) -> None:
-        """Count `size` values between `lowest` and `highest`, with one bin per distinct value.
+    def count_column(
+        self, column: int, values: array[int], stride: int, start: int, end: int
+    ) -> None:
+        """Count a column whose values lie between `lowest` and `highest`."""
+        is_long = self.highest >= LONG_VALUE
+        if self.highest >= HISTOGRAM_VALUE_END or (is_long and self.trials > LONG_TRIALS_MAX):
+            self.overflowed = 1
+            return
+        if self.lowest >= -1 and self.highest < EXACT_END:
+            self.last_bin[column] = max(1 + self.highest, self.last_bin[column])
+            self.count_small(column, values, stride, start, end)
+            return
+        rest = start if is_long else end - (end - start) % WIDTH
+        self.count_times(column, values, stride, start, rest)
+        self.count_each(column, values, stride, rest, end)
 
-        If there are only a few distinct values, comparing vectors is faster than incrementing one
-        count at a time.
+    def count_small(
+        self, column: int, values: array[int], stride: int, start: int, end: int
+    ) -> None:
+        """Count values that each have their own bin."""
+        base = column * stride
+        zero = 2 * column * HISTOGRAM_BINS + 1  # the key of the value 0
+        if self.lowest == self.highest:
+            self.counts[zero + self.lowest] += end - start - self.cut_size
+            self.counts[zero + HISTOGRAM_BINS + self.lowest] += self.cut_size
+            return
+        while self.highest - self.lowest < 16 * WIDTH and end - start >= WIDTH:
+            start += self.tally(zero, values, base + start, end - start)
+        for i in range(base + start, base + end):
+            self.counts[zero + values[i]] += 1
+        for k in range(self.cut_size):
+            key = zero + values[base + self.cut[k]]
+            self.counts[key] -= 1
+            self.counts[key + HISTOGRAM_BINS] += 1
+
+    def tally(self, zero: int, values: array[int], start: int, size: int) -> int:
+        """Count the first of `size` values, and return how many were counted.
+
+        Each pass counts eight consecutive numbers, whose 7-bit counters share a register. In
+        memory, each increment would wait for the previous one.
         """
-        left = size
-        for value in range(self.lowest, self.highest):
-            matches = every(0)
-            for step in range(size // WIDTH):
-                matches += ones(load_lanes(values, start + step * WIDTH) == value)
-            count = 0
-            for lane in range(WIDTH):
-                count += lane_of(matches, lane)
-            for i in range(start + size - size % WIDTH, start + size):
-                count += values[i] == value
-            self.counts[series * HISTOGRAM_BINS + 1 + value] += count
-            left -= count
-        self.counts[series * HISTOGRAM_BINS + 1 + self.highest] += left
+        steps = min(size // WIDTH, 127)
+        first = self.lowest
+        left = steps * WIDTH
+        while left:
+            tallies = every(0)
+            for step in range(steps):
+                places = load_lanes(values, start + step * WIDTH) - first
+                tallies += ones((places & -8) == 0) << ((places & 7) * 7)
+            for place in range(min(8, self.highest + 1 - first)):
+                count = self.total((tallies >> (place * 7)) & 127)
+                self.counts[zero + first + place] += count
+                left -= count
+            first += 8
+        return steps * WIDTH
 
-    def count(
-        self, series: int, any_censored: int, values: array[int], stride: int, start: int, end: int
+    def count_times(
+        self, column: int, values: array[int], stride: int, start: int, end: int
     ) -> None:
-        """Count the values of one series, which covers either completed or censored trials."""
-        base = series // 2 * stride
-        flags = self.censored * stride
-        first_bin = series * HISTOGRAM_BINS
-        minimum = HISTOGRAM_VALUE_END
-        maximum = 0
-        total = 0
-        lows = 0
-        mixed = 0
-        highs = 0
-        for i in range(start, end):
-            if any_censored and (1 if values[flags + i] else 0) != series % 2:
-                continue
-            value = values[base + i]
-            self.counts[first_bin + self.bin_of(value)] += 1
-            if value >= EXACT_END:
-                minimum = value if value < minimum else minimum
-                maximum = value if value > maximum else maximum
+        """Count whole vectors of values below LONG_VALUE."""
+        base = column * stride + start
+        flags = self.censored * stride + start
+        bins = self.bins  # A local name is faster, as in `clear`.
+        singles = every(0)
+        for censored in range(2 if self.cut_size else 1):
+            minimum = every(HISTOGRAM_VALUE_END)
+            maximum = every(0)
+            total = every(0)
+            lows = every(0)
+            mixed = every(0)
+            highs = every(0)
+            for step in range((end - start) // WIDTH):
+                value = load_lanes(values, base + step * WIDTH)
+                is_large = value >= EXACT_END
+                # Above its lowest 42 bits, a double holds 1023 plus the octave, and ten more bits.
+                leading = bits_of(to_floats(pick(is_large, value, 0))) >> 42
+                single = pick(is_large | (value < 0), 0, value + 1)
+                singles |= single
+                number = pick(is_large, 1 + leading - (1023 + 9) * OCTAVE_BINS, single)
+                if self.cut_size:
+                    is_cut = load_lanes(values, flags + step * WIDTH) != 0
+                    number += pick(is_cut, HISTOGRAM_BINS, 0)
+                    is_large &= ones(is_cut) == censored
+                store_lanes(bins, step * WIDTH, number)
+                minimum = earlier(minimum, pick(is_large, value, HISTOGRAM_VALUE_END))
+                value = pick(is_large, value, 0)
+                maximum = later(maximum, value)
                 low = value & ((1 << LIMB_BITS) - 1)
-                high = value >> LIMB_BITS
+                high = to_signed(to_words(value) >> LIMB_BITS)
                 total += value
-                lows += low * low
-                mixed += low * high
-                highs += high * high
-        if maximum > 0:
-            self.minimum[series] = min(minimum, self.minimum[series])
-            self.maximum[series] = max(maximum, self.maximum[series])
-            self.add_limbs(10 * series, total)
-            self.add_limbs(10 * series + 2, lows)
-            self.add_limbs(10 * series + 4, mixed)
-            self.add_limbs(10 * series + 6, highs)
+                lows += small_products(low, low)
+                mixed += small_products(low, high)
+                highs += small_products(high, high)
+            series = 2 * column + censored
+            for lane in range(WIDTH):
+                self.last_bin[column] = max(lane_of(singles, lane), self.last_bin[column])
+                self.minimum[series] = min(lane_of(minimum, lane), self.minimum[series])
+                self.maximum[series] = max(lane_of(maximum, lane), self.maximum[series])
+            self.add_limbs(10 * series, self.total(total))
+            self.add_limbs(10 * series + 2, self.total(lows))
+            self.add_limbs(10 * series + 4, self.total(mixed))
+            self.add_limbs(10 * series + 6, self.total(highs))
+        for i in range(end - start):
+            self.counts[2 * column * HISTOGRAM_BINS + bins[i]] += 1
 
-    def count_long(
-        self, series: int, values: array[int], stride: int, start: int, end: int
+    @inline
+    def total(self, vector: Ints) -> int:
+        total = 0
+        for lane in range(WIDTH):
+            total += lane_of(vector, lane)
+        return total
+
+    def count_each(
+        self, column: int, values: array[int], stride: int, start: int, end: int
     ) -> None:
-        """A variant of `count` for values that reach LONG_VALUE, as in trials lasting years."""
-        base = series // 2 * stride
-        flags = self.censored * stride
-        first_bin = series * HISTOGRAM_BINS
+        """Count any values one by one, including the times of trials that last for years."""
         for i in range(start, end):
-            if (1 if values[flags + i] else 0) != series % 2:
-                continue
-            value = values[base + i]
-            self.counts[first_bin + self.bin_of(value)] += 1
-            if value >= EXACT_END:
+            series = 2 * column + (values[self.censored * stride + i] != 0)
+            value = values[column * stride + i]
+            self.counts[series * HISTOGRAM_BINS + self.bin_of(value)] += 1
+            if value < EXACT_END:
+                self.last_bin[column] = max(1 + value, self.last_bin[column])
+            else:
                 self.minimum[series] = min(value, self.minimum[series])
                 self.maximum[series] = max(value, self.maximum[series])
                 low = value & ((1 << LIMB_BITS) - 1)
@@ -260,16 +390,25 @@ class HistogramBuilder:
         """
         own = self.counts  # A local name is faster, as in `clear`.
         first = at
-        for series in range(2 * self.columns):
-            for shared in range(2):
-                self.find_keys(series, shared)
+        copied = 0  # the number of bins of column 0
+        for column in range(self.columns):
+            begin = at
+            for part in range(4):
+                self.find_keys(2 * column + part // 2, part % 2)
                 for key in range(self.lowest, self.highest + 1):
                     # Write empty bins as well, because that is faster than an unpredictable branch.
                     keys[at] = key
                     at += own[key] != 0
-        for i in range(first, at):
-            counts[i] = own[keys[i]]
-            keys[i] += offset
+            for i in range(begin, at):
+                counts[i] = own[keys[i]]
+                keys[i] += offset
+            if column == 0:
+                copied = at - first
+            elif self.is_copy[column]:
+                for i in range(first, first + copied):
+                    keys[at] = keys[i] + 2 * column * HISTOGRAM_BINS
+                    counts[at] = counts[i]
+                    at += 1
         return at
 
     def find_keys(self, series: int, shared: int) -> None:
@@ -283,7 +422,7 @@ class HistogramBuilder:
             self.lowest = base + self.bin_of(self.minimum[series])
             self.highest = base + self.bin_of(self.maximum[series])
         else:
-            self.lowest = base + self.first_bin[series // 2]
+            self.lowest = base
             self.highest = base + min(self.last_bin[series // 2], EXACT_END)
 
     def read_sums(self, names: array[int], numbers: array[byte], at: int, offset: int) -> int:
@@ -293,10 +432,11 @@ class HistogramBuilder:
         the minimum, maximum, sum and sum of squares of the large values. Each of these four numbers
         is little-endian and SUM_BYTES long. The bytes must be zero before the call.
         """
-        for series in range(2 * self.columns):
+        for name in range(2 * self.columns):
+            series = name % 2 if self.is_copy[name // 2] else name
             if self.maximum[series] == 0:
                 continue
-            names[at] = offset + series
+            names[at] = offset + name
             place = 4 * SUM_BYTES * at
             self.add_bytes(numbers, place, self.minimum[series], 0)
             self.add_bytes(numbers, place + SUM_BYTES, self.maximum[series], 0)
@@ -307,7 +447,7 @@ class HistogramBuilder:
                 shift = limb * LIMB_BITS
                 self.add_bytes(numbers, total, self.sums[i], shift)
                 # The square of a value is low**2 + 2 * low * high * B + high**2 * B**2, where B is
-                # 2**LIMB_BITS. `count_long` keeps the top part of high**2 in a sum of its own.
+                # 2**LIMB_BITS. `count_each` keeps the top part of high**2 in a sum of its own.
                 self.add_bytes(numbers, squares, self.sums[i + 2], shift)
                 self.add_bytes(numbers, squares, self.sums[i + 4], shift + LIMB_BITS + 1)
                 shift += 2 * LIMB_BITS

@@ -1,4 +1,4 @@
-"""Counts the trials of a run into histograms as they arrive, if they would not fit into memory."""
+"""Counts the trials of a run into histograms as they arrive, while they are still in the cache."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ... import engine as engines
 from ..._util.array_types import Floats, Ints
 from .. import summary
-from ..columns import BLOCK, CHUNK_MAX, COLUMNS, block_digest, digest_of
+from ..columns import BLOCK, CHUNK_MAX, COLUMNS, Columns, block_digest, digest_of
 from .histograms import Histograms, count_block, merge, new_builder
 
 SLOWEST = 5
@@ -20,12 +21,15 @@ UNSAFE_MAX = 1000
 
 _BUILDER_TRIALS = 100 * CHUNK_MAX
 """A builder is emptied after this many trials, long before its 32-bit counts could overflow."""
-_DIGEST_BYTES = 32
+_WINDOW_BYTES = 32 * CHUNK_MAX // BLOCK  # The size of the block digests of CHUNK_MAX trials.
 _CENSORED, _VIOLATIONS = COLUMNS.index("censored"), COLUMNS.index("violations")
 
 
 class CountedTrials:
-    """A stand-in for `Columns` and `ExactSummary` that needs 7 bytes for a thousand trials.
+    """The histograms and the digest of a run. They need 7 bytes for a thousand trials.
+
+    If `kept` is given, the trials are stored there as well. Otherwise this object stands in for
+    `Columns` and `ExactSummary`, if it is told by which column to find the slowest trials.
 
     `add` is thread-safe. Read the results only after the last chunk.
 
@@ -33,58 +37,51 @@ class CountedTrials:
         unsafe: The first trials with a safety violation.
     """
 
-    def __init__(self, engine: str, is_lasting: bool) -> None:
+    def __init__(self, slowest_by: str | None = None, kept: Columns | None = None) -> None:
         self.trials = 0
         self.unsafe: list[int] = []
-        self._engine, self._is_lasting = engine, is_lasting
+        self._slowest_by, self.kept = slowest_by, kept
         self._lock = threading.Lock()
-        self._spare: list[tuple[Any, int]] = []
+        self._spare: list[Any] = []
         self._counted = merge([])
         self._slowest: list[tuple[float, int]] = []
         self._digests = bytearray()
         self._windows: dict[int, tuple[NDArray[np.uint64], dict[int, int]]] = {}
         """For each unfinished stretch of CHUNK_MAX trials, their checksums and their chunks."""
-        self._waiting: dict[int, bytes] = {}
-        """The digests of the finished stretches that follow an unfinished one."""
         self._end = 0
 
     def add(self, first: int, block: Ints) -> None:
         """Count a chunk of trials, which must not cross a multiple of CHUNK_MAX."""
         count, (window, at) = block.shape[1], divmod(first, CHUNK_MAX)
         with self._lock:
-            builder, held = self._spare.pop() if self._spare else (new_builder(self._engine), 0)
-            if window not in self._windows:
-                self._windows[window] = np.empty(CHUNK_MAX, dtype=np.uint64), {}
+            builder = self._spare.pop() if self._spare else new_builder(engines.name())
+            for new in range(len(self._digests) // _WINDOW_BYTES, window + 1):
+                self._windows[new] = np.empty(CHUNK_MAX, dtype=np.uint64), {}
+                self._digests += bytes(_WINDOW_BYTES)
             sums, chunks = self._windows[window]
         count_block(builder, block, sums[at:].data)
-        slowest = self._slowest_in(first, block)
-        unsafe = (
-            (first + block[_VIOLATIONS].nonzero()[0][:UNSAFE_MAX]).tolist()
-            if block[_VIOLATIONS].any()
-            else []
-        )
+        if self.kept is not None:
+            self.kept.add(first, block, builder.bounds())
+        elif self._slowest_by is not None:
+            slowest = self._slowest_in(first, block)
+            unsafe = first + np.flatnonzero(block[_VIOLATIONS] != 0)[:UNSAFE_MAX]
+            with self._lock:
+                self._slowest = sorted([*self._slowest, *slowest])[:SLOWEST]
+                self.unsafe = sorted([*self.unsafe, *unsafe.tolist()])[:UNSAFE_MAX]
         with self._lock:
-            if (held := held + count) >= _BUILDER_TRIALS:
+            if builder.trials >= _BUILDER_TRIALS:
                 self._empty(builder)
-                held = 0
-            self._spare.append((builder, held))
-            self._slowest = sorted([*self._slowest, *slowest])[:SLOWEST]
-            self.unsafe = sorted([*self.unsafe, *unsafe])[:UNSAFE_MAX]
+            self._spare.append(builder)
             self.trials, self._end = self.trials + count, max(self._end, first + count)
             chunks[first] = count
             if sum(chunks.values()) == CHUNK_MAX:
-                self._waiting[window] = block_digest(self._windows.pop(window)[0])
-                while self._next_window in self._waiting:
-                    self._digests += self._waiting.pop(self._next_window)
-
-    @property
-    def _next_window(self) -> int:
-        return len(self._digests) // _DIGEST_BYTES * BLOCK // CHUNK_MAX
+                place = slice(window * _WINDOW_BYTES, (window + 1) * _WINDOW_BYTES)
+                self._digests[place] = block_digest(self._windows.pop(window)[0])
 
     def _slowest_in(self, first: int, block: Ints) -> list[tuple[float, int]]:
         """Return the negated time and the number of the trials that may be among the slowest."""
-        times: Any = block[COLUMNS.index("unavailable_ms" if self._is_lasting else "election_ms")]
-        if not self._is_lasting and block[_CENSORED].any():
+        times: Any = block[COLUMNS.index(self._slowest_by)]
+        if self._slowest_by == "election_ms" and block[_CENSORED].any():
             times = np.where(block[_CENSORED], np.inf, times)
         if len(self._slowest) == SLOWEST and (-times.max(), first) > self._slowest[-1]:
             return []
@@ -98,13 +95,11 @@ class CountedTrials:
     def gaps(self) -> list[tuple[int, int]]:
         """Return the chunks, as (first, count), that an interruption has left out."""
         gaps = []
-        for window in range(self._next_window, -(-self._end // CHUNK_MAX)):
+        for window, (_, chunks) in self._windows.items():
             at, end = window * CHUNK_MAX, min((window + 1) * CHUNK_MAX, self._end)
-            chunks = self._windows[window][1] if window in self._windows else {}
-            for first, count in (
-                [] if window in self._waiting else [*sorted(chunks.items()), (end, 0)]
-            ):
-                gaps += [(at, first - at)] if first > at else []
+            for first, count in [*sorted(chunks.items()), (end, 0)]:
+                if first > at:
+                    gaps.append((at, first - at))
                 at = first + count
         return gaps
 
@@ -116,7 +111,7 @@ class CountedTrials:
     @cached_property
     def histograms(self) -> Histograms:
         while self._spare:
-            self._empty(self._spare.pop()[0])
+            self._empty(self._spare.pop())
         return self._counted
 
     @cached_property
@@ -124,7 +119,7 @@ class CountedTrials:
         """The digest of the trials: see `columns.digest_of`."""
         window, rest = divmod(self.trials, CHUNK_MAX)
         last = block_digest(self._windows[window][0][:rest]) if rest else b""
-        return digest_of(self.trials, [bytes(self._digests), last])
+        return digest_of(self.trials, [bytes(self._digests[: window * _WINDOW_BYTES]), last])
 
     def summary(
         self, *, limit_ms: float, outage_ms: float | None = None

@@ -16,44 +16,41 @@ from typing import Any
 
 import numpy as np
 
-from ... import engine as engines
 from ..._util.array_types import Floats, Ints
 from ..._util.cores import map_on_cores
 from ...core.constants import EXACT_END
 from .. import summary
-from ..columns import (
-    CHUNK_MAX,
-    COLUMNS,
-    FINAL,
-    FINAL_IF_LASTING,
-    TIMES,
-    Columns,
-    block_digest,
-    digest_of,
-    event_size,
-)
+from ..columns import CHUNK_MAX, FINAL, FINAL_IF_LASTING, TIMES, Columns, event_size, smallest
 from ..intervals import INTERVALS, PERCENTILES, quantile_ranks
 from ..summary import Ordered
 from .bins import BinnedSeries, bin_edges, merged_bins
-from .histograms import Histograms, count_block, merge, new_builder
+from .counted import CountedTrials
+from .histograms import Histograms
 
 _TASK_TRIALS = 25 * CHUNK_MAX
 """The number of trials in each worker task. A task takes a few hundredths of a second."""
 
-_STEP_TRIALS = 5 * CHUNK_MAX
-"""The number of values to filter at a time. It is small enough for them to stay in the cache."""
+_TAIL = 0.999
+"""The values beyond this quantile are always collected, or each far quantile would need a pass."""
 
 _SIEVE_BITS = 16
 """The index width, in bits, of the lookup table that quickly rejects most unwanted values."""
 
 
 class ExactSummary:
-    """The statistics of the trials in `columns`, computed by `jobs` workers when first needed."""
+    """The statistics of the trials in `columns`, computed by `jobs` workers when first needed.
 
-    def __init__(self, columns: Columns, jobs: int | None = None) -> None:
+    If the same trials were `counted` as they arrived, the first pass is already done.
+    """
+
+    def __init__(
+        self, columns: Columns, jobs: int | None = None, counted: CountedTrials | None = None
+    ) -> None:
         self._columns = columns
         self._jobs = jobs
-        self._collected: dict[object, tuple[Ints, Ints]] = {}
+        self._collected: dict[object, tuple[Ints, Ints, Ints]] = {}
+        if counted is not None:
+            self._first_pass = counted.histograms, counted.digest
 
     @property
     def histograms(self) -> Histograms:
@@ -141,78 +138,69 @@ class ExactSummary:
         if ranks is not None and series.size:
             places = series.counts.cumsum().searchsorted([1, *ranks, series.size])
             is_wanted[np.minimum(places, series.bins.size - 1)] = True
+            is_wanted[series.counts.cumsum().searchsorted(_TAIL * series.size) :] = True
         is_wanted &= series.bins > EXACT_END
-        lows, ends = bin_edges(series.bins)
-        values, counts = lows[~is_wanted], series.counts[~is_wanted]
+        values, counts = bin_edges(series.bins[~is_wanted])[0], series.counts[~is_wanted]
         if is_wanted.any():
-            edges = np.column_stack((lows[is_wanted], ends[is_wanted])).ravel()
-            exact = self._collect(name, edges, censored if self.histograms.censored else None)
-            values, counts = _tally([(values, counts), exact])
+            exact = self._values_in(name, series.bins[is_wanted], censored)
+            values, counts = _joined(exact, (values, counts))
         return Ordered(values / series.unit, counts.cumsum()) if series.size else series.ordered()
 
     @cached_property
-    def _tasks(self) -> list[range]:
-        trials = self._columns.trials
-        return [range(at, min(at + _TASK_TRIALS, trials)) for at in range(0, trials, _TASK_TRIALS)]
-
-    @cached_property
     def _first_pass(self) -> tuple[Histograms, str]:
-        # Reuse builders and buffers, because allocating them takes longer than counting.
-        spare: list[tuple[Any, Ints]] = []
+        counted, trials = CountedTrials(), self._columns.trials
 
-        def count(trials: range) -> tuple[Histograms, bytes]:
-            try:
-                builder, buffer = spare.pop()
-            except IndexError:
-                buffer = np.empty(len(COLUMNS) * min(CHUNK_MAX, self._columns.trials), np.int64)
-                builder = new_builder(engines.name())
-            sums = np.empty(len(trials), dtype=np.uint64)
-            for first in trials[::CHUNK_MAX]:
-                block = self._columns.cut(first, min(first + CHUNK_MAX, trials.stop), buffer)
-                count_block(builder, block, sums[first - trials.start :].data)
-            histograms = Histograms.from_builder(builder)
-            builder.clear()
-            spare.append((builder, buffer))
-            return histograms, block_digest(sums)
+        def count(first: int) -> None:
+            counted.add(first, self._columns.cut(first, min(first + CHUNK_MAX, trials)))
 
-        parts = map_on_cores(count, self._tasks, self._jobs)
-        digest = digest_of(self._columns.trials, [blocks for _, blocks in parts])
-        return merge(histograms for histograms, _ in parts), digest
+        map_on_cores(count, range(0, trials, CHUNK_MAX), self._jobs)
+        return counted.histograms, counted.digest
 
-    def _collect(self, name: str, edges: Ints, censored: int | None) -> tuple[Ints, Ints]:
-        """Return a column's distinct values within the given ranges, and how often each occurs.
+    def _values_in(self, name: str, bins: Ints, censored: int | None) -> tuple[Ints, Ints]:
+        """Return a column's distinct values in some bins, and how often each occurs."""
+        censored = censored if self.histograms.censored else None
+        key = self._columns.first_equal(name), censored
+        known, values, counts = self._collected.get(key, (bins[:0],) * 3)
+        if (new := bins[~np.isin(bins, known, kind="table")]).size:
+            values, counts = _joined(self._collect(name, new, censored), (values, counts))
+            self._collected[key] = np.concatenate([known, new]), values, counts
+        return _within(bins, values, counts)
 
-        `edges` alternates between the start and the exclusive end of each range, in ascending
-        order.
-        """
-        key = self._columns.first_equal(name), edges.tobytes(), censored
-        if key not in self._collected:
-            shift = max(0, int(edges[-1]).bit_length() - _SIEVE_BITS)
-            sieve = np.zeros((int(edges[-1]) >> shift) + 2, dtype=np.bool_)
-            for low, end in (edges.reshape(-1, 2) >> shift).tolist():
-                sieve[low : end + 1] = True
-            task = partial(self._collect_part, name, edges, censored, sieve, shift)
-            parts = map_on_cores(task, self._tasks, self._jobs)
-            # Each worker then merges the values that lie between two adjacent borders.
-            borders = [*edges[:: 2 * math.ceil(edges.size / 2 / len(parts))], edges[-1]]
-            joined = map_on_cores(partial(_tally, parts), [*pairwise(borders)], self._jobs)
-            values, counts = map(np.concatenate, zip(*joined, strict=True))
-            self._collected[key] = values, counts
-        return self._collected[key]
+    def _collect(self, name: str, bins: Ints, censored: int | None) -> tuple[Ints, Ints]:
+        edges = np.column_stack(bin_edges(bins))
+        shift = max(0, int(edges.max()).bit_length() - _SIEVE_BITS)
+        sieve = np.zeros((int(edges.max()) >> shift) + 2, dtype=np.bool_)
+        for low, end in (edges >> shift).tolist():
+            sieve[low : end + 1] = True
+        dtype = smallest(0, max(x.large.maximum for x in self.histograms.both(name) if x.large))
+        trials = self._columns.trials
 
-    def _collect_part(
-        self, name: str, edges: Ints, censored: int | None, sieve: Any, shift: int, trials: range
-    ) -> tuple[Ints, Ints]:
-        kept = []
-        for start in trials[::_STEP_TRIALS]:
-            end = min(start + _STEP_TRIALS, trials.stop)
-            values = self._columns.integers(name, start, end)
-            if censored is not None:
-                values = values[self._columns.integers("censored", start, end) == censored]
-            kept.append(values[sieve.take(values >> shift, mode="clip")])
-        values, counts = np.unique(np.concatenate(kept), return_counts=True)
-        is_inside = edges.searchsorted(values, "right") % 2 == 1
-        return values[is_inside], counts[is_inside]
+        def collect(first: int) -> tuple[Ints, Ints]:
+            kept = []
+            for start in range(first, min(first + _TASK_TRIALS, trials), CHUNK_MAX):
+                end = min(start + CHUNK_MAX, trials)
+                values = self._columns.integers(name, start, end, dtype)
+                is_near = sieve.take(values >> shift, mode="clip")
+                if censored is not None:
+                    is_near &= self._columns.integers("censored", start, end, "i1") == censored
+                kept.append(values.compress(is_near))
+            return _within(bins, *np.unique(np.concatenate(kept), return_counts=True))
+
+        parts = map_on_cores(collect, range(0, trials, _TASK_TRIALS), self._jobs)
+        # Each worker then merges the values that lie between two adjacent borders.
+        some = max((values for values, _ in parts), key=len)
+        borders = [0, *some[:: math.ceil(some.size / len(parts))][1:], edges.max()]
+        joined = map_on_cores(partial(_tally, parts), [*pairwise(borders)], self._jobs)
+        values, counts = map(np.concatenate, zip(*joined, strict=True))
+        return values, counts
+
+
+def _within(bins: Ints, values: Ints, counts: Ints) -> tuple[Ints, Ints]:
+    """Return those of some ascending values, with their counts, that are in one of the bins."""
+    places = values.searchsorted(np.column_stack(bin_edges(bins)).ravel())
+    lengths = np.diff(places, prepend=0, append=values.size)
+    is_inside = (np.arange(lengths.size) % 2 == 1).repeat(lengths)
+    return values[is_inside].astype(np.int64, copy=False), counts[is_inside]
 
 
 def _wanted_ranks(size: int) -> list[int]:
@@ -223,14 +211,14 @@ def _wanted_ranks(size: int) -> list[int]:
     return ranks
 
 
-def _tally(
-    parts: list[tuple[Ints, Ints]], ends: tuple[int, int] | None = None
-) -> tuple[Ints, Ints]:
-    """Merge several pairs of ascending values and their counts, adding the counts of equal values.
+def _joined(many: tuple[Ints, Ints], few: tuple[Ints, Ints]) -> tuple[Ints, Ints]:
+    """Merge two pairs of ascending values and their counts, which have no value in common."""
+    places = many[0].searchsorted(few[0])
+    return np.insert(many[0], places, few[0]), np.insert(many[1], places, few[1])
 
-    If `ends` is given, only values with ends[0] <= value < ends[1] are included.
-    """
-    if ends is not None:
-        cuts = [slice(*values.searchsorted(ends)) for values, _ in parts]
-        parts = [(x[cut], counts[cut]) for (x, counts), cut in zip(parts, cuts, strict=True)]
+
+def _tally(parts: list[tuple[Ints, Ints]], ends: tuple[int, int]) -> tuple[Ints, Ints]:
+    """Merge pairs of ascending values and their counts, from ends[0] to just below ends[1]."""
+    cuts = [slice(*values.searchsorted(ends)) for values, _ in parts]
+    parts = [(x[cut], counts[cut]) for (x, counts), cut in zip(parts, cuts, strict=True)]
     return merged_bins(*map(np.concatenate, zip(*parts, strict=True)))

@@ -1,0 +1,46 @@
+"""The limits of containers and of `ulimit`."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+from raftfast._util import memory
+
+from ..conftest import HAS_COMPILED
+from ..support.command import COMMAND, environment
+
+
+@pytest.mark.parametrize(
+    ("groups", "files"),
+    [
+        ("0::/", {"memory.max": "900\n", "memory.stat": "anon 200\nfile 600\n"}),
+        ("0::/job/step", {"job/memory.max": "700\n", "job/step/memory.max": "max\n"}),
+        ("0::/job/step", {"job/memory.max": "900\n", "job/step/memory.max": "700\n"}),
+        (
+            "5:cpu,cpuacct:/\n4:memory:/docker/1f\n0::/",
+            {"memory/memory.limit_in_bytes": "900\n", "memory/memory.stat": "rss 1\ntotal_rss 200"},
+        ),
+    ],
+)
+def test_the_strictest_cgroup_counts(tmp_path, monkeypatch, groups, files):
+    for name, text in {"cgroup": groups, **files}.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    monkeypatch.setattr(memory, "_PROCESS", tmp_path)
+    monkeypatch.setattr(memory, "_CGROUPS", tmp_path)
+    assert memory.usable_bytes() == 700
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux" or not HAS_COMPILED, reason="needs ulimit and speed")
+@pytest.mark.parametrize(
+    ("limit", "trials", "has_samples"),
+    [("-v 450000", "2e7", False), ("-d 200000", "1e7", False), ("-v 450000", "1e6", True)],
+)
+def test_a_run_stays_within_ulimit(limit, trials, has_samples):
+    run = [*COMMAND, "run", "-n", trials, "-j", "2", "--format", "json"]
+    limited = ["sh", "-c", f'ulimit {limit}; exec "$@"', "sh", *run]
+    summary = json.loads(subprocess.check_output(limited, env=environment()))
+    assert ("slowest_trials" not in summary) == has_samples

@@ -1,0 +1,174 @@
+"""Workers give the same results however they start, and whatever kind of program starts them."""
+
+import ctypes
+import importlib.util
+import multiprocessing
+import os
+import subprocess
+import sys
+import threading
+from functools import partial
+
+import pytest
+
+import raftfast
+from raftfast._util import main_script, processes
+
+from ..conftest import HAS_COMPILED
+from ..support.command import environment, raftfast as command
+from ..support.time_limits import PATIENCE_S
+
+compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
+STEP_MS = 20
+
+
+class Steps:
+    def timeout_ms(self, draw):
+        return draw.low_ms + STEP_MS * draw.server + 9 * draw.u
+
+
+def process_id(*_):
+    return os.getpid()
+
+
+def runs_here(load=None):
+    results = dict(processes.each_result(partial(process_id, load), range(2), 2))
+    return os.getpid() in results.values()
+
+
+@pytest.fixture
+def spawned(monkeypatch):
+    monkeypatch.setattr(processes, "forks", lambda: False)
+
+
+def test_results_can_keep_the_order_of_their_tasks():
+    tasks = [range(3_000_000), *map(range, range(20))]
+    results = processes.each_result(sum, iter(tasks), 2, in_order=True)
+    assert [*results] == [(task, sum(task)) for task in tasks]
+
+
+def test_a_dead_worker_is_reported():
+    with pytest.raises(raftfast.RunError, match="a worker process died"):
+        dict(processes.each_result(os._exit, [1, 2], 2))
+
+
+def test_work_that_cannot_be_sent_runs_here(spawned):
+    function = ctypes.CFUNCTYPE(ctypes.c_int64)(lambda: 1)
+    address = ctypes.cast(function, ctypes.c_void_p).value
+    bound = raftfast.Scenario.preset("paper").with_strategy(address)
+    assert all(map(runs_here, [lambda: 0, threading.Lock(), bound]))
+
+
+@pytest.mark.parametrize("obstacle", ["daemon", "semaphores", "processes"])
+def test_work_runs_here_if_no_process_can_start(monkeypatch, obstacle):
+    def refuse(*_, **__):
+        raise OSError
+
+    if obstacle == "daemon":
+        monkeypatch.setitem(multiprocessing.current_process()._config, "daemon", True)
+    elif obstacle == "semaphores":
+        monkeypatch.setattr("multiprocessing.synchronize.SemLock.__init__", refuse)
+    else:
+        monkeypatch.setattr("multiprocessing.process.BaseProcess.start", refuse)
+    assert runs_here()
+    with raftfast.sweep({"trials": 5, "sweep": {"cluster.nodes": [3, 5]}}, jobs=2) as points:
+        assert len(points["election_ms.mean"]) == 2
+
+
+@pytest.mark.slow
+def test_a_class_stays_here_if_a_worker_would_see_other_values(spawned, monkeypatch):
+    paper = raftfast.Scenario.preset("paper")
+    assert not runs_here(paper.with_strategy(Steps))
+    monkeypatch.setitem(globals(), "STEP_MS", 30)
+    assert runs_here(paper.with_strategy(Steps))
+
+
+def test_the_script_is_hidden_until_the_last_block_ends():
+    script, first = sys.modules["__main__"], main_script.hidden()
+    first.__enter__()
+    with main_script.hidden():
+        first.__exit__(None, None, None)
+        assert sys.modules["__main__"].__file__ is None
+    assert sys.modules["__main__"] is script
+
+
+PROGRAM = """
+import multiprocessing, os, raftfast
+
+class Steps:
+    def timeout_ms(self, draw):
+        return draw.low_ms + 20 * draw.server + 9 * draw.u
+
+paper = raftfast.Scenario.preset("paper")
+spec = {{"trials": 50, "sweep": {{"cluster.nodes": [3, 5]}}}}
+stalls = 1, (200, 400)
+
+if {guard}:
+    multiprocessing.set_start_method({method!r})
+    print("started")
+    results = [repr([{calls}]) for jobs in (2, 1)]
+    assert results[0] == results[1], results
+    print("workers" if os.times().children_user else "alone")
+"""
+RUN = "raftfast.run(paper, 2000, jobs=jobs, strategy=Steps).digest"
+SWEEP = "raftfast.sweep(spec, jobs=jobs, {})['election_ms.mean']"
+COMPARE = "raftfast.compare(paper, {}, stalls=stalls, trials=50, jobs=jobs).prices"
+RANK = (
+    "raftfast.rank(paper, ['uniform', {}], trials=50, fixed_parameters=True, jobs=jobs).standings"
+)
+OF_CLASS = [
+    RUN,
+    SWEEP.format("strategy=Steps"),
+    RANK.format("Steps"),
+]
+DASK = SWEEP.format("strategy=Steps, executor='dask' if jobs > 1 else 'threads'")
+needs_dask = pytest.mark.skipif(not importlib.util.find_spec("distributed"), reason="needs Dask")
+
+
+@compiled
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("start", "method", "is_guarded", "calls", "expected"),
+    [
+        ("script.py", "spawn", False, [COMPARE.format("'default'")], "workers"),
+        ("-mscript", "forkserver", False, [SWEEP.format("")], "workers"),
+        ("-", "spawn", True, [RANK.format("'slots'"), RUN], "workers"),
+        ("-c", "spawn", True, OF_CLASS, "alone"),
+        ("script.py", "forkserver", False, [RUN], "alone"),
+        ("script.py", "spawn", True, [RUN], "workers"),
+        ("-c", "fork", False, [RUN], "workers"),
+        pytest.param("script.py", "spawn", False, [DASK], "workers", marks=needs_dask),
+    ],
+)
+def test_any_program_can_use_workers(tmp_path, start, method, is_guarded, calls, expected):
+    guard = '__name__ == "__main__"' if is_guarded else "True"
+    program = PROGRAM.format(guard=guard, method=method, calls=", ".join(calls))
+    (tmp_path / "script.py").write_text(program)
+    done = subprocess.run(
+        [sys.executable, start, program], input=program, cwd=tmp_path, env=environment(),
+        capture_output=True, text=True, timeout=PATIENCE_S, check=False,
+    )  # fmt: skip
+    assert (done.stderr, done.stdout.split()) == ("", ["started", expected])
+
+
+@compiled
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "line",
+    [
+        "tune --demo",
+        "tune --preset etcd-3.5 --stalls 1/day --stall-ms 200..2000",
+        "run -n 2000 --strategy mine.py:Mine",
+        "rank paper --strategy uniform --strategy mine.py:Mine -n 50 --fixed-parameters",
+        "compare paper default -n 50 --stalls 1/day --stall-ms 200..400",
+        "sweep -L cluster.nodes=3,5 -n 50 --stalls 1/day --stall-ms 200..400",
+    ],
+)
+def test_every_command_can_spawn_its_workers(spawned, monkeypatch, tmp_path, line):
+    source = "class Mine:\n    def timeout_ms(self, draw):\n        return draw.uniform_ms\n"
+    (tmp_path / "mine.py").write_text(source)
+    monkeypatch.setattr(processes.NoProcessesError, "__init__", lambda _: pytest.fail("fell back"))
+    before = os.times().children_user
+    done = command(*line.split(), "-j", "2", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert os.times().children_user > before

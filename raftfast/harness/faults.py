@@ -187,7 +187,8 @@ class Injector:
             settled_s = self.system.settle_s[0] + self._random.uniform(0, self._spread_s())
             if attempt >= _FULL_SETTLINGS:
                 settled_s = min(settled_s, self.history.hold_s)
-            if not self._has_change(settled_s):
+            # Wait out a doubt first, because its fixed length would fix the heartbeats' phase.
+            if not self._has_change(0.0) and not self._has_change(settled_s):
                 cluster.record("calm")
                 return settled_s
         if self.history.episodes[-1].rivals:

@@ -129,6 +129,11 @@ def test_a_cluster_that_never_settles_still_gives_a_row(script):
     assert script.prepare()()[:5] == (400, 1, 2, 0.25, 8)
 
 
+def test_the_random_wait_begins_once_a_leader_that_also_follows_is_trusted(script):
+    script.instead["start 1"] = [(1, "leads", 0.4), (1, "follows", 0.4)]
+    assert script.prepare()().at_s == pytest.approx(1000 + 0.4 + 3 + 2.5)
+
+
 def test_a_row_waits_for_a_leader_that_lasts_and_for_its_followers(script):
     script.instead["SIGKILL 1"] = [
         (2, "leads", 0.3), (2, "follows", 0.4), (2, "leads", 3), (3, "follows", 5)

@@ -2,7 +2,8 @@
 
     PYTHON tests/released/record.py FOLDER
 
-PYTHON is one in which that release is installed, FOLDER a new folder beside this file. It gets:
+PYTHON is one in which that release is installed with the extra `real`. FOLDER is a new folder
+beside this file, and gets:
 
 - the files that the release writes, and in values.json the values that must be read from them;
 - programs.json: exit codes and outputs of `COMMANDS`, and the values of `EXPRESSIONS`;
@@ -273,6 +274,7 @@ VARIES = frozenset({
     "version", "backend", "elapsed_s", "trials_per_s", "events", "sessions", "why", "python",
     "platform", "numpy", "python_built_with", "extensions_built_with", "cores", "cores_usable",
     "matrix_rtt_ms", "ping", "description", "summary", "toml", "left_out", "source",
+    "vector_path",
 })  # fmt: skip
 
 
@@ -282,6 +284,8 @@ def stored_values(folder: Path) -> dict[str, Any]:
     for path in sorted(folder.glob("*.db")):
         with SweepResult.open(path) as result:
             values[path.name] = [dict(row) for row in result.rows(ROWS)] if len(result) else []
+            if "failover_ms" in result:
+                values["figures"] = [*result.rows(["failover_ms", "needless_per_month"])]
             with contextlib.suppress(raftfast.InputError):  # Only one has samples.
                 trials = [result.samples(point)["election_ms"].tolist() for point in (0, 1)]
                 values["trials"] = trials
@@ -296,13 +300,18 @@ def store(folder: Path) -> None:
         "sweep adaptive.toml -o adaptive.db -q",
         "sweep faults.toml -o faults.db -q",
         "sweep sweep.toml -o shard.db --shard 1/2 -q",
+        "sweep sweep.toml -o stalls.db --stalls 1/day --stall-ms 50..400 -q",
         "check --save baseline.json -q",
+        "init --measure system.toml",
+        "measure etcd -n 12 --clusters 2 -o times.csv -q",
+        "check --measured times.csv --save measured.json -q",
     ):
         command(line)
     with contextlib.suppress(KeyboardInterrupt):
         raftfast.sweep("long.toml", "interrupted.db", jobs=1, progress=_interrupt)
     (folder / "values.json").write_text(json.dumps(stored_values(Path())), encoding="utf-8")
-    for path in (*Path().glob("*.db"), Path("baseline.json")):
+    others = ("baseline.json", "system.toml", "times.csv", "measured.json")
+    for path in (*Path().glob("*.db"), *map(Path, others)):
         (folder / f"{path.name}.gz").write_bytes(gzip.compress(path.read_bytes(), mtime=0))
         path.unlink()
 

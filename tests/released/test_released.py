@@ -20,6 +20,7 @@ from raftfast import InputError, Scenario, SweepResult
 from raftfast.checks.baseline import identity
 from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.errors import Notice
+from raftfast.harness.system import System
 from raftfast.sweeps.storage import store
 
 from ..conftest import HAS_COMPILED
@@ -29,9 +30,14 @@ from . import record
 
 RELEASED = Path(record.__file__).parent
 RELEASES = sorted(folder.name for folder in RELEASED.iterdir() if (folder / "values.json").exists())
-VERSIONS = {"615c498": "0.1.0", "ac3743c": "0.1.0", "9de3b53": "0.2.0", "318d135": "0.3.0"}
+VERSIONS = {
+    "615c498": "0.1.0",
+    "ac3743c": "0.1.0",
+    "9de3b53": "0.2.0",
+    "318d135": "0.3.0",
+    "942f57f": "0.4.0",
+}
 """The number of each release in CHANGELOG.md."""
-RESULTS = ("complete.db", "samples.db", "adaptive.db", "shard.db", "faults.db", "interrupted.db")
 INTERVALS = {
     "ci95", "ratio_ci95", "difference_ci95", "p", "p_corrected", "more_trials", "words",
     "ci95_low", "ci95_high", "ratio_ci95_low", "ratio_ci95_high",
@@ -46,6 +52,7 @@ CORRECTED_PRESETS = {
     "ac3743c": {"rabbitmq-ra", "redpanda", "kafka", *SINCE_0_2},
     "9de3b53": {"kafka", *SINCE_0_2},
     "318d135": {"kafka"},
+    "942f57f": set(),
 }
 """By release: the presets that have another digest today. CHANGELOG.md says why."""
 
@@ -77,6 +84,10 @@ def unpack(release: str, *names: str) -> None:
         Path(name).write_bytes(gzip.decompress((RELEASED / release / f"{name}.gz").read_bytes()))
 
 
+def results_files(release):
+    return [path.stem for path in (RELEASED / release).glob("*.db.gz")]
+
+
 def test_the_version_is_later_than_every_recorded_release() -> None:
     assert sorted(VERSIONS) == RELEASES
     now, *earlier = ([*map(int, x.split("."))] for x in (raftfast.__version__, *VERSIONS.values()))
@@ -85,16 +96,16 @@ def test_the_version_is_later_than_every_recorded_release() -> None:
 
 @each_release
 def test_stored_values_are_read_without_a_change_of_the_file(here: Path, release: str) -> None:
-    unpack(release, *RESULTS)
-    before = [Path(name).read_bytes() for name in RESULTS]
+    unpack(release, *results_files(release))
+    before = [Path(name).read_bytes() for name in results_files(release)]
     expected = json.loads((RELEASED / release / "values.json").read_text(encoding="utf-8"))
     assert record.stored_values(here) == expected
-    assert [Path(name).read_bytes() for name in RESULTS] == before
+    assert [Path(name).read_bytes() for name in results_files(release)] == before
 
 
 @each_release
 def test_stored_files_open_with_every_command(here: Path, release: str) -> None:
-    unpack(release, *RESULTS, "baseline.json")
+    unpack(release, *results_files(release), "baseline.json")
     for line in (
         "status interrupted.db",
         "top complete.db",
@@ -113,6 +124,20 @@ def test_stored_files_open_with_every_command(here: Path, release: str) -> None:
     assert "crash: nothing changed" in done.stdout
     with SweepResult.open("all.db") as merged, SweepResult.open("complete.db") as whole:
         assert known_rows(merged) == known_rows(whole)
+
+
+@pytest.mark.parametrize("release", [x for x in RELEASES if "stalls.db" in results_files(x)])
+def test_stalls_and_the_files_of_measure_open(here, release):
+    unpack(release, "stalls.db", "system.toml", "times.csv", "measured.json")
+    for line, expected in {
+        "sweep stalls.db -q": "2 of 2 points;",
+        "top stalls.db --by failover_ms": "needless_per_month",
+        "compare etcd-3.5 times.csv -n 200": "12 ",
+        "check --measured times.csv --against measured.json": "1347.1 -> 1347.1 ms",
+    }.items():
+        done = run(*line.split(), cwd=here)
+        assert done.returncode == 0 and expected in done.stdout, (line, done)
+    assert System.load("system.toml", {}).leads
 
 
 def known_rows(result: SweepResult) -> list[dict[str, Any]]:

@@ -40,6 +40,24 @@ gc.set_threshold(50_000)
 bytes(30 << 20)
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--slow", action="store_true", help="also run the tests that are marked slow")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if not config.getoption("--slow"):
+        for item in items:
+            if item.get_closest_marker("slow"):
+                item.add_marker(pytest.mark.skip(reason="is slow; add --slow"))
+
+
+def pytest_terminal_summary(terminalreporter, config: pytest.Config) -> None:
+    skipped = terminalreporter.stats.get("skipped", [])
+    slow = sum("slow" in report.keywords for report in skipped)
+    if slow and not config.getoption("--slow"):
+        terminalreporter.line(f"Slow tests left out: {slow}. `pytest --slow` runs every test.")
+
+
 def pytest_collection_finish() -> None:
     gc.freeze()
 

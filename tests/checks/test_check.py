@@ -18,7 +18,6 @@ from raftfast.checks.baseline import Baseline
 
 from ..support.checks import LAN, Folder
 from ..support.command import ROOT, environment, raftfast
-from ..support.examples import scheduled
 from ..support.time_limits import PATIENCE_S
 
 CONSTANT = ("self.votes_granted[server] = 1", "self.votes_granted[server] = 0")
@@ -326,7 +325,7 @@ def test_allow_changed_compares_a_changed_scenario(here: Folder) -> None:
     assert (done.code, done.err) == (3, "raftfast: scenario lan: breached: election_ms.p50\n")
 
 
-@scheduled
+@pytest.mark.slow
 def test_other_seeds_raise_few_false_alarms() -> None:
     """In 50 comparisons of a scenario with itself, the strictest threshold, no change of any
     metric, is breached at most 7 times: 5 % are 2.5, and 3 standard errors are 4.6."""

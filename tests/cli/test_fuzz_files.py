@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from ..support.examples import scheduled
 from ..support.fuzzing import fuzz, raftfast
 
 SHORT = ("-n", "2", "-q", "-j", "1", "-p", "stop.limit_ms=500")
@@ -143,7 +142,7 @@ time;one_way_ms
 MEASURED = "failover_ms\n" + "".join(f"{200 + 7 * i}.5\n" for i in range(30))
 
 
-@scheduled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "content", "arguments"),
     [
@@ -162,12 +161,12 @@ def test_files_of_a_scenario(
     fuzz(tmp_path / name, content, *arguments, *SHORT)
 
 
-@scheduled
+@pytest.mark.slow
 def test_specs(tmp_path: Path) -> None:
     fuzz(tmp_path / "spec.toml", SPEC, "sweep", "{}", "--dry-run", "-q")
 
 
-@scheduled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "arguments"),
     [

@@ -19,7 +19,6 @@ from raftfast.comparisons.importance import Effect, Importance, importance
 from raftfast.statistics.effects import levels_in_grid, levels_of_scattered
 from raftfast.sweeps.runner import sweep
 
-from ..support.examples import scheduled
 from ..support.published_rows import no_leader
 
 WIDTH = 150
@@ -93,7 +92,7 @@ def test_effects_are_those_of_the_formula(name: str) -> None:
     assert len(truths) == (3 if TIMEOUT in str(spec) else 2)
 
 
-@scheduled
+@pytest.mark.slow
 def test_effects_cover_the_truth_if_points_share_their_random_numbers() -> None:
     """The mean of many points is no more certain than one, as all have the same errors."""
     covered = 0

@@ -13,7 +13,7 @@ from raftfast.comparisons.measured import compare_measured
 from raftfast.comparisons.misfit import explain
 
 from ..support.command import raftfast as command
-from ..support.examples import examples, scheduled
+from ..support.examples import examples
 
 pytestmark = pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
 PRESETS = ("etcd-3.5", "paper", "nats", "nuraft", "consul", "kafka", "tikv", "ratis")
@@ -45,7 +45,7 @@ def outcomes(cases):
     return counts
 
 
-@scheduled
+@pytest.mark.slow
 def test_a_known_change_is_named_or_nothing_is():
     counts = outcomes(cases := examples(6))
     assert counts["wrong"] <= 0.05 * cases

@@ -19,7 +19,7 @@ from raftfast.scenarios.named_strategies import named
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as command
-from ..support.examples import scheduled, seeds
+from ..support.examples import seeds
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="simulates thousands of years")
 
@@ -87,7 +87,7 @@ def test_a_class_is_scaled_like_a_formula():
     )
 
 
-@scheduled
+@pytest.mark.slow
 def test_copies_with_other_seeds_are_seldom_called_different():
     boards = [raftfast.rank("paper", ["uniform"], **QUICK, seed=2 * i) for i in range(12)]
     pairs = zip(boards[::2], boards[1::2], strict=True)

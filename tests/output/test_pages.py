@@ -13,7 +13,6 @@ from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, sync_playwright
 
 from ..support.command import raftfast
-from ..support.examples import some
 
 NAME = '</script><b>"$x" &amp; *y*'
 FILE = " named.toml"
@@ -61,9 +60,10 @@ def report(folder: Path, *arguments: str) -> Path:
 
 
 # One test for all pages, so that one browser starts, whatever the number of workers.
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
-    for name, arguments in some(2, [*PAGES.items()]):
+    for name, arguments in PAGES.items():
         path = report(tmp_path, *arguments)
         assert path.stat().st_size < 1e6
         page = browser.new_page()
@@ -80,12 +80,11 @@ def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
             page.evaluate("fitTables()")
             assert page.evaluate(CLIPPED) == [], (name, width)
             assert page.evaluate("document.documentElement.scrollWidth") == width, name
-        if name in some(1, [*PAGES]):
-            page.evaluate(Axe().axe_script)
-            violations = page.evaluate(AUDIT, VIOLATIONS)
-            page.emulate_media(color_scheme="dark")
-            violations += page.evaluate(AUDIT, {**VIOLATIONS, "runOnly": ["color-contrast"]})
-            assert not violations, (name, violations)
+        page.evaluate(Axe().axe_script)
+        violations = page.evaluate(AUDIT, VIOLATIONS)
+        page.emulate_media(color_scheme="dark")
+        violations += page.evaluate(AUDIT, {**VIOLATIONS, "runOnly": ["color-contrast"]})
+        assert not violations, (name, violations)
         assert page.evaluate("cells => cells.map(amount)", [*AMOUNTS]) == [*AMOUNTS.values()]
         assert events == [path.as_uri()], name
         page.close()

@@ -29,7 +29,6 @@ from raftfast.sweeps.specs.axes import parse_list
 from raftfast.sweeps.specs.spec import Spec
 
 from ..support.command import environment, raftfast
-from ..support.examples import some
 from ..support.figures import assert_fits
 
 ETCD: dict[str, Any] = {"preset": "etcd-3.5"}
@@ -90,7 +89,13 @@ def test_a_curve_ends_at_the_limit() -> None:
 
 @pytest.mark.parametrize(
     ("scenario", "trials"),
-    some(3, [(ETCD, 1), (CUT, 300), (NEVER, 50), (NO_SPREAD, 50), (STEADY, 20)]),
+    [
+        (ETCD, 1),
+        (CUT, 300),
+        (NEVER, 50),
+        pytest.param(NO_SPREAD, 50, marks=pytest.mark.slow),
+        pytest.param(STEADY, 20, marks=pytest.mark.slow),
+    ],
 )
 def test_any_run_fits(scenario: dict[str, Any], trials: int) -> None:
     assert_fits(draw_run(package.run(scenario, trials=trials), LONG, LONG))
@@ -123,7 +128,11 @@ def test_a_comparison_has_all_scenarios_and_their_differences() -> None:
 
 @pytest.mark.parametrize(
     ("count", "scenario", "trials"),
-    some(1, [(2, CUT, 200), (3, STEADY, 20), (30, ETCD, 1)]),
+    [
+        (2, CUT, 200),
+        pytest.param(3, STEADY, 20, marks=pytest.mark.slow),
+        pytest.param(30, ETCD, 1, marks=pytest.mark.slow),
+    ],
 )
 def test_any_comparison_fits(count: int, scenario: dict[str, Any], trials: int) -> None:
     assert_fits(draw_comparison(compared(count, scenario, trials), LONG, LONG))
@@ -280,20 +289,25 @@ def test_random_points_are_drawn_as_the_median_of_bins() -> None:
 
 @pytest.mark.parametrize(
     ("lists", "tables"),
-    some(
-        3,
-        [
-            (["network.loss=0,0.3,0.6"], {"base": CUT}),
-            (["timeouts.election_ms=[600,1200],[500,1000]"], {"base": NEVER}),
-            (
-                ["preset=etcd-3.5,consul"],
-                {"point": [{"name": "many words " * 9, "preset": "tikv"}]},
-            ),
-            (["network.loss=0,0.3,0.6", "preset=etcd-3.5,refloated-combo"], {"base": {}}),
-            (["cluster.nodes=3,4,5", "network.loss=0,0.1", "seed=1,2,3,4,5"], {}),
-            ([], {"sample": SAMPLE}),
-        ],
-    ),
+    [
+        (["network.loss=0,0.3,0.6"], {"base": CUT}),
+        (["timeouts.election_ms=[600,1200],[500,1000]"], {"base": NEVER}),
+        (
+            ["preset=etcd-3.5,consul"],
+            {"point": [{"name": "many words " * 9, "preset": "tikv"}]},
+        ),
+        pytest.param(
+            ["network.loss=0,0.3,0.6", "preset=etcd-3.5,refloated-combo"],
+            {"base": {}},
+            marks=pytest.mark.slow,
+        ),
+        pytest.param(
+            ["cluster.nodes=3,4,5", "network.loss=0,0.1", "seed=1,2,3,4,5"],
+            {},
+            marks=pytest.mark.slow,
+        ),
+        pytest.param([], {"sample": SAMPLE}, marks=pytest.mark.slow),
+    ],
 )
 def test_any_sweep_fits(lists: list[str], tables: dict[str, Any]) -> None:
     with swept(*lists, trials=20, **tables) as result:
@@ -328,7 +342,12 @@ def test_the_style_does_not_depend_on_the_users_and_leaves_it_unchanged() -> Non
 
 
 @pytest.mark.parametrize(
-    ("form", "begin"), some(1, [("svg", b"<?xml"), ("png", b"\x89PNG"), ("pdf", b"%PDF")])
+    ("form", "begin"),
+    [
+        ("svg", b"<?xml"),
+        pytest.param("png", b"\x89PNG", marks=pytest.mark.slow),
+        pytest.param("pdf", b"%PDF", marks=pytest.mark.slow),
+    ],
 )
 def test_equal_pictures_are_equal_files(form: str, begin: bytes) -> None:
     result = package.run(ETCD, trials=20)

@@ -18,7 +18,6 @@ from raftfast.runs.long_run.trials import LongTrials
 from raftfast.scenarios import preset
 
 from ..conftest import HAS_COMPILED
-from ..support.examples import some
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="simulates thousands of years")
 
@@ -83,16 +82,18 @@ def test_a_plain_run_has_the_same_elections_and_outages(keys):
 
 @pytest.mark.parametrize(
     "keys",
-    some(
-        2,
-        [
-            {"network.loss": 0.02},
-            {"network.loss": 0.02, "network.transport": "tcp"},
-            {"network.link": [{"from": 0, "to": 1, "loss": 0.03}]},
+    [
+        {"network.loss": 0.02},
+        {"network.loss": 0.02, "network.transport": "tcp"},
+        pytest.param(
+            {"network.link": [{"from": 0, "to": 1, "loss": 0.03}]}, marks=pytest.mark.slow
+        ),
+        pytest.param(
             {"network.loss": 0.09, "protocol.pre_vote": "on", "cluster.nodes": 3},
-            {"network.loss": 0.2},
-        ],
-    ),
+            marks=pytest.mark.slow,
+        ),
+        pytest.param({"network.loss": 0.2}, marks=pytest.mark.slow),
+    ],
 )
 def test_loss_alone_causes_as_many_elections_as_in_a_plain_run(keys, monkeypatch):
     if keys != {"network.loss": 0.2}:  # Rely on the bursts, although elections could be counted.

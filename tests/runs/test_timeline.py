@@ -19,7 +19,6 @@ from raftfast.runs.traces.trace import trace
 
 from ..output.test_plots import assert_fits
 from ..support.command import raftfast
-from ..support.examples import some
 
 # Servers 0 and 1 campaign at once, and server 2 votes for server 0. Server 3 is down.
 SPLIT: dict[str, Any] = {
@@ -90,14 +89,28 @@ def assert_legible(figure: Figure) -> None:
 
 @pytest.mark.parametrize(
     ("preset", "keys", "scenario", "trial", "finding"),
-    some(3, [
+    [
         ("etcd-3.4", {}, None, 9760, "S3 became leader after 3,565 ms: split votes in terms 2"),
         ("etcd-3.5", {"cluster.nodes": 9}, None, 2565, "S7 became leader after 2,505 ms: split"),
         ("etcd-3.5", {"network.loss": 0.5}, None, 6580, "S0 became leader after 13,512 ms: no maj"),
-        ("etcd-3.5", {"cluster.nodes": 1}, None, 0, "No leader within 60,000 ms: no election"),
-        ("etcd-3.5", {}, "deaf", 2433, "S2 became leader after 4,362 ms: split vote in term 2."),
-    ]),
-)  # fmt: skip
+        pytest.param(
+            "etcd-3.5",
+            {"cluster.nodes": 1},
+            None,
+            0,
+            "No leader within 60,000 ms: no election",
+            marks=pytest.mark.slow,
+        ),
+        pytest.param(
+            "etcd-3.5",
+            {},
+            "deaf",
+            2433,
+            "S2 became leader after 4,362 ms: split vote in term 2.",
+            marks=pytest.mark.slow,
+        ),
+    ],
+)
 def test_any_election_is_legible(
     preset: str, keys: dict[str, Any], scenario: str | None, trial: int, finding: str
 ) -> None:

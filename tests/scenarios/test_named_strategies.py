@@ -20,7 +20,7 @@ from raftfast.scenarios.named_strategies import named
 
 from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
-from ..support.examples import examples, some
+from ..support.examples import examples
 
 
 def json_of(*arguments, **how):
@@ -30,9 +30,14 @@ def json_of(*arguments, **how):
 
 
 @pytest.mark.parametrize("name", preset.names())
-def test_every_strategy_runs_with_every_preset_and_says_what_it_changes(name):
-    own, turn = Scenario.preset(name), 4 * preset.names().index(name) % len(named())
-    for strategy in some(4, [*named()][turn:] + [*named()][:turn]):
+@pytest.mark.parametrize(
+    "chosen",
+    [slice(2), pytest.param(slice(2, None), marks=pytest.mark.slow)],
+    ids=["two", "others"],
+)
+def test_every_strategy_runs_with_every_preset_and_says_what_it_changes(name, chosen):
+    own, turn = Scenario.preset(name), 2 * preset.names().index(name) % len(named())
+    for strategy in ([*named()][turn:] + [*named()][:turn])[chosen]:
         scenario = own.with_strategy(strategy)
         result = raftfast.run(scenario, 3, jobs=1)
         assert (result.strategy, result.violations) == (strategy, 0)

@@ -17,7 +17,7 @@ from raftfast.statistics.summary import (
     summarise_censored,
 )
 
-from ..support.examples import examples, scheduled, some
+from ..support.examples import examples
 
 REPETITIONS = 2000
 GATE = 0.02
@@ -98,7 +98,7 @@ def test_intervals_are_where_scipys_bounds_cross(size, last_ended, whole_numbers
         assert found == (None if ends == [None, None] else ends)
 
 
-@scheduled
+@pytest.mark.slow
 def test_random_censoring_keeps_the_coverage_of_the_median():
     rng = np.random.default_rng(22)
     hits = 0
@@ -109,8 +109,8 @@ def test_random_censoring_keeps_the_coverage_of_the_median():
     assert abs(hits / REPETITIONS - 0.95) <= GATE
 
 
-@scheduled
-@pytest.mark.parametrize(("name", "limit"), some(1, [("p99", 4.7), ("p50", 0.9)]))
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "limit"), [("p99", 4.7), ("p50", 0.9)])
 def test_a_cut_at_the_limit_keeps_the_coverage(name, limit):
     rng = np.random.default_rng(23)
     truth = -math.log(1 - PERCENTILES[name])

@@ -16,7 +16,6 @@ from raftfast.statistics.differences import rate_difference
 from raftfast.statistics.means import mean_difference
 from raftfast.statistics.quantiles import Sample, quantile_difference
 
-from ..support.examples import scheduled, some
 from ..support.known_pairs import DISTRIBUTIONS, coverage_of, true_quantile
 
 REPETITIONS = 200
@@ -36,15 +35,12 @@ median of closely paired samples (97 %), and where few of the 1,000 trials count
 
 @pytest.mark.parametrize(
     ("name", "pairing", "factor"),
-    some(
-        1,
-        [
-            ("gap at p99", None, 1.0),
-            ("3 % censored", 0.9, 1.05),
-            ("ticks", 0.9, 1.05),
-            ("0.3 % far out", 0.5, 1.0),
-        ],
-    ),
+    [
+        ("gap at p99", None, 1.0),
+        pytest.param("3 % censored", 0.9, 1.05, marks=pytest.mark.slow),
+        pytest.param("ticks", 0.9, 1.05, marks=pytest.mark.slow),
+        pytest.param("0.3 % far out", 0.5, 1.0, marks=pytest.mark.slow),
+    ],
 )
 def test_intervals_cover_the_true_difference(name, pairing, factor):
     found = coverage_of(
@@ -63,7 +59,7 @@ def test_intervals_cover_the_true_difference(name, pairing, factor):
         assert misses >= MISSES.start or statistic in CONSERVATIVE[name], metric
 
 
-@scheduled
+@pytest.mark.slow
 def test_p999_has_an_interval_that_covers_at_ten_thousand_trials():
     distribution, rng, misses = DISTRIBUTIONS["heavy tail"], np.random.default_rng(2), 0
     truth = true_quantile(distribution, 0.999, 1.05) - true_quantile(distribution, 0.999, 1.0)
@@ -81,7 +77,7 @@ def two_runs(trials):
     return [run(narrow, trials=trials, seed=seed).samples for seed in (1, 2)]
 
 
-@scheduled
+@pytest.mark.slow
 @pytest.mark.parametrize("shared", [0.0, 0.8])
 def test_a_scenario_does_not_differ_from_itself(shared):
     """In 400 comparisons p < .05 at most 8.3 % of the time: 5 % and 3 standard errors.

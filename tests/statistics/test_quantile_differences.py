@@ -13,7 +13,7 @@ from raftfast.statistics.intervals import PERCENTILES, quantile_ranks
 from raftfast.statistics.quantiles import Sample, quantile_difference
 from raftfast.statistics.summary import summarise
 
-from ..support.examples import examples, some
+from ..support.examples import examples
 from ..support.known_pairs import agree
 
 rough = hnp.arrays(np.float64, st.integers(1, 60), elements=st.integers(0, 12).map(float))
@@ -56,7 +56,13 @@ def test_ticks_leave_the_order_statistics_themselves(size, share):
 
 
 @pytest.mark.parametrize(
-    ("pairing", "share"), some(2, [(0.0, 0.5), (0.8, 0.5), (0.8, 0.99), (0.95, 0.9)])
+    ("pairing", "share"),
+    [
+        (0.0, 0.5),
+        (0.8, 0.5),
+        pytest.param(0.8, 0.99, marks=pytest.mark.slow),
+        pytest.param(0.95, 0.9, marks=pytest.mark.slow),
+    ],
 )
 def test_it_is_as_wide_as_a_bootstrap_of_the_pairs(pairing, share):
     """The widths of 95 % intervals of 1,000 resamples are good to some 5 %."""

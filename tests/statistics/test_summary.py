@@ -15,7 +15,7 @@ from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.intervals import INTERVALS, PERCENTILES, quantile_ranks, t_quantile
 from raftfast.statistics.summary import histogram, order, rate, summarise
 
-from ..support.examples import examples, scheduled, some
+from ..support.examples import examples
 from ..support.plain_summary import plain_summary
 
 REPETITIONS = 2000
@@ -143,7 +143,7 @@ def test_what_never_occurred_may_occur():
     assert summarise(np.ones(9), event=1.0)["ci95"]["mean"] == [1, 1]
 
 
-@scheduled
+@pytest.mark.slow
 @pytest.mark.parametrize("events", [0.5, 3, 100])
 def test_the_mean_of_rare_events_is_covered(events):
     """Student's interval would cover only 63 % if one event is expected in all trials."""
@@ -153,7 +153,10 @@ def test_the_mean_of_rare_events_is_covered(events):
     assert 0.9 <= hits / REPETITIONS <= 0.98
 
 
-@pytest.mark.parametrize(("size", "closed"), some(1, [(1000, INTERVALS[:2]), (10_000, INTERVALS)]))
+@pytest.mark.parametrize(
+    ("size", "closed"),
+    [(1000, INTERVALS[:2]), pytest.param(10_000, INTERVALS, marks=pytest.mark.slow)],
+)
 def test_the_quantiles_of_a_lognormal_are_covered(size, closed):
     """Those whose intervals have both ends in every sample of this size."""
     rng = np.random.default_rng(21)

@@ -6,13 +6,8 @@ default, every run tries the same examples, or a change would be blamed for a ra
 
 import os
 
-import pytest
-
 FACTOR = float(os.environ.get("RAFTFAST_TEST_FACTOR", "1"))
 SEED = int(os.environ.get("RAFTFAST_TEST_SEED", "0"))
-
-scheduled = pytest.mark.skipif(FACTOR <= 1, reason="takes long; set RAFTFAST_TEST_FACTOR=2")
-"""For a long random run, or a slow test of another program, whose subject has quick tests too."""
 
 
 def examples(count):
@@ -21,8 +16,3 @@ def examples(count):
 
 def seeds(count):
     return range(SEED << 32, (SEED << 32) + examples(count))
-
-
-def some(count, cases):
-    """The first of several slow cases of one kind. The scheduled workflow runs all of them."""
-    return cases[: examples(count)]

@@ -19,7 +19,6 @@ from raftfast.sweeps.runner import sweep
 from raftfast.version import VERSION
 
 from ..support.command import without_advice
-from ..support.examples import scheduled
 from ..support.sweeps import SPEC, TOML, contents, sweep_command
 from ..support.time_limits import PATIENCE_S
 
@@ -143,7 +142,7 @@ def reports_lost_workers_and_a_lost_scheduler(address, last_worker, scheduler, t
     assert len(seen) == 1
 
 
-@scheduled
+@pytest.mark.slow
 def test_a_cluster_of_this_machine_is_interrupted_quietly(tmp_path):
     """As a terminal does it, which sends Ctrl-C to the workers, too."""
     spec, out = tmp_path / "small.toml", tmp_path / "out.db"

@@ -18,7 +18,6 @@ from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
 
 from ..support.command import environment
-from ..support.examples import some
 from ..support.sweeps import SPEC, contents
 from ..support.time_limits import PATIENCE_S
 
@@ -46,7 +45,7 @@ def script(folder, **parts):
     )
 
 
-@pytest.mark.parametrize("method", some(1, ["spawn", "forkserver"]))
+@pytest.mark.parametrize("method", ["spawn", pytest.param("forkserver", marks=pytest.mark.slow)])
 def test_workers_need_not_be_forked(tmp_path, method):
     path = tmp_path / "other.db"
     done = script(tmp_path, guard='if __name__ == "__main__"', method=method, path=str(path))

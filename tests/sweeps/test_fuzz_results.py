@@ -21,7 +21,7 @@ from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.storage import sql_schema
 
-from ..support.examples import scheduled, seeds
+from ..support.examples import seeds
 from ..support.fuzzing import MESSAGE, raftfast
 
 SPEC = """
@@ -94,7 +94,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-@scheduled
+@pytest.mark.slow
 def test_mutated_results_files(folder: Path) -> None:
     good = folder / "good.db"
     failures = []

@@ -21,7 +21,6 @@ from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
 
 from ..support.command import environment
-from ..support.examples import scheduled
 from ..support.sweeps import COMMAND, TOML, contents, sweep_command
 from ..support.time_limits import PATIENCE_S
 
@@ -90,7 +89,7 @@ def is_running(process: int) -> bool:
         return False
 
 
-@scheduled
+@pytest.mark.slow
 def test_killed_at_random_moments(spec, undisturbed, tmp_path, monkeypatch):
     """The sweep is a forked process that commits after every task, so it takes little time."""
     monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0)

@@ -20,7 +20,6 @@ from raftfast.sweeps.storage.opening import merge, open_for
 from raftfast.sweeps.storage.store import Store
 
 from ..support.command import raftfast as run
-from ..support.examples import some
 from ..support.sweeps import SPEC, TOML, contents
 
 
@@ -203,7 +202,8 @@ def test_what_was_interrupted_in_a_commit_is_committed_after_all(tmp_path, monke
 
 
 @pytest.mark.parametrize(
-    "function", some(2, [_Sweep._finish, _Sweep._save, Store.writing.__wrapped__])
+    "function",
+    [_Sweep._finish, _Sweep._save, pytest.param(Store.writing.__wrapped__, marks=pytest.mark.slow)],
 )
 def test_an_interrupt_at_any_line_leaves_every_point_whole(tmp_path, monkeypatch, function):
     monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)

@@ -17,7 +17,7 @@ from raftfast.tuning.places import PLACES, PROFILES
 from validation import advice as trials
 from validation.cluster_files import History, write_ping
 
-from ..support.examples import scheduled, seeds, some
+from ..support.examples import seeds
 
 pytestmark = pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
 FIRST_SEED = 5
@@ -106,7 +106,7 @@ def check_table(advice):
         assert needless(best) <= limit
 
 
-@scheduled
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [FIRST_SEED + seed for seed in seeds(4)])
 def test_the_advice_for_a_random_cluster_is_consistent(tmp_path, seed):
     files, arguments, round_trip_ms = random_arguments(seed, tmp_path)
@@ -127,16 +127,16 @@ def test_the_advice_for_a_random_cluster_is_consistent(tmp_path, seed):
     check_table(advice)
 
 
-@scheduled
-@pytest.mark.parametrize(("source", "seed"), some(1, [("logs", 0), ("metrics", 1)]))
+@pytest.mark.slow
+@pytest.mark.parametrize(("source", "seed"), [("logs", 0), ("metrics", 1)])
 def test_following_the_advice_is_stable(tmp_path, source, seed):
     """validation/advice.py tries a hundred clusters."""
     before, after = trials.followed(seed, tmp_path, has_logs=source == "logs")
     assert before > 1000 and trials.is_stable(before, after)
 
 
-@scheduled
-@pytest.mark.parametrize("shares", some(1, [(0.8, 0.1, 0.1), (1 / 3, 1 / 3, 1 / 3)]))
+@pytest.mark.slow
+@pytest.mark.parametrize("shares", [(0.8, 0.1, 0.1), (1 / 3, 1 / 3, 1 / 3)])
 def test_equal_members_are_rarely_blamed(tmp_path, shares):
     assert sum(bool(trials.blamed(seed, tmp_path, shares)) for seed in range(20)) <= 1
 

@@ -22,7 +22,6 @@ from validation import needless
 from validation.cluster_files import write_ping
 
 from ..support.command import raftfast as command
-from ..support.examples import some
 
 DATA = Path(__file__).parents[1] / "data"
 FILES = sorted(str(path) for path in DATA.glob("etcd-3.5-*"))
@@ -108,17 +107,14 @@ def test_a_leader_that_cannot_be_replaced_has_no_best_timeout():
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
 @pytest.mark.parametrize(
     ("system", "members", "do"),
-    some(
-        3,
-        [
-            ("etcd-3.5", 3, "pause"),
-            ("etcd-3.4", 5, "isolate"),
-            ("consul", 3, "pause"),  # A paused leader resigns by its lease.
-            ("tikv", 3, "disk-stall"),
-            ("kafka", 5, "pause"),
-            ("redpanda", 3, "isolate"),
-        ],
-    ),
+    [
+        ("etcd-3.5", 3, "pause"),
+        ("etcd-3.4", 5, "isolate"),
+        ("consul", 3, "pause"),  # A paused leader resigns by its lease.
+        pytest.param("tikv", 3, "disk-stall", marks=pytest.mark.slow),
+        pytest.param("kafka", 5, "pause", marks=pytest.mark.slow),
+        pytest.param("redpanda", 3, "isolate", marks=pytest.mark.slow),
+    ],
 )
 def test_needless_elections_agree_with_a_long_simulation(system: str, members: int, do: str):
     """validation/needless.py compares all systems."""

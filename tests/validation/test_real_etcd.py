@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 
 from ..support.command import ROOT, environment
-from ..support.examples import scheduled
 
 TOOLS = ("unshare", "ip", "nft", "strace")
 
@@ -38,7 +37,7 @@ def test_a_crash_costs_the_leadership(tmp_path: Path):
         assert float(trial["new_leader_after_ms"]) > 400
 
 
-@scheduled
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd")
 def test_pauses_and_transfers_get_no_longer_timeout():
     command = [sys.executable, "validation/real_transfers.py", "--transfers=1"]

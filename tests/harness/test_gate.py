@@ -155,5 +155,6 @@ def false_alarms(size, bursts, stay, checks=1000):
     return sum(not raftfast.check(measured=new, against=old) for old, new in sides)
 
 
+@pytest.mark.slow
 def test_bursts_on_both_sides_rarely_fail_the_gate():
     assert false_alarms(40, 0.15, 0.3) <= 50

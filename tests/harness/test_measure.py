@@ -121,6 +121,7 @@ def test_variants_are_compared_in_one_run_and_from_their_file(tmp_path):
     assert order[0] != order[1]
 
 
+@pytest.mark.slow
 def test_stalls_are_reported_and_compared(tmp_path):
     system = write_system(tmp_path)
     old, new = raftfast.measure(system, trials=1, stall_ms=(150, 151), vary={"delay_ms": [350, 5]})
@@ -201,6 +202,7 @@ def test_a_full_disk_is_not_blamed_on_a_server(tmp_path, name):
         raftfast.measure(write_system(tmp_path), logs=tmp_path, output=tmp_path / "times.csv")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("limit", "said"), [("-n 24", "ulimit -n"), ("-f 1", "t.csv: --output")])
 def test_a_limit_of_the_process_is_named_and_leaves_whole_rows(tmp_path, limit, said):
     words = [*COMMAND, "measure", write_system(tmp_path), "--clusters=8", "-o", "t.csv"]

@@ -70,6 +70,7 @@ def test_refused_namespaces_matter_only_if_an_option_needs_them(tmp_path, monkey
     assert len(raftfast.measure(system, trials=1, who="follower", for_ms=1)) == 1
 
 
+@pytest.mark.slow
 def test_sigkill_leaves_neither_the_switch_nor_a_server(tmp_path):
     def running():
         for path in Path("/proc").glob("[0-9]*/environ"):
@@ -86,6 +87,7 @@ def test_sigkill_leaves_neither_the_switch_nor_a_server(tmp_path):
     assert soon(lambda: not any(running()))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("etcd", path=search_path()), reason="needs etcd")
 def test_a_real_leader_that_is_cut_off_is_replaced(monkeypatch):
     network_or_skip(2).close()

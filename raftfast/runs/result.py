@@ -158,12 +158,12 @@ def _without_gaps(
 
 def fits_memory(trials: int, jobs: int | None = None) -> bool:
     """Return whether `run` keeps the measurements of this many trials, or only their histograms."""
-    return trials * _TRIAL_BYTES <= _memory_bytes(jobs)
+    return trials * _TRIAL_BYTES <= _memory_bytes(trials, jobs)
 
 
 def need_samples(trials: int, jobs: int | None = None) -> None:
     """Raise InputError unless `fits_memory`. Call this before a run whose samples are needed."""
-    check_memory(trials, trial_bytes=_TRIAL_BYTES, memory_bytes=_memory_bytes(jobs))
+    check_memory(trials, trial_bytes=_TRIAL_BYTES, memory_bytes=_memory_bytes(trials, jobs))
 
 
 def check_metrics(names: Sequence[str], key: str) -> None:
@@ -211,7 +211,9 @@ def _size(size_bytes: float) -> str:
     return f"{size_bytes / 1e9:,.0f} GB" if size_bytes >= 1e10 else f"{size_bytes / 1e6:,.0f} MB"
 
 
-def _memory_bytes(jobs: int | None) -> float:
+def _memory_bytes(trials: int, jobs: int | None) -> float:
+    if trials * _TRIAL_BYTES <= _ALWAYS_BYTES:  # Reading the limits would slow a short run down.
+        return _ALWAYS_BYTES
     return max(memory.usable_bytes(cores.workers(jobs)), _ALWAYS_BYTES)
 
 

@@ -121,6 +121,6 @@ def _grown(numbers: memoryview, used: int, needed: int) -> memoryview:
 
     The spare capacity uses no physical memory until it is written to.
     """
-    grown = np.empty(2 * needed + 1, dtype=np.int64)
+    grown = np.empty(needed + used + 1, dtype=np.int64)
     grown[:used] = numbers[:used]
     return memoryview(grown.data)

@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from .clusters.cluster_data import ClusterData as ClusterData
     from .comparisons.api import ComparisonInterrupted as ComparisonInterrupted, compare as compare
     from .comparisons.failovers import Failovers as Failovers
-    from .comparisons.leaderboard.api import RankingInterrupted as RankingInterrupted, rank as rank
-    from .comparisons.leaderboard.result import Leaderboard as Leaderboard, Standing as Standing
     from .comparisons.metric_rows import Comparison as Comparison
     from .comparisons.prices import Price as Price
     from .comparisons.result import (
@@ -39,6 +37,8 @@ if TYPE_CHECKING:
         RunError as RunError,
     )
     from .harness.api import measure as measure
+    from .ranking.api import RankingInterrupted as RankingInterrupted, rank as rank
+    from .ranking.result import Leaderboard as Leaderboard, Standing as Standing
     from .runs.live.machine import Raft as Raft, Ready as Ready, Role as Role
     from .runs.live.messages import (
         AppendRequest as AppendRequest,
@@ -90,8 +90,8 @@ _NAMES = {
     "comparisons.api": "ComparisonInterrupted compare",
     "comparisons.failovers": "Failovers",
     "harness.api": "measure",
-    "comparisons.leaderboard.api": "RankingInterrupted rank",
-    "comparisons.leaderboard.result": "Leaderboard Standing",
+    "ranking.api": "RankingInterrupted rank",
+    "ranking.result": "Leaderboard Standing",
     "comparisons.metric_rows": "Comparison",
     "comparisons.prices": "Price",
     "comparisons.result": "Compared PairwiseResult Side",

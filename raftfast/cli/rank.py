@@ -30,7 +30,7 @@ from .options import (
 from .output import picture_options, show
 
 if TYPE_CHECKING:
-    from ..comparisons.leaderboard.result import Leaderboard
+    from ..ranking.result import Leaderboard
     from ..scenarios.scenario import Scenario
 
 _OPTIONS = {"by": "--by", "strategy": "--strategy"}
@@ -115,7 +115,7 @@ def command(
     random number from 0 to 1), server, nodes, campaigning, lost, priority, rtt_ms and parameters of
     your own; see `raftfast strategies`.
     """
-    from ..comparisons.leaderboard.api import RankingInterrupted, rank
+    from ..ranking.api import RankingInterrupted, rank
     from ..runs.long_run.stalls import is_stall
     from .progress import reporting
 
@@ -180,8 +180,8 @@ def _write(
     board: Leaderboard, settings: RunOptions, is_whole: bool, save: str | None = None
 ) -> None:
     """Print the ranking, and write its files. After Ctrl-C, a plot has only one point per curve."""
-    from ..comparisons.leaderboard.api import curves
     from ..output.reports.leaderboard import LeaderboardReport
+    from ..ranking.api import curves
     from .progress import reporting
 
     limit = board.needless_per_month

@@ -7,12 +7,12 @@ from raftfast import Scenario
 from raftfast.comparisons.bins import Span
 from raftfast.comparisons.effect_grid import Effect, Interaction, Ratio
 from raftfast.comparisons.importance import Importance
-from raftfast.comparisons.leaderboard.result import Fitted, Leaderboard, Standing
 from raftfast.comparisons.ranking import Group, Ranking
 from raftfast.comparisons.regions import Region
 from raftfast.output.reports import ranking
 from raftfast.output.reports.importance import ImportanceReport
 from raftfast.output.reports.leaderboard import LeaderboardReport
+from raftfast.ranking.result import Fitted, Leaderboard, Standing
 from raftfast.runs.long_run.expectation import Expectation
 
 from .content import assert_says

@@ -66,7 +66,7 @@ def imported(path: Path) -> set[str]:
 
 def test_the_top_level_is_that_of_the_diagram() -> None:
     assert {path.parent.name for path in ROOT.glob("*/__init__.py")} == LEVELS.keys()
-    assert len(LEVELS) <= 15
+    assert len(LEVELS) <= 16
     assert {path.stem for path in ROOT.glob("[!_]*.py")} == PUBLIC_MODULES
 
 

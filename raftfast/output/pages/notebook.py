@@ -12,10 +12,10 @@ import numpy as np
 
 from ...checks.history import History
 from ...comparisons.failovers import Failovers
-from ...comparisons.leaderboard.result import Leaderboard
 from ...comparisons.ranking import rank
 from ...comparisons.result import Compared
 from ...errors import RaftfastError
+from ...ranking.result import Leaderboard
 from ...runs.result import Result
 from ...runs.traces.trace import Transcript
 from ...sweeps.results import SweepResult

@@ -5,7 +5,7 @@ from __future__ import annotations
 from matplotlib.figure import Figure
 
 from ..._util.wording import joined, number, shorten
-from ...comparisons.leaderboard.result import Curves, Leaderboard
+from ...ranking.result import Curves, Leaderboard
 from .readouts import explain
 from .style import FAINT, line_style, new_figure, plain_log_axis, style
 

@@ -8,8 +8,8 @@ from typing import Any
 
 from ..._util.units import DAY_MS
 from ..._util.wording import counted, joined, number, time
-from ...comparisons.leaderboard.api import curves as simulate_curves
-from ...comparisons.leaderboard.result import Curves, Leaderboard, Standing
+from ...ranking.api import curves as simulate_curves
+from ...ranking.result import Curves, Leaderboard, Standing
 from ...runs.long_run.stalls import own_stalls
 from ...sweeps.export import as_text
 from .document import Aside, Document, Figure, Item, Report, Strong, Table

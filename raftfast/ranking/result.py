@@ -8,12 +8,12 @@ from dataclasses import asdict, dataclass, field, replace
 from statistics import NormalDist
 from typing import Any
 
-from ..._util.displayed import Displayed
-from ...runs.long_run.expectation import FAILOVERS
-from ...runs.long_run.stalls import MONTH_MS, Stalls, own_stalls, steady
-from ...scenarios.scenario import Scenario
-from ...statistics.differences import ALPHA
-from ...version import VERSION
+from .._util.displayed import Displayed
+from ..runs.long_run.expectation import FAILOVERS
+from ..runs.long_run.stalls import MONTH_MS, Stalls, own_stalls, steady
+from ..scenarios.scenario import Scenario
+from ..statistics.differences import ALPHA
+from ..version import VERSION
 from .entrants import RATIO, Entrant, Setting
 from .fit import SCALE, Fitted
 from .search import Contest

@@ -7,17 +7,17 @@ from collections.abc import Iterable, Mapping
 from contextlib import closing
 from typing import Any, Literal
 
-from ..._util.aliases import FilePath, Progress
-from ..._util.error_messages import Origin
-from ..._util.wording import joined
-from ...errors import Interrupted
-from ...runs.long_run.expectation import FAILOVERS
-from ...runs.long_run.stalls import Lengths, as_pair, with_stalls
-from ...runs.long_run.trials import EXACT, check_crashes
-from ...runs.repeatable import warn_if_unrepeatable
-from ...runs.strategy_config import check_loaded
-from ...scenarios.named_strategies import named
-from ...scenarios.scenario import Scenario
+from .._util.aliases import FilePath, Progress
+from .._util.error_messages import Origin
+from .._util.wording import joined
+from ..errors import Interrupted
+from ..runs.long_run.expectation import FAILOVERS
+from ..runs.long_run.stalls import Lengths, as_pair, with_stalls
+from ..runs.long_run.trials import EXACT, check_crashes
+from ..runs.repeatable import warn_if_unrepeatable
+from ..runs.strategy_config import check_loaded
+from ..scenarios.named_strategies import named
+from ..scenarios.scenario import Scenario
 from .entrants import entrants, suite as built_in
 from .result import Curves, Leaderboard, Standing, geometric_mean, placed, standing
 from .search import CURVE, Contest

@@ -10,11 +10,11 @@ from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
 
-from ..._util import cores
-from ..._util.aliases import Progress
-from ..._util.limits import SEED_MAX
-from ..._util.processes import submitter
-from ...runs.long_run.trials import ROUGH
+from .._util import cores
+from .._util.aliases import Progress
+from .._util.limits import SEED_MAX
+from .._util.processes import submitter
+from ..runs.long_run.trials import ROUGH
 from .entrants import Bounds, Entrant, Setting
 from .fit import Fitted, fit
 

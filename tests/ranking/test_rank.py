@@ -13,7 +13,7 @@ from matplotlib import pyplot
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.comparisons.leaderboard import entrants, fit, search
+from raftfast.ranking import entrants, fit, search
 from raftfast.runs.long_run.stalls import with_stalls
 from raftfast.scenarios.named_strategies import named
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 import raftfast
-from raftfast.comparisons.leaderboard import fit, search
+from raftfast.ranking import fit, search
 from raftfast.runs.long_run.expectation import FAILOVERS, with_interval
 from raftfast.runs.long_run.stalls import MONTH_MS, with_stalls
 

@@ -8,13 +8,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ..._util.units import MONTH_DAYS
-from ...errors import InputError
-from ...runs.long_run.expectation import FAILOVERS, Expectation, with_interval
-from ...runs.long_run.stalls import of_scenario
-from ...runs.long_run.trials import ROUGH, LongTrials
-from ...runs.timeout_samples import early_timeouts_per_month
-from ...scenarios.scenario import Scenario
+from .._util.units import MONTH_DAYS
+from ..errors import InputError
+from ..runs.long_run.expectation import FAILOVERS, Expectation, with_interval
+from ..runs.long_run.stalls import of_scenario
+from ..runs.long_run.trials import ROUGH, LongTrials
+from ..runs.timeout_samples import early_timeouts_per_month
+from ..scenarios.scenario import Scenario
 
 SCALE = "timeouts.scale"
 LEADERLESS_MAX = 0.001

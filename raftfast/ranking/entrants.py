@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from importlib import resources
 from typing import Any
 
-from ..._util.error_messages import Origin
-from ...errors import InputError, Notice
-from ...scenarios import named_strategies
-from ...scenarios.formulas import names_in
-from ...scenarios.scenario import Scenario
-from ...scenarios.schema import PARAMETERS
+from .._util.error_messages import Origin
+from ..errors import InputError, Notice
+from ..scenarios import named_strategies
+from ..scenarios.formulas import names_in
+from ..scenarios.scenario import Scenario
+from ..scenarios.schema import PARAMETERS
 
 RATIO = "timeouts.election_ms.ratio"
 _RATIOS = (1.5, 3.0)

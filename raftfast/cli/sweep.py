@@ -191,7 +191,7 @@ def command(
                 path = f"{os.path.splitext(file)[0]}.db"
         resolved = resolved.with_code(loader.codes)
         resolved = resolved.replace(trials=settings.trials, seed=settings.seed)
-        resolved = _checked(resolved, leave_out=bool(axes))
+        resolved = _checked(resolved, leave_out=bool(axes), is_stored=not dry_run)
     resolved = with_stored_code(resolved, file if file and is_database(file) else path)
     check_code(resolved)
     points = shard_of(resolved.size, shard)
@@ -368,17 +368,20 @@ def _warned(path: str | None) -> Iterator[None]:
         raise KeyboardInterrupt(*error.args, kept) from None
 
 
-def _checked(spec: Spec, *, leave_out: bool) -> Spec:
-    """Validate every point, and return the sweep to run.
+def _checked(spec: Spec, *, leave_out: bool, is_stored: bool) -> Spec:
+    """Validate the points, and return the sweep to run.
 
     If `leave_out` is true, invalid combinations of values are left out with a note on stderr,
     because the command line has no way to exclude them.
     """
+    from ..sweeps.specs.stored import check_size
     from .progress import reporting
 
+    if is_stored:
+        check_size(spec.parts)
     with reporting(spec.size, "points checked", "auto") as report:
         if not leave_out:
-            spec.validate(report)
+            spec.validate_to_start(report)
             return spec
         valid, refused = spec.without_conflicts(report)
     if refused:

@@ -224,6 +224,36 @@ def server_fields(
     }
 
 
+def server_kind(timeouts: Timeouts, protocol: Protocol, *others: Any) -> object:
+    """Return a value that is equal for `server_inputs` whose differences `retimed` covers."""
+    cluster, start, clients, _ = others
+    # A detector reads the heartbeat interval only once, and leases depend on the timeouts.
+    if timeouts.detector != "none" or timeouts.code is not None or clients.lease != "none":
+        return timeouts, protocol, *others
+    has_own = timeouts.candidate_ms is not None
+    timeouts = replace(
+        timeouts, election_ms=None, heartbeat_ms=None, candidate_ms=has_own, parameters=None
+    )
+    if protocol.check_quorum_ms or not isinstance(protocol.sticky, str):
+        sticky = isinstance(protocol.sticky, str) and protocol.sticky
+        protocol = replace(protocol, check_quorum_ms=None, sticky=sticky)
+    return timeouts, protocol, cluster, start, clients
+
+
+def retimed(fields: dict[str, Any], scenario: Simulated) -> dict[str, Any]:
+    """Return the `server_fields` that change for another scenario of the same `server_kind`."""
+    timeouts, protocol = scaled(scenario.timeouts, scenario.protocol)
+    nodes, strategy = fields["nodes"], fields["strategy"]
+    if timeouts.formula is not None:
+        strategy = strategy_config(timeouts, _priorities(protocol, nodes), round_trips_ms(scenario))
+    return {
+        "timeout_ranges": _timeout_ranges(timeouts, protocol, nodes),
+        "heartbeat_ns": _heartbeat_ns(timeouts),
+        "voting": replace(fields["voting"], **_voting_times(timeouts, protocol, nodes)),
+        "strategy": strategy,
+    }
+
+
 def _ranks(log: object, nodes: int) -> list[int]:
     """Return the log lengths as ranks 0, 1, 2, ..., because only their order matters."""
     if not isinstance(log, tuple | list):
@@ -245,25 +275,6 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
         or timeouts.backoff in ("rejections", "kafka-2024")
         or protocol.repoll_ms > 0
     )
-
-    # Each server uses its own election timeout, as each is configured separately
-    # (hashicorp/consul#9135).
-    def minimum_ms(server: Server) -> float:
-        return (server.election_ms or timeouts.election_ms)[0]
-
-    def sticky_ms(server: Server) -> float:
-        low_ms, high_ms = server.election_ms or timeouts.election_ms
-        by_name = {"off": 0.0, "min": low_ms, "max": high_ms, "until-own-timer": 0.0}
-        return by_name[protocol.sticky] if isinstance(protocol.sticky, str) else protocol.sticky
-
-    leases_ms = stickies_ms = [0.0] * nodes
-    if protocol.pre_vote != "off" or protocol.sticky != "off" or protocol.check_quorum:
-        leases_ms = _per_server(timeouts, nodes, minimum_ms)
-        stickies_ms = _per_server(timeouts, nodes, sticky_ms)
-    checks_ns = [
-        ns(protocol.check_quorum_ms or protocol.check_quorum_factor * time_ms)
-        for time_ms in leases_ms
-    ]
     # With Dynatune, check the quorum by the age of the latest responses. Periodic checks are
     # counted in heartbeats, and Dynatune changes the heartbeat interval.
     by_age = protocol.check_quorum and timeouts.detector == "dynatune"
@@ -271,11 +282,7 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
         voters=[int(i in voters) for i in range(nodes)],
         quorum=cluster.votes_needed,
         pre_vote=_PRE_VOTES[protocol.pre_vote],
-        lease_ns=[ns(time_ms) for time_ms in leases_ms],
-        lease_timeout=[_range((time_ms, time_ms), timeouts)[0] for time_ms in leases_ms],
         sticky=_STICKIES.get(str(protocol.sticky), constants.STICKY_BY_AGE),
-        sticky_ns=[ns(time_ms) for time_ms in stickies_ms],
-        sticky_timeout=[_range((time_ms, time_ms), timeouts)[0] for time_ms in stickies_ms],
         sticky_factor={"min": 1, "max": 2}.get(str(protocol.sticky), 0),
         silent_refusals=int(protocol.refusals == "silent"),
         refuses_new_term=int("refuse-new-term" in protocol.quirks),
@@ -292,14 +299,39 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
         ignores_shorter_logs=int("ignore-shorter-log" in protocol.quirks),
         reports_outdated_log=int(protocol.outdated_wait_ms > 0),
         checks_quorum=_QUORUM_CHECKS[True if by_age else protocol.check_quorum],
-        check_quorum_ns=checks_ns,
-        heartbeats_per_check=[-(-time // _heartbeat_ns(timeouts)) for time in checks_ns],
+        **_voting_times(timeouts, protocol, nodes),
         own_intervals=int(timeouts.detector == "dynatune"),
         transfers=int(any(event.do == "transfer" for event in start.event)),
         tie_break=int(protocol.priority == "tie-break"),
         priorities=priorities,
         term_steps=priorities if protocol.priority == "escape" else [1] * nodes,
     )
+
+
+def _voting_times(timeouts: Timeouts, protocol: Protocol, nodes: int) -> dict[str, Any]:
+    has_leases = protocol.pre_vote != "off" or protocol.sticky != "off" or protocol.check_quorum
+
+    # Each server uses its own election timeout, as each is configured separately
+    # (hashicorp/consul#9135).
+    def times(server: Server) -> dict[str, int]:
+        low_ms, high_ms = (server.election_ms or timeouts.election_ms) if has_leases else (0.0, 0.0)
+        by_name = {"off": 0.0, "min": low_ms, "max": high_ms, "until-own-timer": 0.0}
+        sticky = protocol.sticky
+        sticky_ms = by_name[sticky] if isinstance(sticky, str) else sticky
+        check_ns = ns(protocol.check_quorum_ms or protocol.check_quorum_factor * low_ms)
+        return {
+            "lease_ns": ns(low_ms),
+            "lease_timeout": _range((low_ms, low_ms), timeouts)[0],
+            "sticky_ns": ns(sticky_ms),
+            "sticky_timeout": _range((sticky_ms, sticky_ms), timeouts)[0],
+            "check_quorum_ns": check_ns,
+            "heartbeats_per_check": -(-check_ns // _heartbeat_ns(timeouts)),
+        }
+
+    if not timeouts.server:
+        return {name: [time] * nodes for name, time in times(Server(id=0)).items()}
+    servers = _per_server(timeouts, nodes, times)
+    return {name: [own[name] for own in servers] for name in servers[0]}
 
 
 def _backoff(timeouts: Timeouts, protocol: Protocol, cluster: Cluster) -> BackoffConfig:
@@ -362,6 +394,8 @@ def _per_server(timeouts: Timeouts, nodes: int, make: Callable[[Server], T]) -> 
 
 
 def _timeout_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
+    if not timeouts.server and protocol.priority != "escape":
+        return [*_server_ranges(timeouts, Server(id=0))] * nodes
     of_servers = _per_server(timeouts, nodes, lambda server: _server_ranges(timeouts, server))
     delays = _escape_delays(timeouts, protocol, nodes)
     return [end + delay for ends, delay in zip(of_servers, delays, strict=True) for end in ends]

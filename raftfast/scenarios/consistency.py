@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Mapping
-from functools import lru_cache
 from typing import Any
 
 from .._util.error_messages import show
@@ -282,8 +281,9 @@ def _check_ticks(merged: Given, structs: Mapping[str, Any]) -> None:
             raise merged.error(problem, key, "timeouts.tick_ms")
 
 
-@lru_cache  # Fractions are slow, and most points of a sweep have the same timeouts.
 def _contains_tick(low_ms: float, high_ms: float, tick_ms: float) -> bool:
+    if high_ms - low_ms >= 2 * tick_ms:
+        return True  # Avoid the fractions, which are slow.
     from fractions import Fraction
 
     low, high, tick = (Fraction(repr(number)) for number in (low_ms, high_ms, tick_ms))

@@ -56,23 +56,26 @@ def apply(merged: Given) -> Given:
     values = {key: value for key, value in merged.values.items() if key not in PART_KEYS}
     rank = {key: merged.rank[key] for key in values}
     for key in RANGES:
-        # Ignore parts from layers below the range itself. Merging removes most such parts, but not
-        # if a setting in a higher layer has replaced the range.
-        part_keys, lowest = [f"{key}.{part}" for part in PARTS], merged.rank.get(key, 0)
-        keys = [part_key for part_key in part_keys if merged.rank.get(part_key, -1) >= lowest]
-        keys.sort(key=lambda part_key: -merged.rank[part_key])
-        if len(keys) > 2 and merged.rank[keys[1]] == merged.rank[keys[2]]:
-            names = joined([PART_KEYS[key][1] for key in keys])
-            raise merged.error(
-                f"{names} are given; two parts determine a range, so omit one", keys[2]
-            )
-        if keys:
-            ends = range_of(_timeouts(values, merged), key)
-            values[key], rank[key] = _changed(ends, keys[:2], merged), merged.rank[keys[0]]
+        if keys := deciding(merged, key):
+            ends = range_of(unchanged(values, merged), key)
+            values[key], rank[key] = changed(ends, keys, merged), merged.rank[keys[0]]
     return replace(merged, values=values, rank=rank)
 
 
-def _timeouts(values: Mapping[str, object], merged: Given) -> Timeouts:
+def deciding(merged: Given, key: str) -> list[str]:
+    """Return the keys of the parts, at most two, that determine a range."""
+    # Ignore parts from layers below the range itself. Merging removes most such parts, but not
+    # if a setting in a higher layer has replaced the range.
+    part_keys, lowest = [f"{key}.{part}" for part in PARTS], merged.rank.get(key, 0)
+    keys = [part_key for part_key in part_keys if merged.rank.get(part_key, -1) >= lowest]
+    keys.sort(key=lambda part_key: -merged.rank[part_key])
+    if len(keys) > 2 and merged.rank[keys[1]] == merged.rank[keys[2]]:
+        names = joined([PART_KEYS[key][1] for key in keys])
+        raise merged.error(f"{names} are given; two parts determine a range, so omit one", keys[2])
+    return keys[:2]
+
+
+def unchanged(values: Mapping[str, object], merged: Given) -> Timeouts:
     keys = [key for key in RANGES if key in values]
     ranges = {
         key.partition(".")[2]: checked(key, values[key], merged.layer(key).source) for key in keys
@@ -80,7 +83,7 @@ def _timeouts(values: Mapping[str, object], merged: Given) -> Timeouts:
     return Timeouts(**ranges)
 
 
-def _changed(ends: tuple[float, float], keys: list[str], merged: Given) -> list[float]:
+def changed(ends: tuple[float, float], keys: list[str], merged: Given) -> list[float]:
     """Return the range that results from changing one or two parts of `ends`."""
     parts = {PART_KEYS[key][1]: _number(key, merged) for key in keys}
     if len(parts) == 1 and "low" in parts:

@@ -4,13 +4,14 @@ import pytest
 
 from raftfast import RunError, Scenario, Spec
 from raftfast.scenarios import preset, settings
+from raftfast.sweeps.specs.shared_tables import SharedTables
 
 AXES = {"raft_multiplier": [1, 2, 5], "cluster.nodes": [3, 5], "network.loss": [0, 0.01]}
 
 
 def test_a_forgotten_dependency_stops_the_sweep(monkeypatch):
-    named = Spec._named_in_checks
-    monkeypatch.setattr(Spec, "_named_in_checks", lambda *x: named(*x) - {"protocol"})
+    named = SharedTables._names
+    monkeypatch.setattr(SharedTables, "_names", lambda *x: named(*x) - {"protocol"})
     with pytest.raises(RunError, match=r"wrong \[protocol\] in the cache"):
         Spec.from_dict({"base": {"preset": "consul"}, "sweep": AXES}).validate()
 

@@ -7,12 +7,15 @@ import math
 import os
 import re
 import warnings
+from array import array
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property, partial
 from pathlib import Path, PurePath
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+import msgspec
 
 from ..._util.error_messages import Origin
 from ..._util.units import compound_ms, split
@@ -25,6 +28,9 @@ from ...scenarios.notation import takes_whole_numbers
 from ...scenarios.range_parts import PART_KEYS, PARTS, RANGES
 from ...scenarios.rules import with_absolute_paths
 from ...scenarios.schema import DISTRIBUTIONS, KEYS, PARAMETERS, TABLES, dotted
+
+if TYPE_CHECKING:
+    from .sampling import Recipe
 
 POINTS_MAX = 10_000_000
 """The largest number of points in a sweep."""
@@ -59,11 +65,13 @@ class Axis:
         keys: The dotted names of the keys.
         columns: The values of each key. `columns[k][j]` is the value of `keys[k]` at position j.
         source: The file or option that defined the axis, for error messages.
+        recipe: The way to draw the values again, if they come from [sample].
     """
 
     keys: tuple[str, ...]
     columns: AxisValues
     source: str | None
+    recipe: Recipe | None = field(default=None, compare=False, repr=False)
 
     def __len__(self) -> int:
         return len(self.columns[0])
@@ -230,7 +238,14 @@ def canonical(value: object) -> str:
     if isinstance(value, Mapping):
         pairs = sorted((json.dumps(str(name)), canonical(part)) for name, part in value.items())
         return "{" + ",".join(f"{name}:{part}" for name, part in pairs) + "}"
-    if isinstance(value, list | tuple):
+    if isinstance(value, list | tuple | array):
+        if {*map(type, value)} <= {int, float}:
+            # A sample has millions of numbers. msgspec writes most as `repr` does, but much faster.
+            numbers = [
+                x if 1e-4 < x < 1e15 and (x % 1 or type(x) is int) else msgspec.Raw(canonical(x))
+                for x in value
+            ]
+            return msgspec.json.encode(numbers).decode()
         return "[" + ",".join(map(canonical, value)) + "]"
     return json.dumps(value, ensure_ascii=False, default=str)
 

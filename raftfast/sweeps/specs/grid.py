@@ -15,7 +15,12 @@ if TYPE_CHECKING:
     import numpy as np
     from numpy.typing import NDArray
 
+    from ..._util.array_types import Ints
+
 Excludes = tuple[Mapping[str, Any], ...]
+
+CHECKED_DRAWS = 1000
+"""The number of a sample's first points that are checked before a sweep starts."""
 
 # Limit the number of value and point comparisons, so that [[exclude]] takes only a few seconds.
 _COMPARED_MAX = 50_000_000
@@ -80,15 +85,33 @@ class Grid:
         at = np.array(points) if self._included is None else self._included[list(points)]
         return [(at // step % size).tolist() for step, size in self._steps]
 
-    def first_points(self, axes: Collection[int]) -> NDArray[np.integer]:
+    def first_points(self, axes: Collection[int], among: Ints | None = None) -> Ints:
         """Return the first point for each combination of positions on the given axes."""
         import numpy as np
 
-        place = np.zeros(len(self), dtype=np.int64)
+        points = np.arange(len(self)) if among is None else among
+        combinations = points if self._included is None else self._included[points]
+        place = np.zeros(len(points), dtype=np.int64)
         for i in axes:
             step, size = self._steps[i]
-            place = place * size + self.combinations // step % size
-        return np.unique(place, return_index=True)[1]
+            place = place * size + combinations // step % size
+        return points[np.unique(place, return_index=True)[1]]
+
+    def telling_points(self) -> Ints:
+        """Return the points with a sample's first draws, or with a key's extremes or choices.
+
+        The sample must be the first axis.
+        """
+        import numpy as np
+
+        draws = self.combinations // self._steps[0][0]
+        is_telling = np.arange(len(self.axes[0])) < draws[0] + CHECKED_DRAWS
+        for column in self.axes[0].columns:
+            if {*map(type, column)} <= {int, float}:
+                is_telling[[np.argmin(column), np.argmax(column)]] = True
+            else:
+                is_telling[[*{repr(value): i for i, value in enumerate(column)}.values()]] = True
+        return np.flatnonzero(is_telling[draws])
 
     @cached_property
     def _included(self) -> NDArray[np.integer] | None:

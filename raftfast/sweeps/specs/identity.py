@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -27,8 +28,8 @@ _BELOW = " (below base.under)"
 _LOSS, _LATENCY = "network.loss", "network.latency_ms"
 
 Identity = Mapping[str, Any]
-"""Everything that determines a sweep's results, under readable names. The mapping can be written as
-JSON, and represents files by their hashes."""
+"""Everything that determines a sweep's results, under readable names. The mapping represents files
+by their hashes."""
 
 
 def identity(spec: SpecParts, grid: Grid) -> Identity:
@@ -55,7 +56,13 @@ def identity(spec: SpecParts, grid: Grid) -> Identity:
             for key, value, _ in _given_values(layers_of[choice], known):
                 parts[f"{name} {choice}: {key}"] = value
     for key, column in columns.items():
-        parts[f"{_SWEEP}{key}"] = [comparable(key, value) for value in column]
+        if isinstance(column, array):
+            parts[f"{_SWEEP}{key}"] = column
+        else:
+            # A sample repeats the same few objects, so convert each object only once.
+            objects = {id(value): value for value in column}
+            converted = {at: comparable(key, value) for at, value in objects.items()}
+            parts[f"{_SWEEP}{key}"] = [converted[id(value)] for value in column]
     parts |= _settings(base, varied)
     parts["axes"] = [sorted(axis.keys) for axis in grid.axes]
     parts["exclude"] = [
@@ -151,6 +158,7 @@ def differences(first: Identity, other: Identity, places: tuple[str, str]) -> li
         before, after, at = first.get(key, _NOTHING), other.get(key, _NOTHING), None
         if _NOTHING not in (before, after) and canonical(before) == canonical(after):
             continue
+        before, after = (x.tolist() if isinstance(x, array) else x for x in (before, after))
         are_lists = isinstance(before, list) and isinstance(after, list)
         if key.startswith(_SWEEP) and are_lists and len(before) == len(after):
             at = next(j for j, x in enumerate(before) if canonical(x) != canonical(after[j]))

@@ -268,13 +268,15 @@ def _without_top(over: Layers) -> Layers:
 
 
 def _pairs(axis: Axis, base: Base) -> Iterator[tuple[str, Any]]:
-    """Yield the scenario key and the value for every value of an axis."""
-    if any(layer_key(key) != key for key in axis.keys):
+    """Yield the scenario key and the value for every value of an axis that may name a file."""
+    pairs = zip(axis.keys, axis.columns, strict=True)
+    columns = {key: column for key, column in pairs if {*map(type, column)} - {int, float}}
+    if any(layer_key(key) != key for key in columns):
         # The parts of a distribution can only be parsed together.
         for j in range(len(axis)):
             yield from base.layer_of(axis.values(j)).values.items()
         return
-    for key, column in zip(axis.keys, axis.columns, strict=True):
+    for key, column in columns.items():
         yield from ((key, value) for value in column)
 
 

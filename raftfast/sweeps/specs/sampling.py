@@ -1,6 +1,6 @@
 """The [sample] table, which draws random points or a Latin hypercube as one axis of a sweep.
 
-All draws come from `random.Random.random`, whose sequence is the same in every version of Python.
+The draws are the sequence of `random.Random.random`, which is the same in every version of Python.
 Each key has its own generator, seeded with the key's name and the table's `seed`, so that adding a
 key does not change the values of the others.
 """
@@ -8,18 +8,47 @@ key does not change the values of the others.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from array import array
 from random import Random
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+from msgspec import Struct
 
 from ..._util.error_messages import Origin, mismatch, show
 from ..._util.limits import SEED_MAX
 from .axes import POINTS_MAX, Axis, entries, is_integer_key, round_to_12_digits
 
+if TYPE_CHECKING:
+    from ..._util.array_types import Floats
+
+VALUES_MAX = 20_000_000
+"""The largest number of sampled points times keys. Every process holds all of these values."""
+
 RANDOM, LATIN = METHODS = ("random", "latin-hypercube")
 
 _KEYS = ("method", "points", "seed", "keys")
 _FORMS = "{ low = 0, high = 1 }, { log = [1, 100] }, { int = [3, 9] } or { choice = [a, b] }"
+
+
+class Recipe(Struct):
+    """A [sample] table, from which every machine draws the same values.
+
+    The last bits of `math.exp` and `math.log` depend on the machine. For each key, `close_calls`
+    therefore holds the few values whose rounding these bits could change, by their position.
+    """
+
+    table: dict[str, Any]
+    close_calls: dict[str, dict[int, float]]
+
+    def axis(self, source: str | None) -> Axis:
+        """Draw the values again. Raises InputError if the recipe is invalid."""
+        axis = read_sample(self.table, source)
+        for key, column in zip(axis.keys, axis.columns, strict=True):
+            for position, value in self.close_calls.get(key, {}).items():
+                if not (isinstance(column, array) and 0 <= position < len(column)):
+                    raise Origin("sample", source).error(f"{key} has no number at {position}")
+                column[position] = value
+        return Axis(axis.keys, axis.columns, source, self)
 
 
 def read_sample(sample: object, source: str | None) -> Axis:
@@ -39,12 +68,20 @@ def read_sample(sample: object, source: str | None) -> Axis:
     if not specs:
         problem = 'is missing; must have keys, such as "network.loss" = { low = 0, high = 0.2 }'
         raise at.part("keys").error(problem)
-    columns = []
+    if points * len(specs) > VALUES_MAX:
+        limit = f"a sample can have {VALUES_MAX:,} values"
+        most = f"with {len(specs)} keys, use at most {VALUES_MAX // len(specs):,} points"
+        raise at.part("points").wrong(points, f"{limit}; {most}")
+    columns, recipe = [], Recipe({**sample, "keys": specs}, {})
     for key, spec in specs.items():
-        value_at = _reader(key, spec, at.part("keys").part(key))
-        random = Random(f"{seed} {key}")
-        columns.append([value_at(share) for share in _shares(method, points, random)])
-    return Axis(tuple(specs), tuple(columns), source)
+        shares = _shares(method, points, Random(f"{seed} {key}"))
+        column = _values(key, spec, shares, at.part("keys").part(key))
+        if not isinstance(column, list):
+            column, close = _rounded(column)
+            if "log" in spec:
+                recipe.close_calls[key] = {position: column[position] for position in close}
+        columns.append(column)
+    return Axis(tuple(specs), tuple(columns), source, recipe)
 
 
 def _integer(value: object, low: int, high: int, at: Origin) -> int:
@@ -55,19 +92,41 @@ def _integer(value: object, low: int, high: int, at: Origin) -> int:
     raise at.error(problem)
 
 
-def _shares(method: str, points: int, random: Random) -> list[float]:
+def _shares(method: str, points: int, random: Random) -> Floats:
     """Draw numbers in [0, 1), one per point."""
+    import numpy as np
+
+    draws = iter(random.random, None)
+    first = np.fromiter(draws, np.float64, points)
     if method == RANDOM:
-        return [random.random() for _ in range(points)]
-    shuffled = sorted((random.random(), part) for part in range(points))
-    return [(part + random.random()) / points for _, part in shuffled]
+        return first
+    return (np.argsort(first, kind="stable") + np.fromiter(draws, np.float64, points)) / points
 
 
-def _reader(key: str, spec: object, at: Origin) -> Callable[[float], Any]:
-    """Return a function that maps a number in [0, 1) to a value of the key.
+def _rounded(numbers: Floats) -> tuple[array[float], list[int]]:
+    """Return `round_to_12_digits` of each number, and the positions that are close to a tie."""
+    import numpy as np
+
+    with np.errstate(all="ignore"):
+        # Floats hold the powers of ten up to 1e22 exactly, so the division is correctly rounded.
+        places = np.nan_to_num(11 - np.floor(np.log10(abs(numbers)))).clip(0, 22)
+        factors = np.array([float(10**i) for i in range(23)])[places.astype(int)]
+        scaled = numbers * factors
+        digits = np.rint(scaled)
+        is_close = abs(scaled - digits) > 0.495
+    has_12_digits = (abs(digits) > 1e11) & (abs(digits) < 1e12)
+    rounded = array("d", (digits / factors).tobytes())
+    for position in np.flatnonzero(is_close | ~has_12_digits):
+        rounded[position] = round_to_12_digits(numbers[position])
+    return rounded, np.flatnonzero(is_close).tolist()
+
+
+def _values(key: str, spec: object, shares: Floats, at: Origin) -> Any:
+    """Map numbers in [0, 1) to a list of a key's values, or to an array that must be rounded.
 
     Raises InputError if `spec` does not describe a valid range or choice.
     """
+    import numpy as np
 
     def both(ends: object, expected: str, above: float = -math.inf) -> tuple[Any, Any]:
         if (
@@ -85,19 +144,20 @@ def _reader(key: str, spec: object, at: Origin) -> Callable[[float], Any]:
             if is_integer_key(key):
                 problem = f"the key takes whole numbers; use {{ int = [{low:g}, {high:g}] }}"
                 raise at.wrong(spec, problem)
-            return lambda share: round_to_12_digits(low + share * (high - low))
+            return float(low) + shares * float(high - low)
         case {"log": ends, **rest} if not rest:
             low, high = both(ends, "[low, high], two numbers above 0", 0.0)
-            ratio = math.log(high / low)
-            tidy = round if is_integer_key(key) else round_to_12_digits
-            return lambda share: tidy(low * math.exp(ratio * share))
+            exponents = math.log(high / low) * shares
+            numbers = float(low) * np.fromiter(map(math.exp, exponents.data), np.float64)
+            return [*map(round, numbers.data)] if is_integer_key(key) else numbers
         case {"int": ends, **rest} if not rest:
             low, high = both(ends, "[low, high], two whole numbers")
             if not isinstance(low, int) or not isinstance(high, int):
                 raise at.wrong(spec, "must be [low, high], two whole numbers")
-            return lambda share: low + min(int(share * (high - low + 1)), high - low)
+            return [low + min(int(share * (high - low + 1)), high - low) for share in shares.data]
         case {"choice": choices, **rest} if not rest:
             if not isinstance(choices, list) or not choices:
                 raise at.wrong(spec, "choice must be a list of values, at least one")
-            return lambda share: choices[min(int(share * len(choices)), len(choices) - 1)]
+            chosen = np.minimum((shares * len(choices)).astype(int), len(choices) - 1)
+            return [*map(choices.__getitem__, chosen.data)]
     raise at.wrong(spec, f"must be {_FORMS}")

@@ -12,10 +12,9 @@ import random
 import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, replace
 from functools import cached_property
 from importlib import resources
-from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -24,16 +23,13 @@ from ..._util.deprecation import warn_renamed
 from ..._util.error_messages import show
 from ..._util.plain_data import plain_data
 from ...errors import InputError, RunError
-from ...scenarios import builtin
 from ...scenarios.consistency import CHECKS, uses_parameter
 from ...scenarios.given import Layer
 from ...scenarios.layers import read_toml
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.preset import is_preset
-from ...scenarios.rules import DEPENDENT
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, PARAMETERS, STRATEGY, Timeouts, checked
-from ...scenarios.settings import is_setting
 from ...scenarios.simulated import Simulated
 from . import identity
 from .adaptive import Adaptive
@@ -49,10 +45,12 @@ from .axes import (
     scenario_key,
 )
 from .contents import comparable_value, digest
-from .grid import Grid
+from .grid import CHECKED_DRAWS, Grid
 from .parser import SpecParser, SpecParts, is_scenario, varying_key_error
+from .shared_tables import TABLES, SharedTables
 
 if TYPE_CHECKING:
+    from ..._util.array_types import Ints
     from ...scenarios.strategy_code import Code
 
 __all__ = ["Adaptive", "Axis", "Point", "Spec", "parse_list", "parse_range", "template"]
@@ -61,10 +59,7 @@ __all__ = ["Adaptive", "Axis", "Point", "Spec", "parse_list", "parse_range", "te
 _SHOWN_MAX = 200
 _PROGRESS_EVERY = 1000
 _TRIED_MAX = 20
-# The maximum number of cached structs per table. Most take a few hundred bytes.
 _REBUILT = 12
-_BUILT_MAX = 1 << 17
-_TABLES = [field.name for field in fields(Simulated) if field.name != "seed"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,12 +110,21 @@ class Spec:
         """Whether the sweep came from a scenario file, in which case options define what varies."""
         self._base = parts.base
         self._grid = Grid(parts.axes, parts.excludes, parts.base.source)
-        self._is_valid = False
+        self._is_valid = self._may_start = False
+        self._has_large_sample = bool(
+            parts.sampling and parts.axes and len(parts.axes[0]) > CHECKED_DRAWS
+        )
         self._last: Scenario | None = None
         self._comparable: dict[tuple[str, str], Any] = {}
         if self.size > POINTS_MAX:
             problem = f"{self.size:,} points including the grid; the limit is {POINTS_MAX:,}"
             raise InputError(problem, key="point", source=self.source)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {"parts": self.parts}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        Spec.__init__(self, state["parts"])
 
     def __repr__(self) -> str:
         """Return a one-line description. `to_dict` returns the full definition."""
@@ -333,33 +337,34 @@ class Spec:
     def simulated(self, index: int) -> Simulated:
         """Return the parts of a point's scenario that the simulator needs, if the sweep is valid.
 
-        This is much faster than `scenario`, because points share most of their tables.
+        This is much faster than `scenario`, because points share most of their tables. The points
+        of a large sample are checked here, because `validate_to_start` leaves most of them out.
         """
         if index >= len(self._grid):
             return self.scenario(index)
-        positions = self._grid.positions(index)
-        tables = [built.get(place(positions)) for place, built in self._tables]
-        if not all(tables):  # This is faster than comparing each table with None.
-            return self._with_tables_kept(index)
+        shared = self._shared
+        tables = shared.checked(index) if self._has_large_sample else shared.tables(index)
         is_common = self.common_random_numbers and "seed" not in self.keys
         seed = self.seed if is_common else self._seed(self._grid.values(index))
-        return Simulated(seed, *tables)  # type: ignore[arg-type]
+        return Simulated(seed, *tables)
 
     def table(self, name: str, index: int) -> Any:
         """Return one table of `simulated`, such as "timeouts"."""
         if index < len(self._grid):
-            place, built = self._tables[_TABLES.index(name)]
-            if (table := built.get(place(self._grid.positions(index)))) is not None:
-                return table
-        return getattr(self._with_tables_kept(index), name)
+            return self._shared.table(name, index)
+        return getattr(self.scenario(index), name)
 
     def distinct_points(self, table: str) -> list[int]:
-        """Return points that cover every variant of one table, in ascending order."""
-        return self._first_points([self._axes_of([table])])
+        """Return points that cover every variant of one table, in ascending order.
+
+        In a large sample, they cover only the points that `validate_to_start` checks.
+        """
+        return self._first_points([self._shared.axes_of([table])], self._telling)
 
     def strategy_points(self) -> list[int]:
         """Return points that cover every strategy and failure detector, in ascending order."""
-        return self._first_points([self._axes_of([STRATEGY, FORMULA, "timeouts.detector"])])
+        axes = self._shared.axes_of([STRATEGY, FORMULA, "timeouts.detector"])
+        return self._first_points([axes], self._telling)
 
     def _check_parameters(self) -> None:
         """Raise InputError if a parameter varies or is set by -p, but no point uses it."""
@@ -372,27 +377,14 @@ class Spec:
                 others = f"; the other parameters are {', '.join(sorted(known))}" if known else ""
                 raise InputError(f"no formula or class of this sweep uses {name}{others}", key=key)
 
-    def _with_tables_kept(self, index: int) -> Scenario:
-        """Return the scenario of a point, and cache its tables for other points that share them."""
-        scenario = self.scenario(index)
-        if index < len(self._grid):
-            positions = self._grid.positions(index)
-            for table, (place, built) in zip(_TABLES, self._tables, strict=True):
-                # Do not cache a network with places, because its latency matrix can take megabytes.
-                if len(built) < _BUILT_MAX and not (table == "network" and scenario.network.places):
-                    built[place(positions)] = getattr(scenario, table)
-        return scenario
+    @cached_property
+    def _shared(self) -> SharedTables:
+        return SharedTables(self._grid, self._base, self.scenario)
 
     @cached_property
-    def _tables(self) -> list[tuple[Callable[[Sequence[int]], Any], dict[Any, Any]]]:
-        """A cache for each scenario table: a key function and a dict of the structs built so far.
-
-        The key function selects a point's positions on the axes that affect the table.
-        """
-        # The network depends on the cluster only if it has places, and then it is not cached.
-        sources = {table: source for source, table in DEPENDENT.items() if table != "network"}
-        deciding = (self._axes_of({table, sources.get(table, table)}) for table in _TABLES)
-        return [(itemgetter(*axes) if axes else len, {}) for axes in deciding]
+    def _telling(self) -> Ints | None:
+        """The points that stand for a large sample in checks and warnings, or None for all."""
+        return self._grid.telling_points() if self._has_large_sample else None
 
     def swept_values(
         self, points: Sequence[int], convert: Callable[[Any], Any]
@@ -430,7 +422,7 @@ class Spec:
         sample = random.Random(self.size).sample(range(self.size), min(self.size, _REBUILT))
         for index in sample:
             cached, fresh = self.simulated(index), self._built(self.point(index).values, None)
-            for name in ("seed", *_TABLES):
+            for name in ("seed", *TABLES):
                 if getattr(cached, name) != getattr(fresh, name):
                     problem = f"point {index} has a wrong [{name}] in the cache of scenarios"
                     raise RunError(f"{problem}; this is a bug in raftfast, so please report it")
@@ -447,12 +439,23 @@ class Spec:
         Raises:
             InputError: A point is invalid. The error describes the first invalid point.
         """
-        for index in self._reporting(() if self._is_valid else self._to_check(), progress):
-            self._with_tables_kept(index)
-        if not self._is_valid:
+        self._check_points(() if self._is_valid else self._to_check(None), progress)
+        self._is_valid = True
+
+    def validate_to_start(self, progress: Progress | None = None) -> None:
+        """Do the same as `validate`, but check only the `telling_points` of a large sample."""
+        self._check_points(() if self._may_start else self._to_check(self._telling), progress)
+
+    def _check_points(self, points: Sequence[int], progress: Progress | None) -> None:
+        for index in self._reporting(points, progress):
+            if index < len(self._grid):
+                self._shared.checked(index)
+            else:
+                self.scenario(index)
+        if not self._may_start:
             self._check_parameters()
             self._check_caches()
-        self._is_valid = True
+        self._may_start = True
 
     def without_conflicts(self, progress: Progress | None = None) -> tuple[Spec, list[str]]:
         """Return the sweep without points whose values conflict, and a line on each conflict.
@@ -475,52 +478,26 @@ class Spec:
                 # Leave out the error's source: it names the file, but the values came from options.
                 reasons.append(f"{_shown(point)}: {InputError(error.problem, key=error.key)}")
         spec = Spec(replace(self.parts, excludes=(*self.parts.excludes, *excludes)))
-        spec._check_parameters()
-        spec._check_caches()
+        spec._check_points((), None)
         spec._is_valid = True
         return spec, reasons
 
-    def _to_check(self) -> Sequence[int]:
+    def _to_check(self, among: Ints | None) -> Sequence[int]:
         """Return a sorted subset of the points whose validity implies that all points are valid.
 
         Each validation rule depends on only a few keys. If several points have the same values for
         these keys, it is enough to check the first point.
         """
         each_axis = {(i,) for i in range(len(self._grid.axes))}
-        return self._first_points(each_axis | {*map(self._axes_of, CHECKS.values())})
+        return self._first_points(each_axis | {*map(self._shared.axes_of, CHECKS.values())}, among)
 
-    def _first_points(self, groups: Iterable[tuple[int, ...]]) -> list[int]:
+    def _first_points(self, groups: Iterable[tuple[int, ...]], among: Ints | None) -> list[int]:
         """Return the first point for each combination in each group of axes, and each [[point]]."""
         import numpy as np
 
-        firsts = map(self._grid.first_points, groups if self._grid.axes else ())
+        firsts = (self._grid.first_points(axes, among) for axes in groups if self._grid.axes)
         explicit = np.arange(len(self._grid), self.size)
         return sorted({*np.concatenate([*firsts, explicit]).tolist()})
-
-    def _axes_of(self, concerned: Iterable[str]) -> tuple[int, ...]:
-        """Return the axes that set any of these tables or keys."""
-        names = {*BASE_KEYS, *concerned}
-        return tuple(
-            i
-            for i, axis in enumerate(self._grid.axes)
-            if any(not names.isdisjoint(self._named_in_checks(key)) for key in axis.keys)
-        )
-
-    def _named_in_checks(self, key: str) -> set[str]:
-        """Return the names under which `CHECKS` may refer to a key.
-
-        The names include "under" if the key affects a built-in scenario, and thus every rule. A
-        setting or a strategy can set times in both [timeouts] and [protocol].
-        """
-        whole = scenario_key(key)
-        names = {whole, whole.rpartition(".")[0]}
-        sets_others = is_setting(whole) or whole in (STRATEGY, FORMULA)
-        if sets_others:
-            names |= {"timeouts", "protocol", "protocol.priority"}
-        # The events of a built-in scenario depend on these keys.
-        decides = sets_others or whole in builtin.DECIDING_KEYS
-        has_builtin = self._base.sources.under is not None or "under" in self.keys
-        return names | {"under"} if has_builtin and decides else names
 
     def _reporting(self, points: Sequence[int], progress: Progress | None) -> Iterator[int]:
         for number, index in enumerate(points):

@@ -25,9 +25,16 @@ from .adaptive import Adaptive
 from .axes import TOP_KEYS, Axis, check_key
 from .base import Base, BaseSources
 from .parser import SpecParts
+from .sampling import Recipe
 
 FORMAT = 1
 """The version of the format used to store a sweep's definition in a results file."""
+
+RECIPE_FORMAT = 2
+"""The version of a definition whose sample is too large for the file, and is drawn when read."""
+
+BYTES_MAX = 1 << 25
+"""The maximum size of a definition. Parsing that much JSON takes about 500 MB of memory."""
 
 _SAME = (*TOP_KEYS, "common_random_numbers", "adaptive", "sampling")
 """The fields of `SpecParts` that are stored without conversion."""
@@ -62,7 +69,7 @@ class _Point(Struct):
     values: dict[str, Any]
 
 
-class _StoredSpec(Struct, kw_only=True):
+class _StoredSpec(Struct, kw_only=True, omit_defaults=True):
     """The stored form of a sweep.
 
     Attributes:
@@ -71,6 +78,7 @@ class _StoredSpec(Struct, kw_only=True):
         ways: The names of the preset, scenario file and built-in scenario that [base] builds on.
         own: The values set in [base] itself.
         over: The values set by -p options.
+        recipe: The sample that comes before `axes`, in RECIPE_FORMAT.
     """
 
     format: int
@@ -92,6 +100,7 @@ class _StoredSpec(Struct, kw_only=True):
     points: list[_Point]
     sampling: dict[str, Any] | None
     contents: list[dict[str, Any]]
+    recipe: Recipe | None = None
 
 
 def to_stored(parts: SpecParts) -> dict[str, Any]:
@@ -108,13 +117,39 @@ def to_stored(parts: SpecParts) -> dict[str, Any]:
         over=[_written(layer) for layer in base.over],
         presets={name: [*map(_written, layers)] for name, layers in base.presets.items()},
         files={name: [*map(_written, layers)] for name, layers in base.files.items()},
-        axes=[_Axis([*a.keys], [[*c] for c in a.columns], a.source) for a in parts.axes],
+        axes=[],
         exclude=[dict(exclude) for exclude in parts.excludes],
         points=[_Point(name, values) for name, values in parts.points],
         contents=contents.store(parts.known),
     )
-    tables: dict[str, Any] = msgspec.to_builtins(stored)
+    axes = parts.axes
+    # Store the values if they fit, so that releases before 0.5.0 can read the file. The margin
+    # allows for the error of the estimate.
+    if axes and axes[0].recipe and _load(axes, json.dumps(msgspec.to_builtins(stored))) > 0.98:
+        stored.format, stored.recipe, axes = RECIPE_FORMAT, axes[0].recipe, axes[1:]
+    stored.axes = [_Axis([*a.keys], [[*c] for c in a.columns], a.source) for a in axes]
+    tables: dict[str, Any] = msgspec.to_builtins(stored, str_keys=True)
     return tables
+
+
+def check_size(parts: SpecParts) -> None:
+    """Raise InputError if the lists and ranges of a sweep are clearly too long to be stored."""
+    if (load := _load(axis for axis in parts.axes if axis.recipe is None)) > 1.02:
+        problem = f"its lists and ranges are {load:.2f} times as long as a results file can hold"
+        remedy = "use fewer values for each key, or use [sample]"
+        raise InputError(f"{problem}; {remedy}", key="sweep", source=parts.base.source)
+
+
+def _load(axes: Iterable[Axis], rest: str = "") -> float:
+    """Estimate which share of a definition's limits the axes and some other JSON would take."""
+    texts = [(rest, 1.0)]
+    for column in chain.from_iterable(axis.columns for axis in axes):
+        # A prime step avoids picking only the round numbers of a range.
+        some = [*column[:: 101 if len(column) > 100_000 else 1]]
+        texts.append((json.dumps(some, default=str), len(column) / len(some)))
+    size = sum(len(text) * weight for text, weight in texts)
+    containers = sum((text.count("[") + text.count("{")) * weight for text, weight in texts)
+    return max(size / BYTES_MAX, containers / _CONTAINERS_MAX)
 
 
 def _base(parts: SpecParts) -> dict[str, Any] | None:
@@ -172,13 +207,17 @@ def _parts(value: Any) -> Iterable[Any]:
 def from_stored(tables: Mapping[str, Any]) -> SpecParts:
     """Restore the parts of a sweep from the result of `to_stored`. Raises InputError if invalid."""
     version = tables.get("format") if isinstance(tables, Mapping) else None
-    if version != FORMAT:
-        raise InputError(f"must be a stored sweep of format {FORMAT}, not {version}", key="spec")
+    if version not in (FORMAT, RECIPE_FORMAT):
+        problem = f"must be a stored sweep of format {FORMAT} or {RECIPE_FORMAT}, not {version}"
+        raise InputError(problem, key="spec")
     try:
-        stored = msgspec.convert(tables, _StoredSpec)
+        stored = msgspec.convert(tables, _StoredSpec, str_keys=True)
     except msgspec.ValidationError as error:
         raise InputError(f"is not a stored sweep: {error}", key="spec") from None
-    _check(stored)
+    axes = tuple(Axis(tuple(a.keys), tuple(a.values), a.source) for a in stored.axes)
+    if stored.recipe is not None:
+        axes = (stored.recipe.axis(stored.source), *axes)
+    _check(stored, axes)
     base = Base(
         stored.ways,
         _read(stored.own),
@@ -188,7 +227,6 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
         {name: tuple(map(_read, layers)) for name, layers in stored.presets.items()},
         {name: tuple(map(_read, layers)) for name, layers in stored.files.items()},
     )
-    axes = tuple(Axis(tuple(a.keys), tuple(a.values), a.source) for a in stored.axes)
     base.read_sources(axes, (point.values for point in stored.points))
     return SpecParts(
         **{name: getattr(stored, name) for name in _SAME},
@@ -200,7 +238,7 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
     )
 
 
-def _check(stored: _StoredSpec) -> None:
+def _check(stored: _StoredSpec, axes: tuple[Axis, ...]) -> None:
     """Raise InputError if a stored sweep has parts that `SpecParser` would reject.
 
     The values of scenario keys are checked later, when a scenario is built from them.
@@ -211,7 +249,7 @@ def _check(stored: _StoredSpec) -> None:
         names = ("metric", "precision", "max_trials")
         table = {name: getattr(stored.adaptive, name) for name in names}
         Adaptive.read(table, stored.trials, None)
-    swept = [key for axis in stored.axes for key in axis.keys]
+    swept = [key for axis in axes for key in axis.keys]
     for axis in stored.axes:
         lengths = {len(column) for column in axis.values}
         if not axis.keys or len(axis.keys) != len(axis.values) or len(lengths) > 1 or 0 in lengths:

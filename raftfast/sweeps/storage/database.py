@@ -10,13 +10,13 @@ from pathlib import Path, PurePath
 from ..._util.files import is_special
 from ..._util.outputs import check_input
 from ...errors import InputError, RunError
+from ..specs.stored import BYTES_MAX
 
 MEMORY = ":memory:"
 """The special path of a store that exists only in memory."""
 
-CELL_MAX = 1 << 25
-"""The maximum size of one database value, in bytes. The largest value is the sweep's definition,
-and parsing a definition of this size takes about 500 MB of memory."""
+CELL_MAX = BYTES_MAX
+"""The maximum size of one database value, in bytes. The largest value is the sweep's definition."""
 
 BUSY_S = 10.0
 """The number of seconds to wait if another program is writing to the file."""

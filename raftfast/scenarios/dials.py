@@ -1,0 +1,85 @@
+"""Changes the *dials* of a scenario: the times and probabilities from which no key is derived.
+
+Turning a dial parses one value, which is more than ten times as fast as merging the layers again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import Any
+
+from msgspec.structs import replace
+
+from . import range_parts, settings
+from .given import Given, Layer
+from .layers import merge_layers
+from .named_strategies import named
+from .rules import names_file, parse_value
+from .scenario import Scenario
+from .schema import DISTRIBUTIONS, PARAMETERS, checked
+
+_ELECTION = "timeouts.election_ms"
+_DIALS = {
+    _ELECTION, "timeouts.heartbeat_ms", "timeouts.scale", "network.latency_ms", "network.loss",
+    "network.duplicate", "node.persist_ms", "node.process_ms", "node.drift_ppm",
+}  # fmt: skip
+
+
+def is_dial(whole: str, key: str, values: Sequence[Any]) -> bool:
+    """Return whether `key`, which is the key `whole` or a part of it, can be turned to `values`."""
+    kinds = {*map(type, values)} - {int, float}
+    if whole == PARAMETERS:
+        return not kinds and all(abs(number) < 1e300 for number in values)
+    # A file is no dial, because a ping file also sets the loss.
+    if key in DISTRIBUTIONS and kinds and not any(names_file(key, x) for x in values):
+        kinds -= {dict, str}
+    return whole in _DIALS and kinds <= ({list} if key == _ELECTION else set())
+
+
+class Template:
+    """One table of a scenario whose highest layer sets the dials."""
+
+    def __init__(self, scenario: Scenario, name: str) -> None:
+        self.table = getattr(scenario, name)
+        self._name = name
+        self._layers = scenario._resolved.given.layers[1:]
+
+    def turned(self, layer: Layer) -> Any:
+        """Return the table with other values of its dials, or None if other keys depend on them.
+
+        Raises InputError if a value is invalid. The rules across keys are left to the caller.
+        """
+        values = layer.values
+        fields = {
+            key.partition(".")[2]: parse_value(key, value, layer, {})
+            for key, value in values.items()
+            if key in _DIALS
+        }
+        if self._name != "timeouts":
+            return replace(self.table, **fields)
+        if self._election is None:
+            return None
+        merged, parts, ends = self._election
+        if parts and not values.keys().isdisjoint((_ELECTION, *parts)):
+            given = Given(merged.layers, {**merged.values, **values}, merged.rank)
+            changed = range_parts.changed(fields.get("election_ms", ends), parts, given)
+            fields["election_ms"] = checked(_ELECTION, changed)
+        if parameters := self.table.parameters:
+            pairs = [(name, values.get(f"{PARAMETERS}.{name}", old)) for name, old in parameters]
+            fields["parameters"] = checked(PARAMETERS, pairs)
+        table = replace(self.table, **fields)
+        # A named strategy widens a fixed timeout.
+        return None if table.strategy in named() and len({*table.election_ms}) == 1 else table
+
+    @cached_property
+    def _election(self) -> tuple[Given, list[str], tuple[float, float]] | None:
+        """The merged values, the parts that decide the election timeout, and the range without
+        these parts. The value is None if a strategy, a setting or another range depends on it."""
+        merged, strategy = merge_layers(self._layers), named().get(self.table.strategy)
+        others = (range_parts.deciding(merged, x) for x in range_parts.RANGES if x != _ELECTION)
+        has_settings = any(map(settings.is_setting, merged.values))
+        if has_settings or (strategy and strategy.widths) or any(others):
+            return None
+        ends = range_parts.unchanged(merged.values, merged).election_ms
+        return merged, range_parts.deciding(merged, _ELECTION), ends

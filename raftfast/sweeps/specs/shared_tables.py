@@ -1,0 +1,158 @@
+"""Finds the scenario tables of a grid's points without building the scenario of each point.
+
+Points share a table if they agree in the keys on which the table depends. If they differ only in
+dials (see `scenarios.dials`), they have the same *shape*, and share a template for the table.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import fields
+from functools import lru_cache
+from operator import itemgetter
+from typing import Any, NamedTuple
+
+from ...errors import InputError
+from ...scenarios import builtin
+from ...scenarios.consistency import CHECKS
+from ...scenarios.dials import Template, is_dial
+from ...scenarios.given import Given
+from ...scenarios.rules import DEPENDENT
+from ...scenarios.scenario import Scenario
+from ...scenarios.schema import FORMULA, STRATEGY
+from ...scenarios.settings import is_setting
+from ...scenarios.simulated import Simulated
+from .axes import BASE_KEYS, scenario_key
+from .base import Base
+from .grid import Grid
+
+TABLES = [field.name for field in fields(Simulated) if field.name != "seed"]
+
+_KEPT_MAX = 1 << 14  # The number of entries in each cache. Most take less than a kilobyte.
+# The network also depends on the cluster if it has places, but such a network is never shared.
+_SOURCES = {table: source for source, table in DEPENDENT.items() if table != "network"}
+
+
+class _Column(NamedTuple):
+    key: str
+    axis: int
+    values: Sequence[Any]
+
+
+class _Cache:
+    """The variants of one table by their positions on the axes, and its templates by shape."""
+
+    def __init__(self, name: str, columns: list[_Column], dials: set[str]) -> None:
+        self.name = name
+        self.dials = [column for column in columns if column.key in dials]
+        self.others = [column for column in columns if column.key not in dials]
+        self.place: Callable[[Sequence[int]], object] = (
+            itemgetter(*{column.axis for column in columns}) if columns else len
+        )
+        self.tables: dict[object, Any] = {}
+        self.templates: dict[str, Template] = {}
+
+
+class SharedTables:
+    """The tables of all points. `build` returns a point's scenario, or raises its InputError."""
+
+    def __init__(self, grid: Grid, base: Base, build: Callable[[int], Scenario]) -> None:
+        self._grid, self._base, self._build = grid, base, lru_cache(maxsize=1)(build)
+        self._columns = [
+            _Column(key, i, values)
+            for i, axis in enumerate(grid.axes)
+            for key, values in zip(axis.keys, axis.columns, strict=True)
+        ]
+        fixed = {
+            scenario_key(key)
+            for key, _, values in self._columns
+            if "under" in self._names(key) or not is_dial(scenario_key(key), key, values)
+        }
+        dials = {key for key in grid.keys if scenario_key(key) not in fixed}
+        self._caches = {
+            name: _Cache(name, self._deciding([name, _SOURCES.get(name, name)]), dials)
+            for name in TABLES
+        }
+        self._others = [column for column in self._columns if column.key not in dials]
+        turned = {name for key in dials for name in self._names(key)}
+        self._checks = [check for check, names in CHECKS.items() if not turned.isdisjoint(names)]
+        self._valid_shapes: dict[str, Given] = {}
+
+    def tables(self, point: int) -> list[Any]:
+        """Return the TABLES of a valid point."""
+        at = self._grid.positions(point)
+        return [x.tables.get(x.place(at)) or self._new(x, point, at) for x in self._caches.values()]
+
+    def table(self, name: str, point: int) -> Any:
+        at, cache = self._grid.positions(point), self._caches[name]
+        return cache.tables.get(cache.place(at)) or self._new(cache, point, at)
+
+    def checked(self, point: int) -> list[Any]:
+        """Return the TABLES of a point. Raises InputError if the point is invalid."""
+        shape = _shape(self._others, self._grid.positions(point))
+        if (given := self._valid_shapes.get(shape)) is None:
+            _keep(self._valid_shapes, shape, self._build(point)._resolved.given)
+            return self.tables(point)
+        tables = self.tables(point)
+        structs = dict(zip(TABLES, tables, strict=True))
+        try:
+            for check in self._checks:
+                check(given, structs)
+        except InputError:
+            self._build(point)  # This raises the error with the values of this point.
+            raise
+        return tables
+
+    def axes_of(self, concerned: Iterable[str]) -> tuple[int, ...]:
+        """Return the axes that affect any of these tables or keys."""
+        return tuple(sorted({column.axis for column in self._deciding(concerned)}))
+
+    def _new(self, cache: _Cache, point: int, at: Sequence[int]) -> Any:
+        shape, table = _shape(cache.others, at), None
+        if (template := cache.templates.get(shape)) is None:
+            template = Template(self._build(point), cache.name)
+            table = template.table
+            if cache.name == "network" and table.places:
+                return table  # Its latency matrix can take megabytes.
+            _keep(cache.templates, shape, template)
+        elif not cache.dials:
+            return template.table
+        else:
+            with suppress(InputError):  # `build` raises an error that names the point.
+                own = {key: values[at[axis]] for key, axis, values in cache.dials}
+                table = template.turned(self._base.layer_of(own))
+        table = table or getattr(self._build(point), cache.name)
+        _keep(cache.tables, cache.place(at), table)
+        return table
+
+    def _deciding(self, concerned: Iterable[str]) -> list[_Column]:
+        names = {*BASE_KEYS, *concerned}
+        return [column for column in self._columns if not names.isdisjoint(self._names(column.key))]
+
+    def _names(self, key: str) -> set[str]:
+        """Return the names under which `CHECKS` may refer to a key.
+
+        The names include "under" if the key affects a built-in scenario, and thus every table. A
+        setting or a strategy can set times in both [timeouts] and [protocol].
+        """
+        whole = scenario_key(key)
+        names = {whole, whole.rpartition(".")[0]}
+        sets_others = is_setting(whole) or whole in (STRATEGY, FORMULA)
+        if sets_others:
+            names |= {"timeouts", "protocol", "protocol.priority"}
+        # These keys decide the events of a built-in scenario. Only "leader-crash" has none.
+        decides = sets_others or whole in builtin.DECIDING_KEYS
+        under = self._base.sources.under
+        has_events = under not in (None, "leader-crash") or "under" in self._grid.keys
+        return names | {"under"} if decides and has_events else names
+
+
+def _shape(columns: list[_Column], at: Sequence[int]) -> str:
+    return repr([values[at[axis]] for _, axis, values in columns]) if columns else ""
+
+
+def _keep(cache: dict[Any, Any], key: object, value: object) -> None:
+    if len(cache) >= _KEPT_MAX:
+        cache.clear()
+    cache[key] = value

@@ -76,6 +76,8 @@ class Verdict:
             for x in self._report.measured
             if x.other_column
         )
+        lines += (f"since the baseline, raftfast corrected {x}" for x in self._report.corrections)
+        lines += (f"{x.name}: {x.changes[-1]}" for x in self._report.checked if x.rerun)
         shown = [x for x in self.results if x.has_own_threshold] if self.passed else self.breaches
         lines += (f"{result.scenario}: {result}" for result in shown)
         return "\n  ".join([f"The check {'passed' if self.passed else 'failed'}.", *lines])

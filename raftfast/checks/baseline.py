@@ -146,11 +146,15 @@ class Reference(NamedTuple):
         record: The record, or None if there is no baseline.
         own: Each change that the user made to the scenario.
         others: Other possible reasons for a different digest, such as a new raftfast version.
+        version: The version that saved the baseline, if it differs from this version.
+        earlier: The scenario with that version's preset, if the preset has been corrected since.
     """
 
     record: Record | None = None
     own: Sequence[KeyChange] = ()
     others: Sequence[KeyChange | str] = ()
+    version: str | None = None
+    earlier: Scenario | None = None
 
 
 class Machine(msgspec.Struct, frozen=True, kw_only=True):
@@ -338,9 +342,12 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         code = scenario.timeouts.code
         if code is not None and not own and record.scenario.get(STRATEGY) not in code.references:
             others.append(f"the source of {code.name} has changed")
-        if self.raftfast.version != VERSION:
-            others.append(KeyChange("raftfast", self.raftfast.version, VERSION, _PLACES))
-        return Reference(record, own, others)
+        if (version := self.raftfast.version) == VERSION:
+            return Reference(record, own, others)
+        others.append(KeyChange("raftfast", version, VERSION, _PLACES))
+        forms = scenario, *scenario.with_earlier_presets(since=version)
+        earlier = min(forms, key=lambda form: len(_differences(form, record)))
+        return Reference(record, own, others, version, None if earlier is scenario else earlier)
 
     def elections(self) -> dict[str, Elections]:
         """Return the measured elections by benchmark name. The name may be an empty string."""

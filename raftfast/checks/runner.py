@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
 
@@ -16,6 +16,7 @@ from .._util.outputs import is_same_file
 from ..comparisons.elections import Elections, applies_to, further_column
 from ..errors import BaselineError, InputError, Notice, RunError
 from ..runs.result import need_samples, run
+from ..scenarios.corrections import corrected_rules
 from ..statistics.quantiles import Sample
 from ..sweeps.specs.identity import KeyChange
 from . import evaluate
@@ -68,6 +69,8 @@ class CheckedScenario(CheckedPart):
             the list also includes other possible reasons for that change.
         broken: The names of the Raft invariants that were violated, for messages.
         meter: The meter that measures the scenario's throughput.
+        version: The version that saved the baseline, if it differs from this version.
+        rerun: Returns the results with the current preset, if `record` used that version's preset.
     """
 
     entry: ChecklistEntry
@@ -76,6 +79,8 @@ class CheckedScenario(CheckedPart):
     changes: list[KeyChange | str]
     broken: str
     meter: Meter
+    version: str | None = None
+    rerun: Callable[[], Record] | None = None
 
     @property
     def same(self) -> bool:
@@ -171,6 +176,16 @@ class CheckRun:
         return [*others, MEASURED] if self.baseline.elections() and not self.measured else others
 
     @property
+    def corrections(self) -> list[str]:
+        """The rules that were corrected since the baseline, and that can have caused a breach."""
+        rules: list[str] = []
+        for part in self.checked:
+            for breach in part.breaches:
+                if part.version and not part.same:
+                    rules += corrected_rules(part.entry.scenario, part.version, breach.metric)
+        return [*dict.fromkeys(rules)]
+
+    @property
     def leaderless(self) -> list[tuple[str, int, int]]:
         """The name, the failures and the size of each part in which most trials had no leader."""
         counts = [(x.name, x.record.censored, x.record.trials) for x in self.checked]
@@ -212,7 +227,7 @@ class CheckRun:
             warnings.warn(
                 f"warning: {problem}, so this baseline can hardly show a regression", Notice, 2
             )
-        records = {checked.name: checked.record for checked in self.checked}
+        records = {x.name: x.rerun() if x.rerun else x.record for x in self.checked}
         save(path, records, self.engine, {x.benchmark: x.elections for x in self.measured})
         return True
 
@@ -285,13 +300,13 @@ def check(
 
 
 def _run(
-    entry: ChecklistEntry, reference: Reference, jobs: int | None, progress: Progress
+    entry: ChecklistEntry, reference: Reference, jobs: int | None, progress: Progress | None
 ) -> CheckedScenario:
-    before = reference.record
+    before, scenario = reference.record, reference.earlier or entry.scenario
     try:
         need_samples(entry.scenario.trials, jobs)
-        result = run(entry.scenario, jobs=jobs, progress=progress)
-        meter = Meter(entry.scenario, None if before is None else before.throughput.trials)
+        result = run(scenario, jobs=jobs, progress=progress)
+        meter = Meter(scenario, None if before is None else before.throughput.trials)
     except RunError as error:
         raise RunError(f"scenario {show(entry.name)}: {error}") from None
     record = Record.of(result, meter.measure())
@@ -299,4 +314,13 @@ def _run(
     results = [*evaluation.results()]
     changes = [*reference.own, *(() if evaluation.same else reference.others)]
     broken = ", ".join(result.broken) or "an invariant"
-    return CheckedScenario(entry.name, results, entry, record, before, changes, broken, meter)
+    checked = CheckedScenario(
+        entry.name, results, entry, record, before, changes, broken, meter, reference.version
+    )
+    if reference.earlier is not None:
+        checked.rerun = lambda: _run(entry, Reference(), jobs, None).record
+        changes.append(
+            f"judged with the preset or strategy of raftfast {reference.version}, which has since "
+            "been corrected; save the baseline again to use the corrected values"
+        )
+    return checked

@@ -59,11 +59,10 @@ class TrialStart:
         self.lowest_term = min(self.first_terms)
         for i in range(self.nodes):
             self.raft.set_log(i, self.logs[i])
-        # Logs do not grow with Dynatune, because append requests carry its measurements in place of
-        # the log length.
-        if config.stop_on == STOP_ON_DURATION and not self.uses_dynatune:
+        if config.stop_on == STOP_ON_DURATION:
             self.raft.let_logs_grow(config.duration_ns)
         self.logs_change = int(self.raft.logs_grow or len(config.faults) > 0)  # as by a transfer
+        self.ranks_change = int(self.ranked and self.logs_change)
 
     @inline
     def start(self, is_fresh: int) -> None:
@@ -268,3 +267,12 @@ class TrialStart:
                 if self.eligible[j] and j != crashed and self.logs[j] > self.logs[i]:
                     rank += 1
             self.timeouts.set_rank(i, rank)
+
+    def current_rank(self, server: int) -> int:
+        """Return how many rivals with a longer log are running and can tell `server` about it."""
+        rank = 0
+        for i in range(self.nodes):
+            is_rival = self.eligible[i] and self.raft.role[i] != ROLE_LEADER
+            if is_rival and self.network.alive[i] and self.network.can_reach(i, server):
+                rank += self.raft.log[i] > self.raft.log[server]
+        return rank

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from bisect import bisect_left
 from dataclasses import dataclass, field
 
@@ -10,7 +9,7 @@ from .._util.limits import NS_PER_MS, ns
 from .._util.units import MS_MAX
 from ..core import constants
 from ..core.config import DistributionRow
-from ..scenarios.distributions import Distribution
+from ..scenarios.distributions import Distribution, normal_below_zero, share_above
 
 _UNBOUNDED = ("normal", "exponential", "lognormal", "pareto")
 
@@ -77,39 +76,10 @@ class DistributionTable:
             a, b = d.parameters[0] * NS_PER_MS, d.parameters[1]
         else:
             a, b = d.parameters[0] * NS_PER_MS, d.parameters[1] * NS_PER_MS
-            c = _below_zero(*d.parameters) if d.below == "redraw" else -1.0
+            c = normal_below_zero(*d.parameters) if d.below == "redraw" else -1.0
         if above_ms > 0.0 and d.kind in _UNBOUNDED:
             c = max(c, 1.0 - (1.0 - max(c, 0.0)) * share_above(d, above_ms))
         self.rows[row] = (kind, base, a, b, c, first, start, count)
-
-
-def share_above(d: Distribution, ms: float) -> float:
-    """Return the probability that the distribution produces a value above `ms`."""
-    ms -= d.plus_ms
-    if d.kind == "mixture":
-        parts = zip(d.parameters, d.components, strict=True)
-        return math.fsum(weight * share_above(part, ms) for weight, part in parts)
-    if d.kind == "samples":
-        return sum(value > ms for value in d.values_ms) / len(d.values_ms)
-    first, second = (*d.parameters, 0.0)[:2]
-    if ms < 0.0 or d.kind == "constant":
-        return float(first > ms)
-    share = 0.0
-    if d.kind == "uniform":
-        share = (second - ms) / (second - first) if second > first else float(first > ms)
-    elif d.kind == "normal":
-        share = _normal_above((ms - first) / second) if second > 0.0 else float(first > ms)
-        if d.below == "redraw":
-            share /= 1.0 - _below_zero(first, second)
-    elif first > 0.0 and ms > 0.0:
-        scaled = ms / first
-        if d.kind == "exponential":
-            share = math.exp(-scaled)
-        elif d.kind == "pareto":
-            share = scaled**-second
-        else:
-            share = _normal_above(math.log(scaled) / second) if second > 0.0 else float(first > ms)
-    return min(1.0, max(0.0, share))
 
 
 def median(d: Distribution) -> float:
@@ -118,13 +88,3 @@ def median(d: Distribution) -> float:
     return (
         bisect_left(times_ns, True, key=lambda x: share_above(d, x / NS_PER_MS) <= 0.5) / NS_PER_MS
     )
-
-
-def _normal_above(x: float) -> float:
-    """Return P(X > x) for the standard normal distribution."""
-    return 0.5 * math.erfc(x / math.sqrt(2.0))
-
-
-def _below_zero(mean: float, sigma: float) -> float:
-    """Return P(X < 0) for a normal distribution, or 0 if sigma is 0."""
-    return 0.5 * math.erfc(mean / (sigma * math.sqrt(2.0))) if sigma > 0.0 else 0.0

@@ -27,12 +27,12 @@ from ..core.config import (
 )
 from ..scenarios import fault_events
 from ..scenarios.clients import Clients
-from ..scenarios.distributions import Distribution
+from ..scenarios.distributions import Distribution, share_above
 from ..scenarios.scaling import scaled
 from ..scenarios.schema import Cluster, Network, Node, Protocol, Server, Start, Stop, Timeouts
 from ..scenarios.simulated import Simulated
 from ..scenarios.timer_policies import mask, policy, ranges, with_events
-from .distribution_table import DistributionTable, share_above
+from .distribution_table import DistributionTable
 from .strategy_config import round_trips_ms, strategy_config
 
 T = TypeVar("T")
@@ -155,6 +155,7 @@ def environment_fields(
         "latency": latency,
         "probabilities": [network.loss, network.duplicate],
         "ordered": int(network.ordered),
+        "connection_timeout_ns": ns(network.closes_after_ms),
         "idle_timeout_ns": ns(network.idle_timeout_ms),
         "tcp": int(network.transport == "tcp" and can_lose),
         "node_distributions": delays,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -11,6 +11,7 @@ if TYPE_CHECKING:
 
 _CUTS = ("isolate", "partition", "block")
 _STALLS = ("pause", "disk-stall")
+_LONG_CUTS_MIN = 0.01  # Rarer cuts hardly show in the percentiles of a run.
 _NARROW_MS = 2.0
 """A timeout range narrower than this many ms is barely wider than timer and disk jitter."""
 
@@ -60,6 +61,42 @@ def spared_favourite(scenario: Simulated) -> Iterator[str]:
             f"The leader that crashes is {which}, although the priorities prefer server {best}. "
             f"To crash that server, which can take far longer, add -p cluster.leader={best}."
         )
+
+
+def limits_of_connections(scenario: Simulated) -> Iterator[str]:
+    """Yield a note for each kind of cut in which real TCP connections may behave differently."""
+    network, end_ms = scenario.network, scenario.stop.horizon_ms
+    if network.transport != "tcp":
+        return
+    events = [x for x in scenario.scenario.event if not begins_too_late(x, end_ms)]
+    cuts = [x for x in events if x.do in _CUTS]
+    repairs = [x for x in events if x.do in ("heal", "unblock")]
+    if any(x.one_way for x in cuts + repairs) or any(
+        x.one_way and x.loss == 1 for x in network.link
+    ):
+        yield (
+            "A one-way cut drops messages here, not packets. If a real network drops the packets "
+            "of one direction, TCP soon stops in both; to simulate that, cut both directions."
+        )
+    limit_ms = network.closes_after_ms
+    if network.connection_timeout_ms is None and any(
+        _ends_after(x, repairs, limit_ms) for x in cuts
+    ):
+        yield (
+            f"This simulation assumes that a silent connection closes after {limit_ms / 1000:g} s. "
+            "If the real system keeps it open, recovering from a cut can take as long as the cut "
+            "itself; to simulate that, raise network.connection_timeout_ms."
+        )
+
+
+def _ends_after(cut: Event, repairs: Sequence[Event], ms: float) -> bool:
+    """Return whether a cut ends, and often lasts for `ms` or longer before it does."""
+    from .distributions import share_above
+
+    if cut.for_ms is not None:
+        return share_above(cut.for_ms, ms - 1) >= _LONG_CUTS_MIN
+    begin_ms = cut.at_ms[0] if cut.at_ms else 0.0
+    return any(x.at_ms is None or x.at_ms[1] - begin_ms >= ms for x in repairs)
 
 
 def begins_too_late(event: Event, end_ms: float) -> bool:

@@ -30,6 +30,7 @@ NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
     "stop.duration_ms": ("stop.on", ("duration",)),
     "stop.stable_ms": ("stop.on", ("stable",)),
     "protocol.check_quorum_ms": ("protocol.check_quorum", (True, "periodic")),
+    "network.connection_timeout_ms": ("network.transport", ("tcp",)),
     "timeouts.poll_step_ms": ("timeouts.polled_by", ("loop",)),
     "timeouts.start_factor": ("timeouts.timer", _FREE_RUNNING),
     "protocol.check_quorum_factor": ("protocol.check_quorum", (True, "periodic")),

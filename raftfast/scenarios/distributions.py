@@ -332,3 +332,42 @@ def _longest_ms(distribution: Distribution) -> float:
     else:
         longest_ms = distribution.parameters[1 if distribution.kind == "uniform" else 0]
     return longest_ms + distribution.plus_ms
+
+
+def share_above(d: Distribution, ms: float) -> float:
+    """Return the probability that the distribution produces a value above `ms`."""
+    ms -= d.plus_ms
+    if d.kind == "mixture":
+        parts = zip(d.parameters, d.components, strict=True)
+        return math.fsum(weight * share_above(part, ms) for weight, part in parts)
+    if d.kind == "samples":
+        return sum(value > ms for value in d.values_ms) / len(d.values_ms)
+    first, second = (*d.parameters, 0.0)[:2]
+    if ms < 0.0 or d.kind == "constant":
+        return float(first > ms)
+    share = 0.0
+    if d.kind == "uniform":
+        share = (second - ms) / (second - first) if second > first else float(first > ms)
+    elif d.kind == "normal":
+        share = _normal_above((ms - first) / second) if second > 0.0 else float(first > ms)
+        if d.below == "redraw":
+            share /= 1.0 - normal_below_zero(first, second)
+    elif first > 0.0 and ms > 0.0:
+        scaled = ms / first
+        if d.kind == "exponential":
+            share = math.exp(-scaled)
+        elif d.kind == "pareto":
+            share = scaled**-second
+        else:
+            share = _normal_above(math.log(scaled) / second) if second > 0.0 else float(first > ms)
+    return min(1.0, max(0.0, share))
+
+
+def _normal_above(x: float) -> float:
+    """Return P(X > x) for the standard normal distribution."""
+    return 0.5 * math.erfc(x / math.sqrt(2.0))
+
+
+def normal_below_zero(mean: float, sigma: float) -> float:
+    """Return P(X < 0) for a normal distribution, or 0 if sigma is 0."""
+    return 0.5 * math.erfc(mean / (sigma * math.sqrt(2.0))) if sigma > 0.0 else 0.0

@@ -136,14 +136,23 @@ def load(name: str) -> dict[str, Any]:
     return base
 
 
-def earlier_values(name: str) -> list[dict[str, Any]]:
+def is_before(version: str, release: str) -> bool:
+    """Return whether a version of raftfast is earlier than a release."""
+    first, second = ([*map(int, re.findall("[0-9]{1,9}", x))] for x in (version, release))
+    return first < second
+
+
+def earlier_values(name: str, since: str = "") -> list[dict[str, Any]]:
     """Return the values that each correction of a preset replaced, latest correction first.
 
     Each entry maps dotted keys to their previous values, with None for a key that was unset. If the
-    setting declarations changed, the key "settings" holds the previous declarations.
+    setting declarations changed, the key "settings" holds the previous declarations. The
+    corrections that the version `since` already had are left out.
     """
     changes = []
     for corrected in packaged_toml("earlier_presets.toml")["corrected"]:
+        if not is_before(since, corrected.pop("release")):
+            break
         declarations = [x for x in corrected.pop("settings", ()) if name in x.pop("presets")]
         values = {
             key: None if value == "unset" else value

@@ -15,7 +15,7 @@ from .._util.error_messages import Origin
 from .._util.plain_data import plain_data
 from ..errors import InputError
 from . import builtin, consistency, named_strategies, rules, settings
-from .caveats import CONDITIONS, late_events, spared_favourite
+from .caveats import CONDITIONS, late_events, limits_of_connections, spared_favourite
 from .given import SETTINGS, Layer
 from .layers import flatten, from_keys, from_overrides, merge_layers, nested, read_toml
 from .preset import SOURCE_PREFIX, describe, earlier_values, is_file, is_preset, load as load_preset
@@ -266,12 +266,12 @@ class Scenario(Simulated):
             )
         return named_strategies.changes(self._resolved.given)
 
-    def with_earlier_presets(self) -> Iterator[Scenario]:
+    def with_earlier_presets(self, since: str = "") -> Iterator[Scenario]:
         """Yield this scenario as it would be with each earlier version of its preset or strategy.
 
-        The latest version comes first.
+        The latest version comes first. Presets older than the raftfast version `since` are omitted.
         """
-        yield from self._with_earlier_values()
+        yield from self._with_earlier_values(since)
         strategy = named_strategies.named().get(self.timeouts.strategy or "")
         for formula in strategy.earlier_formulas if strategy else ():
             parameters = {f"{PARAMETERS}.{name}": x for name, x in self.parameters.items()}
@@ -279,12 +279,12 @@ class Scenario(Simulated):
                 **{STRATEGY: self.timeouts.strategy, FORMULA: formula}, **parameters
             )
             yield earlier
-            yield from earlier._with_earlier_values()
+            yield from earlier._with_earlier_values(since)
 
-    def _with_earlier_values(self) -> Iterator[Scenario]:
+    def _with_earlier_values(self, since: str) -> Iterator[Scenario]:
         layers = [*self._resolved.given.layers[1:]]
         name = _preset_of(layers)
-        for replaced in earlier_values(name) if name else ():
+        for replaced in earlier_values(name, since) if name else ():
             layers = [_before_correction(x, replaced) if is_preset(x.source) else x for x in layers]
             # Skip a version whose old values conflict with the current values.
             with suppress(InputError):
@@ -356,6 +356,7 @@ class Scenario(Simulated):
         left_out = (text for condition, text in texts.items() if CONDITIONS[condition](self))
         return [
             *left_out,
+            *limits_of_connections(self),
             *spared_favourite(self),
             *settings.beyond_documentation(self._resolved.given),
         ]

@@ -203,7 +203,7 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     start_factor: After a server starts, its timeouts are multiplied by this factor. The factor
         applies for the length of one such timeout, or until the server campaigns.
     rank_ms: Time added to a server's timeouts for each other server that has a longer log and could
-        lead.
+        lead. If logs change, the server counts those servers again when its timer expires.
     detector: A failure detector that learns the lowest timeout from the heartbeats received:
         `"ewma"`, `"phi"`, `"aten"` or `"dynatune"`. `"dynatune"` tracks round trips and losses, and
         also tunes the heartbeat interval. With `"none"`, `election_ms` applies. A detector
@@ -390,6 +390,9 @@ class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
     ordered: Whether messages on one link arrive in the order in which they were sent.
     transport: With `"tcp"`, lost messages are [sent again](../background/model.md#messages) and
         arrive late. With `"datagram"`, they never arrive.
+    connection_timeout_ms: A TCP connection closes if nothing has got through for this long. Until
+        then, its retransmissions become ever rarer, which delays the recovery from a cut. If unset,
+        5 s are assumed.
     idle_timeout_ms: If a server has heard nothing from a peer for this long, its next message to
         that peer is lost. 0 means never.
     matrix_ms: File with a table of one-way latencies between all servers, instead of `latency_ms`.
@@ -405,12 +408,20 @@ class Network(Struct, frozen=True, kw_only=True, cache_hash=True):
     duplicate: Share = 0.0
     ordered: Flag = False
     transport: Literal["datagram", "tcp"] = "datagram"
+    connection_timeout_ms: Annotated[
+        float, Meta(ge=250, le=1e9, description="a number from 250 to 1e9 milliseconds")
+    ] | None = None  # fmt: skip
     idle_timeout_ms: MsOrZero = 0.0
     matrix_ms: File | None = None
     matrix_rtt_ms: File | None = None
     places: Places | None = None
     link: tuple[Link, ...] = ()
     matrix: tuple[tuple[float, ...], ...] | None = None
+
+    @property
+    def closes_after_ms(self) -> float:
+        """The value of `connection_timeout_ms`, or the assumed value if the key is unset."""
+        return self.connection_timeout_ms or 5000.0
 
 
 class Persist(Struct, frozen=True, kw_only=True):

@@ -81,6 +81,7 @@ UNSETTABLE = (
     "timeouts.redraw_on",
     "protocol.recheck_ms",
     "protocol.redraw_on_precandidate",
+    "network.connection_timeout_ms",
 )
 """The keys that accept None, which unsets the value from a lower layer.
 

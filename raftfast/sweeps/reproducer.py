@@ -14,6 +14,7 @@ from functools import cached_property
 
 from .._util.aliases import FilePath
 from ..errors import InputError, Notice
+from ..scenarios.corrections import corrected_rules
 from ..statistics.columns import BLOCK
 from ..version import VERSION
 from .part import DIGEST_BYTES, Part
@@ -64,6 +65,7 @@ class Reproducer:
     def __init__(self, spec: Spec, store: Store) -> None:
         self._spec = spec
         self._store = store
+        self._version = store.meta()["version"]
         self._has_warned = False
 
     def usable(self, index: int, whole: Part | None, parts: Sequence[Part]) -> list[Part]:
@@ -72,9 +74,11 @@ class Reproducer:
         `whole` holds the trials that are stored as a finished point, and `parts` holds the trials
         that were stored since then. The parts are deleted if they cannot be used.
         """
-        if whole is not None and self._is_same(whole):
-            return [whole, *(part for part in parts if part.first >= whole.trials)]
-        if parts and self._is_same(parts[0]):
+        if whole is not None:
+            stored = [whole, *(part for part in parts if part.first >= whole.trials)]
+            if self._can_continue(stored):
+                return stored
+        if parts and (whole is None or parts[0].first == 0) and self._can_continue(parts):
             return [*parts]
         if whole is not None or parts:
             self._start_again([index])
@@ -121,9 +125,18 @@ class Reproducer:
         whole = self._store.whole(index)
         return whole is not None and not self._is_same(whole)
 
-    def _is_same(self, part: Part) -> bool:
+    def _can_continue(self, parts: Sequence[Part]) -> bool:
+        """A corrected rule may change only rare trials, so then every block is run again."""
+        is_old = self._version != VERSION
+        if is_old and any(corrected_rules(self._spec.scenario(parts[0].point), self._version)):
+            blocks = ((x, i) for x in parts for i in range(len(x.blocks) // DIGEST_BYTES))
+            return all(self._is_same(part, block) for part, block in blocks)
+        return self._is_same(parts[0])
+
+    def _is_same(self, part: Part, block: int = 0) -> bool:
         # A digest covers its block from the beginning, even if the part starts within the block.
-        first = part.first - part.first % BLOCK
+        first = part.first - part.first % BLOCK + block * BLOCK
         trials = min(part.first + part.trials - first, BLOCK)
         outcome = self._runner.run([Piece(part.point, first, trials)])
-        return any(again.blocks == part.blocks[:DIGEST_BYTES] for again in outcome.parts)
+        stored = part.blocks[block * DIGEST_BYTES : (block + 1) * DIGEST_BYTES]
+        return any(again.blocks == stored for again in outcome.parts)

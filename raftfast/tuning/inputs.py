@@ -23,7 +23,6 @@ from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
 from ..readers import fio, pings
 from ..readers.text_files import beginning, load, locate
-from ..runs.distribution_table import share_above
 from ..runs.long_run.stalls import (
     MONTH_MS,
     StallRate,
@@ -35,7 +34,7 @@ from ..runs.long_run.stalls import (
     steady,
 )
 from ..scenarios import settings
-from ..scenarios.distributions import Distribution
+from ..scenarios.distributions import Distribution, share_above
 from ..scenarios.layers import from_overrides, split_override
 from ..scenarios.scenario import Scenario
 from . import places

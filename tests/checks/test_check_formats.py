@@ -324,8 +324,9 @@ MISTAKES = {
 }  # fmt: skip
 
 
+@pytest.mark.slow
 def test_the_template_finds_a_mistake_in_each_scenario(here: Folder) -> None:
-    text = checklist.template().replace("trials = 2000", "trials = 500")
+    text = checklist.template()
     here.save(text)
     names = re.findall(r'^name = "(.+)"', text, re.M)
     for mistake, (before, after, metrics) in MISTAKES.items():

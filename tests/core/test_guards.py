@@ -11,6 +11,7 @@ import pytest
 from raftfast import Scenario, backend, run
 from raftfast.core.constants import LATE
 from raftfast.core.shortcuts import lane_config
+from raftfast.core.shortcuts.quiet_time import QuietTime
 from raftfast.core.shortcuts.round_election import LaneRoundElection
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
@@ -99,6 +100,19 @@ def test_a_round_gives_up_if_a_refusal_could_carry_a_skipped_term():
         worker = worker_with("rounds", engine_config(Scenario.from_dict(keys)), "python")
         worker.run(1, 1001, 300)
     assert seen and all(seen)
+
+
+def test_a_skip_moves_forward():
+    """A witness would never end."""
+
+    def watched(self, leader, rounds, count=QuietTime.count_heartbeats):
+        assert rounds > 0
+        count(self, leader, rounds)
+
+    keys = {"scenario.kind": "steady", "network.loss": 0.1, "stop.duration_ms": 2000}
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(QuietTime, "count_heartbeats", watched)
+        run(keys, 1, engine="python")
 
 
 def test_a_class_sees_every_heartbeat():

@@ -44,6 +44,20 @@ def test_random_clusters_that_run_for_long(seed):
         shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
 
 
+@pytest.mark.parametrize("seed", seeds(4))
+def test_random_clusters_with_cuts(seed):
+    for scenario, first in islice(shortcuts.scenarios(shortcut_scenarios.cut_cluster, seed), 40):
+        shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
+
+
+@pytest.mark.parametrize("name", ["etcd-3.5", "consul"])
+@pytest.mark.parametrize("cut", ["rejoin", "partition-heal"])
+def test_most_heartbeats_beside_a_cut_are_skipped(name, cut):
+    worker = Worker(engine_config(Scenario.preset(name, ["cluster.leader=0"]).under(cut)), "python")
+    events = worker.run(1, 0, 1)[1]
+    assert worker.ensemble.quiet_time.events > 0.94 * events
+
+
 def test_both_backends_skip_the_same(both):
     cases = shortcuts.scenarios(shortcut_scenarios.running_cluster, SEED)
     short = (case for case in cases if shortcuts.trials_for(case[0], 20_000) > 10)

@@ -48,11 +48,12 @@ CORRECTED = {"615c498": frozenset({*INTERVALS, "role"})}
 """By release: the fields whose values a later one has corrected. CHANGELOG.md says how."""
 
 SINCE_0_2 = {"figure16", "gist-2015", "openraft-0.9.9"}
+SINCE_0_4 = {"paper, bridge", "paper, flaky-link"}
 CORRECTED_PRESETS = {
-    "ac3743c": {"rabbitmq-ra", "redpanda", "kafka", *SINCE_0_2},
-    "9de3b53": {"kafka", *SINCE_0_2},
-    "318d135": {"kafka"},
-    "942f57f": set(),
+    "ac3743c": {"rabbitmq-ra", "redpanda", "kafka", *SINCE_0_2, *SINCE_0_4},
+    "9de3b53": {"kafka", *SINCE_0_2, *SINCE_0_4},
+    "318d135": {"kafka", *SINCE_0_4},
+    "942f57f": SINCE_0_4,
 }
 """By release: the presets that have another digest today. CHANGELOG.md says why."""
 

@@ -18,6 +18,23 @@ def paper(overrides=""):
     return Scenario.preset("paper", overrides.split())
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("scenario", "failures"),
+    [
+        (paper(), {FLAPS}),
+        (paper("timeouts.strategy=slots"), {FLAPS, NO_LEADER}),
+        (paper("protocol.pre_vote=on"), {NO_LEADER}),
+        (Scenario.preset("etcd-3.5"), set()),
+    ],
+)
+def test_five_servers_fail_in_the_known_ways(scenario, failures):
+    found = search(scenario, numberings=1)
+    assert {name for name, count in found.counts.items() if count} == {CONVERGES, *failures}
+    assert found.scope.startswith("all 178 lasting faults")
+    assert all(found.smallest(name).fault.size <= 3 for name in failures)
+
+
 def test_a_finding_shows_in_a_run_of_its_file(tmp_path):
     finding = Judge(paper("timeouts.strategy=slots"))(STARVING)
     assert (finding.outcome, finding.share, finding.unavailable) == (NO_LEADER, 1, 1)

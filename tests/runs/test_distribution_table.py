@@ -5,8 +5,8 @@ import math
 import pytest
 
 from raftfast import Scenario
-from raftfast.runs.distribution_table import DistributionTable, median, share_above
-from raftfast.scenarios.distributions import Distribution
+from raftfast.runs.distribution_table import DistributionTable, median
+from raftfast.scenarios.distributions import Distribution, share_above
 
 SAMPLES = Distribution("samples", (), plus_ms=1, values_ms=(9, 2, 4, 7, 1))
 BEYOND_SIGMA = 0.158655254

@@ -58,3 +58,24 @@ def test_an_event_is_late_if_its_earliest_time_is_not_before_the_end(stop, end_m
     late = scenario("scenario.event=[{do=heal,every_ms=1e6},{do=heal,at_ms=[2000,9000]}] " + stop)
     start = "scenario.event[1] (heal) never happens: it begins at 2 s, but trials end by "
     assert [*late_events(late.scenario, late.stop, end_ms)] == ([start + ending] if ending else [])
+
+
+@pytest.mark.parametrize(
+    ("events", "more", "word"),
+    [
+        ("isolate,who=0,for_ms=5000", "", "assumes"),
+        ("isolate,who=0,for_ms={exponential=2000}", "", "assumes"),
+        ("partition,groups=[[0]]},{do=heal,at_ms=9000", "", "assumes"),
+        ("partition,groups=[[0]]},{do=heal,at_ms=900", "", None),
+        ("isolate,who=0,for_ms=2000", "", None),
+        ("isolate,who=0", "", None),
+        ("pause,who=0,for_ms=9000", "", None),
+        ("isolate,who=0,for_ms=9000", "network.connection_timeout_ms=5000", None),
+        ("block,from=0,to=1,one_way=true", "", "one-way"),
+        ("heal", "network.link=[{from=0,to=1,one_way=true,loss=1}]", "one-way"),
+        ("block,from=0,to=1,one_way=true,for_ms=9000", "network.transport=datagram", None),
+    ],
+)
+def test_a_cut_gets_a_note_if_real_connections_may_differ(events, more, word):
+    notes = scenario(f"network.transport=tcp {EVENT % events} {more}").caveats
+    assert [word in note for note in notes] == ([True] if word else [])

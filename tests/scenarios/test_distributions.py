@@ -11,8 +11,7 @@ from hypothesis import example, given, settings, strategies as st
 
 from raftfast._util.error_messages import Origin
 from raftfast.errors import InputError
-from raftfast.runs.distribution_table import share_above
-from raftfast.scenarios.distributions import Distribution, parse
+from raftfast.scenarios.distributions import Distribution, parse, share_above
 
 from ..support.examples import examples
 

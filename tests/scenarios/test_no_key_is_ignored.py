@@ -234,6 +234,9 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
     "network.ordered": [({**LASTING, "network.latency_ms": {"exponential": 40}}, [True])],
     "network.transport": [(LOSSY, ["tcp"]), (event("isolate", who=0, for_ms=300), ["tcp"])],
     "network.overhead_ms": [({}, [1, 2]), ({**THREE, "network.matrix_ms": "near.csv"}, [1])],
+    "network.connection_timeout_ms": [
+        ({**event("isolate", who=0, for_ms=800), "network.transport": "tcp"}, [250, 1000])
+    ],
     "network.idle_timeout_ms": [(CRASH, [1000])],
     "network.matrix_ms": [(THREE, ["near.csv", "far.csv"])],
     "network.matrix_rtt_ms": [(THREE, ["near.csv", "far.csv"])],

@@ -33,7 +33,7 @@ DEFAULTS: dict[str, dict[str, Any]] = {
     "network": {
         "latency_ms": {"uniform": [1, 5]}, "loss": 0.0, "duplicate": 0.0, "ordered": False,
         "transport": "datagram", "idle_timeout_ms": 0, "matrix_ms": None, "matrix_rtt_ms": None,
-        "link": [],
+        "link": [], "connection_timeout_ms": 5000,
     },
     "node": {
         "process_ms": 0, "persist_ms": 0, "persist": None, "drift_ppm": 0,
@@ -107,6 +107,7 @@ class Model:
             self.heartbeat = self.heartbeat_ticks * self.tick
         self.ordered: bool = of["network"]["ordered"]
         self.tcp: bool = of["network"]["transport"] == "tcp"
+        self.give_up = round(of["network"]["connection_timeout_ms"] * NS)
         self.idle = round(of["network"]["idle_timeout_ms"] * NS)
         self.links = read_links(of["network"], self.n)
         self.writes_block: str = self.node["writes_block"]
@@ -125,6 +126,10 @@ class Model:
         if self.rule == "duration":
             end_ms = self.stop["duration_ms"]
         self.end = round(end_ms * NS)
+        # If a trial without faults ends with its election, every leader counts as working.
+        self.needs_support = self.rule in ("stable", "duration") or bool(self.start["event"])
+        longest = round(max(ranges.follower[1] for ranges in self.ranges) * NS)
+        self.lost_responses_max = max(5, longest // self.heartbeat)
 
     def next_entry(self, rng: random.Random) -> int:
         """The time until clients write the next entry, or since they wrote the last one."""
@@ -239,6 +244,9 @@ class Server:
     votes: set[int] = field(default_factory=set)
     refusals: set[int] = field(default_factory=set)
     answers: dict[int, int] = field(default_factory=dict)
+    # Whether its timer expired, and how many responses it lost, since it supported a leader.
+    gave_up: bool = False
+    lost_responses: int = 0
     # Its timers.
     contact: int = 0
     draw: int | None = None

@@ -13,7 +13,8 @@ from .cluster import NS, Message, Model, Server, make_servers
 
 END, DELIVERY, TIMER = 0, 1, 2
 FIRST_RETRY = 213 * NS
-GIVE_UP = 5000 * NS
+LONGEST_RETRY = 120_000 * NS
+BACKLOG = 5000 * NS
 
 
 @dataclass
@@ -25,6 +26,7 @@ class Connection:
     epoch: int = 0
     failing_since: int = 0
     retry: int = 0
+    again: int = 0
     # Whether a first attempt with a single message has failed, which does not count.
     probed: bool = False
     # Whether another attempt has failed, so that new messages wait for the next one.
@@ -42,7 +44,7 @@ class Network:
         self.sequence = itertools.count()
         self.events: list[tuple[int, int, int, Callable[..., None], tuple[Any, ...]]] = []
         self.last_delivery: dict[tuple[int, int], int] = {}
-        self.messages = self.lost = 0
+        self.messages = self.lost = self.departures = 0
         # By link: the tokens of the events that block it, and the latency added, in ns.
         self.blocks: dict[tuple[int, int], set[int]] = {}
         self.slowed: dict[tuple[int, int], int] = {}
@@ -87,6 +89,7 @@ class Network:
 
     def travel(self, sender: int, to: int, messages: Iterable[Message]) -> None:
         """Deliver messages that were not lost, all together."""
+        self.departures += 1
         link = sender, to
         time = self.now + self.model.links[link].latency(self.rng) + self.slowed.get(link, 0)
         if self.model.ordered:
@@ -110,6 +113,7 @@ class Network:
             return
         connection.waiting.append(message)
         if connection.stuck:
+            self.drop_repeats(connection)
             return
         if self.gets_through(sender, to):
             self.flush(sender, to, connection)
@@ -136,7 +140,7 @@ class Network:
         if self.gets_through(sender, to):
             self.flush(sender, to, connection)
             return
-        last = connection.failing_since + GIVE_UP
+        last = connection.failing_since + self.model.give_up
         if self.now >= last:
             self.lost += len(connection.waiting)
             self.connections[sender, to] = Connection(epoch=epoch + 1, closed=True)
@@ -148,6 +152,17 @@ class Network:
             connection.stuck = self.model.writes > 0
         else:
             connection.stuck = True
-            connection.retry *= 2
-        again = min(self.now + connection.retry, last)
-        self.at(again, DELIVERY, self.send_again, sender, to, epoch)
+            connection.retry = min(2 * connection.retry, LONGEST_RETRY)
+        connection.again = min(self.now + connection.retry, last)
+        self.drop_repeats(connection)
+        self.at(connection.again, DELIVERY, self.send_again, sender, to, epoch)
+
+    def drop_repeats(self, connection: Connection) -> None:
+        """Of equal messages in a row, only the first waits for a late attempt."""
+        if connection.again - connection.failing_since > BACKLOG:
+            runs = itertools.groupby(
+                connection.waiting, lambda x: (x.kind, x.term) if "append" in x.kind else x
+            )
+            kept = [next(run) for _, run in runs]
+            self.lost += len(connection.waiting) - len(kept)
+            connection.waiting = kept

@@ -56,8 +56,14 @@ class World(Network):
         return 1 + sum(
             not other.paused and self.reaches(leader, other) and self.reaches(other, leader)
             for other in self.servers.values()
-            if other is not leader and other.id in self.model.voters
+            if other is not leader
+            and other.id in self.model.voters
+            and self.supports(other, leader)
         )
+
+    def supports(self, voter: Server, leader: Server) -> bool:
+        is_silent = voter.gave_up or voter.lost_responses > self.model.lost_responses_max
+        return not self.model.needs_support or (voter.term <= leader.term and not is_silent)
 
     def reaches(self, sender: Server, to: Server) -> bool:
         """Whether a message sent now could be delivered."""
@@ -154,7 +160,14 @@ class World(Network):
 
     def send_all(self, server: Server, messages: list[tuple[int, Message]]) -> None:
         for to, message in messages:
+            departures = self.departures
             self.send(server.id, to, message)
+            if message.kind == "append-response" and message.granted:
+                if self.departures == departures:
+                    server.lost_responses += 1
+                    self.served = None
+                elif server.gave_up or server.lost_responses:
+                    server.gave_up, server.lost_responses, self.served = False, 0, None
         messages.clear()
 
     def write_beside(self, server: Server, cost: int) -> None:

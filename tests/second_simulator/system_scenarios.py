@@ -30,6 +30,23 @@ SYSTEMS: dict[str, tuple[int, Tables]] = {
     "periodic check-quorum, shorter than a timeout": _steady(
         250, network=LOSING, protocol={"check_quorum": "periodic", "check_quorum_ms": 30}
     ),
+    "connections that outlast a long cut": (
+        60, {"cluster": {"nodes": 3}, "timeouts": {"election_ms": [600, 1200], "heartbeat_ms": 200},
+             "network": {**TCP, "connection_timeout_ms": 11_000}, "stop": {"on": "duration",
+             "duration_ms": 15_000}, "protocol": {"pre_vote": "on"},
+             "scenario": _writing(0, _event("partition", at_ms=100, groups=[[0], [1]],
+                                            for_ms={"uniform": [4000, 12_000]}))},
+    ),
+    "ranks follow the logs": (
+        300, {"timeouts": {**CONTESTED, "rank_ms": 40}, "network": SLOW,
+              "stop": {"on": "duration", "duration_ms": 500},
+              "scenario": _writing(200, _event("block", at_ms=60, to=[0, 1], **{"from": "leader"}),
+                                   _event("crash", at_ms=100, who="leader"))},
+    ),
+    "a leader that hears few responses": _steady(
+        250, cluster={"nodes": 3},
+        network={**SLOW, "link": [{"from": [1, 2], "to": 0, "one_way": True, "loss": 0.95}]},
+    ),
     # Leaders append entries, so that a server that was away cannot win.
     "isolated and crashed servers, transfers": _steady(
         250, _again("isolate", 100, 60), _again("crash", 150, 60), _event("transfer", every_ms=80),

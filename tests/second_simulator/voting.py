@@ -40,11 +40,29 @@ class Voting(Timers):
         elif not self.is_overdue(server):
             self.draw(server, candidate=False)
             self.run_timer(server, 0)
+        elif (more := self.rank_again(server)) > 0:
+            assert server.draw is not None
+            self.run_timer(server, server.draw - more)
         else:
             self.give_up(server)
 
+    def rank_again(self, server: Server) -> int:
+        """Count the rivals with a longer log. Returns how much longer the timeout becomes."""
+        model = self.model
+        if not (model.timeouts["rank_ms"] and (model.rule == "duration" or model.start["event"])):
+            return 0
+        rivals = (x for x in self.servers.values() if x.up and x.role != LEADER)
+        ahead = (x for x in rivals if x.id in model.voters and x.log > server.log)
+        return self.set_rank(server, sum(self.reaches(x, server) for x in ahead))
+
+    def set_rank(self, server: Server, rank: int) -> int:
+        more = (rank - server.rank) * self.counted(server, self.model.timeouts["rank_ms"])
+        server.rank, server.draw = rank, server.draw and server.draw + more
+        return more
+
     def give_up(self, server: Server) -> None:
         """The election timer of a server that does not lead has fired."""
+        server.gave_up, self.served = True, None
         server.leader = None
         if server.role in (CANDIDATE, PRE_CANDIDATE) and len(server.votes) >= self.model.quorum:
             # It has a quorum and only waited for more answers.
@@ -94,7 +112,9 @@ class Voting(Timers):
 
     def cast(self, server: Server, candidate: int) -> None:
         """Vote. A second vote in a term is a violation, even if the server forgot the first."""
-        server.voted_for = candidate
+        server.voted_for, self.served = candidate, None
+        if candidate != server.id:
+            server.gave_up, server.lost_responses = False, 0
         key = server.id, server.term
         self.violations += self.votes_cast.get(key, candidate) != candidate
         self.votes_cast[key] = candidate
@@ -215,7 +235,7 @@ class Voting(Timers):
 
     def adopt(self, server: Server, term: int) -> None:
         """Enter a higher term as a follower."""
-        role = server.role
+        role, self.served = server.role, None
         server.term, server.voted_for, server.role = term, None, FOLLOWER
         server.leader = None
         server.writes.add("term")
@@ -297,6 +317,8 @@ class Voting(Timers):
             server.leader = message.sender
             server.heard = server.contact = self.now
             self.copy_log(server, message)
+            if server.rank and self.model.rule == "duration":
+                self.set_rank(server, 0)
             server.target, server.skipped = self.model.top, False
             self.forget_losses(server)
             # A change of role draws a new timeout, except with a jitter.
@@ -338,7 +360,7 @@ class Voting(Timers):
         self.check_followed()
 
     def start_leading(self, server: Server) -> None:
-        server.role = LEADER
+        server.role, server.gave_up, server.lost_responses = LEADER, False, 0
         server.leader = server.id
         server.answers = dict.fromkeys(range(self.model.n), self.now)
         # It needs new answers until the first periodic check.

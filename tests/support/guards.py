@@ -39,6 +39,19 @@ _OTHERS = {
     "quiet_time.skip": {
         "self.settling_time(period)": "0",
         "self.lost.running > 0": "0",
+        "dropped_at > now": "0",
+    },
+    "quiet_time.next_disturbance": {
+        "self.lost.size == 0": "1",
+        "self.timeouts.jitter_window": "0",
+        "self.timeouts.rank_delay": "0",
+        "self.outsiders.next_expiry()": "NEVER",
+    },
+    "outsiders.next_delivery": {"self.network.is_blocked(pair)": "1"},
+    "outsiders.are_sealed": {"voters < self.raft.quorum": "1"},
+    "outsiders.drop_heartbeats": {
+        "not self.connections.has_failed[link]": "0",
+        "not is_repeat": "0",
     },
     "quiet_time.settling_time": {"round_trip < period": "1"},
     "quiet_time.is_in_time": {"self.fastest_ns + 1": "2 * self.fastest_ns + 1"},
@@ -57,7 +70,7 @@ _OTHERS = {
     "undisturbed.configure": {"restarts > 0": "1"},
     "network.is_reliable": {
         "duplicate == 0.0": "1",
-        "self.blocked[pair] > 0": "0",
+        "self.is_blocked(pair)": "0",
         "self.connections.failing_since[pair] != NEVER": "0",
     },
     "network.delivers_all": {
@@ -207,6 +220,8 @@ if __name__ == "__main__":
     (wanted,) = (guard for name, guard in guards().items() if sys.argv[1] in name)
     runs_long = wanted.name.startswith(("quiet", "lost"))
     generate = shortcut_scenarios.running_cluster if runs_long else shortcut_scenarios.election
+    if "outsiders" in wanted.name:
+        generate = shortcut_scenarios.cut_cluster
     with removed(wanted):
         for one, _ in shortcuts.scenarios(generate, 1):
             # These trials are not replayed, so a difference is not merely reported as an error.

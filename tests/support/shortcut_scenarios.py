@@ -228,6 +228,33 @@ def running_cluster(rng: random.Random) -> dict:
     return _drawn(rng, name, keys | _unsupported(rng, nodes))
 
 
+def cut_cluster(rng: random.Random) -> dict:
+    """The tables of a running cluster with long cuts, beside which most servers are healthy."""
+    choice, tables = rng.choice, running_cluster(rng)
+    nodes = tables["cluster"]["nodes"] = choice([max(3, tables["cluster"]["nodes"]), 5])
+    network, duration_ms = tables["network"], tables["stop"]["duration_ms"]
+    if rng.random() < 0.7:
+        network |= {"loss": 0, "latency_ms": choice([0, 1, {"uniform": [0, 4]}])}
+    if rng.random() < 0.5:
+        network["connection_timeout_ms"] = choice([250, 1000, 5000, 6000, 300_000])
+    if rng.random() < 0.15:
+        tables.setdefault("timeouts", {})["tick_phase"] = "aligned"
+    if rng.random() < 0.3:
+        tables["scenario"]["writes_per_s"] = choice([1, 50])
+    events = tables["scenario"]["event"]
+    del events[: choice([0, -1])]
+    for _ in range(choice([1, 1, 2, 3])):
+        first, *others = rng.sample(range(nodes), rng.randint(2, nodes))
+        cut = choice([
+            {"do": "isolate", "who": choice(["leader", "random", first])},
+            {"do": "partition", "groups": [others]},
+            {"do": "block", "from": others, "to": first, "one_way": choice([True, False])},
+        ])  # fmt: skip
+        length_ms = choice([duration_ms // 20, duration_ms // 4, {"uniform": [0, duration_ms]}])
+        events.append({**cut, "at_ms": choice([0, [0, duration_ms // 2]]), "for_ms": length_ms})
+    return tables
+
+
 def _event(rng: random.Random, do: str, duration_ms: float, beat_ms: float, high_ms: float) -> dict:
     event = {"do": do, "every_ms": round(duration_ms / rng.choice([1, 3, 10]))}
     if do == "transfer":

@@ -1,6 +1,6 @@
 """Compares the results of the shortcuts with the results of simulating every event.
 
-    python -m tests.support.shortcuts election|running_cluster SCENARIOS [SEED]
+    python -m tests.support.shortcuts election|running_cluster|cut_cluster SCENARIOS [SEED]
 
 compares as many random scenarios as you like; the tests compare a few dozen.
 """

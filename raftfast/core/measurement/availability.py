@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from ..config import EngineConfig
 from ..constants import *
+from ..primitives.arrays import integers
 from ..primitives.functions import *
 from ..world.lease_holder import LeaseHolder
 from ..world.network import Network
@@ -13,13 +15,15 @@ class Availability:
     """Tracks whether the cluster can commit entries, and measures its downtime.
 
     The cluster can commit if a leader is running and can exchange messages with a quorum of running
-    voters, counting the leader itself. `update` must be called whenever one of these conditions may
-    have changed.
+    voters that support it, counting the leader itself. `update` or `check_support` must be called
+    whenever one of these conditions may have changed.
 
-    `enabled` is 1 if the scenario has faults, starts with a steady leader, or has a client whose
-    lease could be lost in an outage. In all other scenarios, a newly elected leader has just heard
-    from a quorum, and nothing can separate it from that quorum. The cluster is then unavailable
-    only while it has no leader, and `Counters` measures that time.
+    A voter supports no leader of a lower term. It also supports no leader once it has given up on
+    its leader, or once its responses have been lost for the longest election timeout. Its support
+    returns with its next vote, or with its next response to a heartbeat that is not lost.
+
+    `enabled` is 0 if trials end with their election, and have neither faults nor a lease. The
+    cluster is then unavailable only while it has no leader, and `Counters` measures that time.
     """
 
     def __init__(
@@ -31,6 +35,14 @@ class Availability:
         self.raft = self.network.raft
         self.lease_holder = lease_holder
         self.enabled = enabled
+        # How many responses in a row each server has lost, or NEVER if it has given up.
+        self.misses = integers(self.raft.nodes)
+
+    def configure(self, config: EngineConfig) -> None:
+        """Set how many responses a voter may lose in a row. Quiet time skips no longer runs."""
+        timeout_ns = max(config.timeout_ranges[1::4]) * max(config.tick_ns, 1)
+        interval_ns = max(config.heartbeat_ns, config.poll_range[0])
+        self.misses_max: int = max(MISSES_MAX, timeout_ns // interval_ns)
 
     def start(self) -> None:
         """Start a trial at t = 0."""
@@ -39,6 +51,9 @@ class Availability:
         self.unavailable_since_ns = 0
         self.unavailable_ns = 0
         self.longest_outage_ns = 0
+        for i in range(self.raft.nodes):
+            self.misses[i] = 0
+            self.network.response_lost_at[i] = NEVER
         if self.lease_holder.enabled:
             leader = self.find_leader()
             self.lease_holder.start(leader, NO_TERM if leader == NONE else self.raft.term[leader])
@@ -57,6 +72,37 @@ class Availability:
         self.available = available
         if self.lease_holder.enabled:
             self.update_lease(now)
+
+    def check_support(self, now: int) -> None:
+        """Call `update` if a voter's support has just decided whether the cluster is available."""
+        if (self.find_leader() != NONE) != self.available:
+            self.update(now)
+
+    def set_misses(self, server: int, misses: int, now: int) -> None:
+        supported = self.misses[server] <= self.misses_max
+        self.misses[server] = misses
+        if supported == self.available and supported != (misses <= self.misses_max):
+            self.check_support(now)
+
+    @inline
+    def record_response(self, server: int, now: int) -> None:
+        """Record that `server` has accepted a heartbeat, and responded to it."""
+        if unlikely(self.network.response_lost_at[server] == now):
+            self.network.response_lost_at[server] = NEVER
+            self.set_misses(server, min(self.misses[server] + 1, NEVER), now)
+        elif unlikely(self.misses[server]):
+            self.set_misses(server, 0, now)
+
+    @inline
+    def record_term_or_vote(self, server: int, now: int) -> None:
+        """Record that `server` has entered a new term or cast a vote."""
+        if not unlikely(self.enabled):
+            return
+        if self.raft.timer_events & ON_VOTE_GRANTED:
+            self.set_misses(server, 0, now)
+        # A server that wins with its own vote may still have to persist that vote.
+        if self.available and self.raft.role[server] != ROLE_LEADER:
+            self.check_support(now)
 
     def update_lease(self, now: int) -> None:
         """Report to the lease holder whether and when the cluster can commit, as of `now` (ns).
@@ -107,14 +153,24 @@ class Availability:
         return leader
 
     def can_commit(self, leader: int) -> int:
-        """Return whether `leader` is running, accepts entries, and can reach a quorum.
+        """Return whether `leader` is running, accepts entries, and has the support of a quorum.
 
         A leader accepts no entries until it has persisted its vote, and none during a leadership
         transfer.
         """
-        if self.queue.is_leader_pending(leader) or self.raft.is_transferring(leader):
+        if not self.is_running(leader) or self.raft.is_transferring(leader):
             return 0
-        return self.has_quorum(leader, NEVER)
+        count = 1
+        for i in range(self.raft.nodes):
+            if self.raft.term[i] <= self.raft.term[leader] and self.misses[i] <= self.misses_max:
+                count += self.reaches_voter(leader, i)
+        return count >= self.raft.quorum and not self.queue.is_leader_pending(leader)
+
+    def reaches_voter(self, server: int, other: int) -> int:
+        """Return whether `other` is a running voter with which `server` can exchange messages."""
+        if other == server or not self.raft.voter[other] or not self.is_running(other):
+            return 0
+        return self.network.can_reach(server, other) and self.network.can_reach(other, server)
 
     def has_quorum(self, server: int, at: int) -> int:
         """Return whether `server` is running and can reach a quorum at time `at` (ns).
@@ -125,9 +181,8 @@ class Availability:
             return 0
         count = 1
         for i in range(self.raft.nodes):
-            is_ready = self.is_running(i) and self.server_queue.writing_until[i] <= at
-            if i != server and self.raft.voter[i] and is_ready:
-                count += self.network.can_reach(server, i) and self.network.can_reach(i, server)
+            if self.server_queue.writing_until[i] <= at:
+                count += self.reaches_voter(server, i)
         return count >= self.raft.quorum
 
     def ready_at(self, server: int, now: int) -> int:

@@ -129,6 +129,19 @@ class Timeouts:
         """Set how many servers have a longer log than `server`."""
         self.rank[server] = rank
 
+    def change_rank(self, server: int, rank: int) -> None:
+        """Set the rank during a trial, also in the timeout that `server` may use again."""
+        self.timeout[server] += self.rank_delay * (rank - self.rank[server])
+        self.rank[server] = rank
+
+    def wait_for_rank(self, server: int, rank: int, now: int) -> int:
+        """Extend an expired timer if the rank has risen since it started. Return 1 if it has."""
+        delay = self.rank_delay * (rank - self.rank[server])
+        self.change_rank(server, rank)
+        if delay > 0:
+            self.set_due(server, self.clock.expiry_seen_at(server, delay, 1, now))
+        return delay > 0
+
     def choose_fast_paths(self) -> None:
         """Determine which fast paths the settings permit, and set a flag for each.
 
@@ -147,7 +160,7 @@ class Timeouts:
         self.special_draw = 1 if varies or self.single_draw or self.has_backoff else 0
         gives_up = self.strategy.raft.steps_down_on_rejection or self.strategy.raft.wait_for
         self.tracks_refusals = 1 if gives_up and self.strategy.uses_lost else 0
-        self.tracks_contact = self.learns | self.tracks_refusals
+        self.tracks_contact = self.learns | self.tracks_refusals | (self.rank_delay > 0)
 
     def clear(self, broadcast_ns: int) -> None:
         """Begin a trial. first_timers.py then starts the timers.
@@ -199,6 +212,12 @@ class Timeouts:
         """Record contact with a leader, for adaptive timeouts."""
         if unlikely(self.strategy.has_history):
             self.strategy.on_timer_events(server, timer_events, now)
+        if (
+            unlikely(self.rank[server])
+            and timer_events & ON_CONTACT
+            and self.strategy.raft.logs_grow
+        ):
+            self.change_rank(server, 0)  # The server has copied the leader's log.
         if self.tracks_refusals:
             self.record_refusal(server, timer_events)
         if self.dynatune.enabled:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..constants import *
 from ..primitives.arrays import integers
+from ..primitives.functions import *
 
 
 class Connections:
@@ -15,9 +16,13 @@ class Connections:
 
     Until a retransmission has failed, a later message can get through, and the lost messages arrive
     together with it. After a failed retransmission, all messages wait for the next attempt, even if
-    the link works again. The last attempt is made RECONNECT_NS after the first loss. If the last
+    the link works again. The last attempt is made `timeout_ns` after the first loss. If the last
     attempt fails, the connection is closed and its messages are lost. After that, no message is
     retransmitted until a message gets through.
+
+    A message that would wait until more than BACKLOG_NS after the first loss is dropped if it only
+    repeats the message before it. Thousands of heartbeats that arrive together have the same effect
+    as one, and would each cost an event at every attempt.
 
     If clients write (`has_entries`), log entries use a separate connection, on which only one entry
     is in flight at a time. After a loss, that connection always sends a tail loss probe first, so
@@ -25,15 +30,19 @@ class Connections:
     receiver hears from the sender again (etcd, rafthttp and tracker/inflights.go).
     """
 
-    def __init__(self, links: int, has_entries: int) -> None:
+    def __init__(self, links: int, has_entries: int, timeout_ns: int) -> None:
         self.links = links
         self.has_entries = has_entries
+        self.timeout_ns = timeout_ns
         self.failing_since = integers(links)  # the time of the first loss, or NEVER
         self.wait = integers(links)  # the time between the last attempt and the next attempt
         self.attempt_at = integers(links)  # the time of the next attempt
         self.is_probe = integers(links)  # whether the next attempt is a tail loss probe
         self.has_failed = integers(links)  # whether a retransmission (not a probe) has failed
         self.closed = integers(links)
+        # The `content_of` the last message that waits for the next attempt, and its term.
+        self.last_content = integers(links)
+        self.last_term = integers(links)
 
     def clear(self) -> None:
         """Start a trial in which all connections work."""
@@ -73,12 +82,35 @@ class Connections:
             self.has_failed[link] = self.has_entries
         else:
             self.has_failed[link] = 1
-            self.wait[link] *= 2
-        if now - self.failing_since[link] >= RECONNECT_NS:
+            self.wait[link] = min(2 * self.wait[link], RETRANSMIT_MAX_NS)
+        self.last_content[link] = NONE
+        if now - self.failing_since[link] >= self.timeout_ns:
             self.closed[link] = 1
             # The other waiting messages do not get another attempt now.
             self.attempt_at[link] = now + 1
             return NEVER
-        last_at = self.failing_since[link] + RECONNECT_NS
+        last_at = self.failing_since[link] + self.timeout_ns
         self.attempt_at[link] = min(now + self.wait[link], last_at)
         return self.attempt_at[link]
+
+    def keep(self, link: int, packet: int, term: int) -> int:
+        """Let a lost message wait for the next attempt. Return 0 if it is dropped as a repeat."""
+        if self.is_late(link) and self.is_repeat(link, packet, term):
+            return 0
+        self.last_content[link] = self.content_of(packet)
+        self.last_term[link] = term
+        return 1
+
+    @inline
+    def is_late(self, link: int) -> int:
+        """Return whether all messages wait for an attempt that comes after BACKLOG_NS."""
+        waits = self.has_failed[link] and not self.closed[link]
+        return waits and self.attempt_at[link] - self.failing_since[link] > BACKLOG_NS
+
+    def is_repeat(self, link: int, packet: int, term: int) -> int:
+        return self.last_content[link] == self.content_of(packet) and self.last_term[link] == term
+
+    def content_of(self, packet: int) -> int:
+        """Return a packet without the payload that the next heartbeat would replace anyway."""
+        kind = kind_of(packet)
+        return kind if kind in (PACKET_APPEND_REQUEST, PACKET_APPEND_RESPONSE) else packet

@@ -163,15 +163,12 @@ class Queue:
             return 0
         return packet & PROCESSED != 0 or kind_of(packet) == PACKET_LEADER_READY
 
-    def has_messages(self) -> int:
-        """Return whether the queue holds anything other than faults and client writes."""
-        for i in range(self.window_size):
-            if self.is_message(self.window_packet[i]):
-                return 1
-        for i in range(self.size):
-            if self.is_message(self.heap_packet[i]):
-                return 1
-        return 0
+    def packet_at(self, i: int) -> int:
+        """Return one of the `window_size + size` packets, which are in no particular order."""
+        return self.heap_packet[i] if self.size > 0 else self.window_packet[i]
+
+    def time_at(self, i: int) -> int:
+        return self.heap_at[i] if self.size > 0 else self.window_at[i]
 
     def is_message(self, packet: int) -> int:
         """Return whether a packet is something other than a fault or a client write."""
@@ -184,11 +181,8 @@ class Queue:
         It becomes the leader when the write is done (PACKET_LEADER_READY).
         """
         ready = make_packet(PACKET_LEADER_READY, 0, server, 0)
-        for i in range(self.window_size):
-            if self.window_packet[i] == ready:
-                return 1
-        for i in range(self.size):
-            if self.heap_packet[i] == ready:
+        for i in range(self.window_size + self.size):
+            if self.packet_at(i) == ready:
                 return 1
         return 0
 
@@ -230,14 +224,11 @@ class Queue:
         i = 0
         c = 1
         while c < last:
+            # Choose without a branch. `c + 1` may be `last`, which still holds the sinking item.
+            is_older = self.heap_tag[c + 1] < self.heap_tag[c]
+            c += self.heap_at[c + 1] < self.heap_at[c] + is_older
             best = self.heap_at[c]
-            if c + 1 < last and (
-                self.heap_at[c + 1] < best
-                or (self.heap_at[c + 1] == best and self.heap_tag[c + 1] < self.heap_tag[c])
-            ):
-                c += 1
-                best = self.heap_at[c]
-            if best > at or (best == at and self.heap_tag[c] > tag):
+            if best > at or (best == at and self.heap_tag[c] >= tag):
                 break
             self.heap_at[i] = best
             self.heap_packet[i] = self.heap_packet[c]

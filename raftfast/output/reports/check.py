@@ -122,6 +122,8 @@ class CheckReport(Report):
     def _headline(self) -> str:
         """Return the most important result, and what was not compared, in one sentence."""
         report, gaps = self.report, []
+        if report.corrections:
+            gaps.append(f"the cause may be that raftfast corrected {joined(report.corrections)}")
         if report.missing:
             gaps.append(f"the measured files lack {_listed(report.missing)}")
         if report.not_given:

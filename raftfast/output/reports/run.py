@@ -20,6 +20,7 @@ from ..._util.wording import (
     time as time_text,
 )
 from ...runs.result import Result
+from ...runs.stable_leaders import without_quorum
 from ...scenarios.caveats import begins_too_late
 from ...scenarios.clients import LEASES
 from ...scenarios.formulas import names_in
@@ -97,7 +98,7 @@ class RunReport(Report):
             f"digest {result.digest[:_DIGEST_SHOWN]}"
         )
         sections: list[list[Item]] = [
-            [Strong(self._partly() + self._headline())],
+            [Strong(self._partly() + self._headline()), *self._lost_quorum()],
             [*filter(None, [scenario.strategy_note, scenario.note])],
             [*self._worst(), *leases],
             [Topic("Requested metrics"), *self._estimates(self.named)],
@@ -189,6 +190,16 @@ class RunReport(Report):
             every = duration(lasting_s / needless["mean"])
             text += f" A needless {campaign} begins every {every}."
         return text
+
+    def _lost_quorum(self) -> list[Item]:
+        result = self.result
+        if result.scenario.stop.on != "stable" or not (count := without_quorum(result)):
+            return []
+        which = f"at least {count:,} of {result.trials:,} trials"
+        return [
+            f"However, in {'every trial' if count == result.trials else which} the stable leader "
+            "had no quorum for some time, and could not commit. unavailable_ms includes that time."
+        ]
 
     def _estimates(self, names: Sequence[str]) -> list[Item]:
         rows = [[CodeText(x), *_cells(x, self.result.estimate(x))] for x in names]

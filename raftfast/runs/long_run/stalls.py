@@ -17,10 +17,9 @@ from ..._util.error_messages import Origin
 from ..._util.units import DAY_MS, MONTH_DAYS, MS_MAX
 from ..._util.wording import joined
 from ...errors import InputError
-from ...scenarios.distributions import Distribution, parse
+from ...scenarios.distributions import Distribution, parse, share_above
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import EVENTS, Event
-from ..distribution_table import share_above
 
 MONTH_MS = MONTH_DAYS * DAY_MS
 _STALLS = ("pause", "disk-stall", "isolate")

@@ -1,0 +1,30 @@
+"""Finds the trials whose "stable" leader lacked a quorum for a part of its time as leader."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import numpy as np
+
+from .._util.interrupts import interruptible
+from ..statistics.columns import COLUMNS
+from .result import Result
+from .worker import Worker
+
+_REPLAYS_MAX = 200  # The report must not take much longer than the run.
+
+
+def without_quorum(result: Result) -> int:
+    """Return a lower bound on the number of such trials in a run that stops on a stable leader."""
+    count, doubtful = 0, np.arange(min(result.trials, _REPLAYS_MAX))
+    if result.has_samples:
+        # The cluster is unavailable until the election, unless an earlier leader worked for a
+        # while. Only a replay shows whether that time hides a later outage.
+        excess_ms = result.samples["unavailable_ms"] - result.samples["election_ms"]
+        count, doubtful = int((excess_ms > 0).sum()), np.flatnonzero(excess_ms < 0)[:_REPLAYS_MAX]
+    worker = Worker(result.configure(result.scenario), result.backend)
+    for trial in doubtful.tolist():
+        values, _ = interruptible(partial(worker.run, result.seed, trial, 1), worker.stop)
+        elected_ns = int(values[COLUMNS.index("election_ms"), 0])
+        count += 0 <= elected_ns < worker.ensemble.availability.available_since_ns
+    return count

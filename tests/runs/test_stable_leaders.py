@@ -1,0 +1,27 @@
+"""The report of a run says if a stable leader had no quorum."""
+
+import pytest
+
+import raftfast
+from raftfast.output.reports.run import RunReport
+from raftfast.runs.stable_leaders import without_quorum
+
+SPLIT = {"do": "partition", "groups": [[0], [1]], "at_ms": 3000}
+CRASH = {"do": "crash", "who": "leader", "at_ms": 2000}
+
+
+@pytest.mark.parametrize(
+    ("events", "count"),
+    [
+        ([], 0),
+        ([CRASH], 0),
+        ([SPLIT], 5),
+        ([CRASH, {**SPLIT, "for_ms": 10}], 5),  # The first leader worked for longer than that.
+    ],
+)
+def test_only_an_outage_after_the_last_election_counts(events, count):
+    keys = {"cluster.nodes": 3, "stop": {"on": "stable", "stable_ms": 4000}}
+    result = raftfast.run({**keys, "scenario.event": events}, 5, jobs=1)
+    assert without_quorum(result) == count
+    answer = " ".join(RunReport(result).document().sections[0])
+    assert ("in every trial the stable leader had no quorum" in answer) == bool(count)

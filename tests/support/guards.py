@@ -45,6 +45,7 @@ _OTHERS = {
         "self.lost.size == 0": "1",
         "self.timeouts.jitter_window": "0",
         "self.timeouts.rank_delay": "0",
+        "self.clock.aligned": "0",
         "self.outsiders.next_expiry()": "NEVER",
     },
     "outsiders.next_delivery": {"self.network.is_blocked(pair)": "1"},

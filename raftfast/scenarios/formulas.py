@@ -80,9 +80,10 @@ def parse(text: str) -> ast.expr:
     return tree
 
 
-def names_in(text: str) -> set[str]:
+@lru_cache
+def names_in(text: str) -> frozenset[str]:
     """Return the names that a valid formula uses, including function names."""
-    return {node.id for node in ast.walk(parse(text)) if isinstance(node, ast.Name)}
+    return frozenset(node.id for node in ast.walk(parse(text)) if isinstance(node, ast.Name))
 
 
 def program(text: str, parameters: Parameters, scale: float = 1.0) -> FormulaConfig:

@@ -277,6 +277,9 @@ def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
     values: dict[str, object] = {}
     for key, value in pairs:
         # This fast path runs for every point of a sweep, and avoids building nested tables.
+        if type(value) in (int, float) and (key in PART_KEYS or named_strategies.is_parameter(key)):
+            values[key] = value
+            continue
         if key in PART_KEYS or (key in KEYS and not _has_parts(key, value)):
             values[key] = in_numbers(key, plain(value))
             continue

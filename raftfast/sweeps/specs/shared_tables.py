@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from ...errors import InputError
 from ...scenarios import builtin
-from ...scenarios.consistency import CHECKS
+from ...scenarios.consistency import CHECKS, DIAL_CHECKS
 from ...scenarios.dials import Template, is_dial
 from ...scenarios.given import Given
 from ...scenarios.rules import DEPENDENT
@@ -76,7 +76,7 @@ class SharedTables:
         }
         self._others = [column for column in self._columns if column.key not in dials]
         turned = {name for key in dials for name in self._names(key)}
-        self._checks = [check for check, names in CHECKS.items() if not turned.isdisjoint(names)]
+        self._checks = [check for check in DIAL_CHECKS if not turned.isdisjoint(CHECKS[check])]
         self._valid_shapes: dict[str, Given] = {}
 
     def tables(self, point: int) -> list[Any]:

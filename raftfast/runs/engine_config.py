@@ -412,7 +412,7 @@ def _server_ranges(timeouts: Timeouts, server: Server) -> tuple[int, ...]:
         own = (longest, longest) if candidate is None else _ticks(candidate, timeouts.tick_ms)
         return (longest, longest, *own)
     pairs = ranges(timeouts.timer, election, candidate)
-    return tuple(end for pair in pairs for end in _range(pair, timeouts))
+    return _range(pairs[0], timeouts) + _range(pairs[1], timeouts)
 
 
 def _first_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:

@@ -241,16 +241,18 @@ def _check_timer(merged: Given, structs: Mapping[str, Any]) -> None:
         problem = f'detector "{timeouts.detector}" needs timer "redraw" and tick_ms = 0'
         raise merged.error(problem, "timeouts.detector", *both)
     low_ms, high_ms = timeouts.poll_ms
-    if high_ms > 0 and low_ms < NANOSECOND_MS:
+    if not high_ms:
+        return
+    if low_ms < NANOSECOND_MS:
         raise merged.error("must be 0 or a range that begins above 0", "timeouts.poll_ms")
-    if high_ms > 0 and has_ticks:
+    if has_ticks:
         problem = "poll_ms and tick_ms cannot be combined; one must be 0"
         raise merged.error(problem, "timeouts.poll_ms", "timeouts.tick_ms")
     longest_ms = max(timeouts.heartbeat_ms, *(high for _, (_, high) in _timeout_ranges(timeouts)))
     if timeouts.backoff != "none":
         longest_ms = max(longest_ms, timeouts.backoff_max_ms)
     # Reject very short intervals, because the simulator draws every poll and would seem to hang.
-    if high_ms > 0 and low_ms * _POLLS_MAX < longest_ms:
+    if low_ms * _POLLS_MAX < longest_ms:
         problem = (
             f"must be at least {longest_ms / _POLLS_MAX:g}, a 100,000th of the longest timeout"
         )

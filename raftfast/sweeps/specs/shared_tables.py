@@ -117,7 +117,7 @@ class SharedTables:
                 return table  # Its latency matrix can take megabytes.
             _keep(cache.templates, shape, template)
         elif not cache.dials:
-            return template.table
+            table = template.table
         else:
             with suppress(InputError):  # `build` raises an error that names the point.
                 own = {key: values[at[axis]] for key, axis, values in cache.dials}

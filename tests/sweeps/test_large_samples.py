@@ -2,6 +2,8 @@
 
 import json
 import math
+import sqlite3
+from contextlib import closing
 
 import numpy as np
 import pytest
@@ -10,6 +12,7 @@ from raftfast import InputError, Spec, SweepResult, sweep
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.specs import sampling, stored
 from raftfast.sweeps.specs.axes import canonical, round_to_12_digits
+from raftfast.sweeps.storage.sql_schema import FORMAT
 
 KEYS = {
     "network.latency_ms": {"log": [1, 30]},
@@ -43,6 +46,8 @@ def test_only_a_sample_that_does_not_fit_is_stored_as_a_recipe(monkeypatch, tmp_
         assert result.status()["done"] == 4
         assert result.spec.to_dict()["format"] == 2
         assert result.spec.fingerprint() == spec.fingerprint()
+    with closing(sqlite3.connect(tmp_path / "out.db")) as db:
+        assert db.execute("PRAGMA user_version").fetchone()[0] > FORMAT
 
 
 def test_a_recipe_gives_the_same_values_with_another_math_library(monkeypatch):

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property, partial
 from pathlib import Path, PurePath
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -28,9 +28,6 @@ from ...scenarios.notation import takes_whole_numbers
 from ...scenarios.range_parts import PART_KEYS, PARTS, RANGES
 from ...scenarios.rules import with_absolute_paths
 from ...scenarios.schema import DISTRIBUTIONS, KEYS, PARAMETERS, TABLES, dotted
-
-if TYPE_CHECKING:
-    from .sampling import Recipe
 
 POINTS_MAX = 10_000_000
 """The largest number of points in a sweep."""
@@ -55,6 +52,17 @@ _FORMS = (
 _RANGE_FORMS = ({"start", "stop", "step"}, {"start", "stop", "num"}, {"log", "num"})
 _COMPOUND = "several"
 _RANGE = re.compile(r"([^:]+?)\.\.([^:]+)(?::([^:]+))?")
+
+
+class Recipe(msgspec.Struct):
+    """A [sample] table, from which every machine draws the same values.
+
+    The last bits of `math.exp` and `math.log` depend on the machine. For each key, `close_calls`
+    therefore holds the few values whose rounding these bits could change, by their position.
+    """
+
+    table: dict[str, Any]
+    close_calls: dict[str, dict[int, float]]
 
 
 @dataclass(frozen=True)

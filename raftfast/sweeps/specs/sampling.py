@@ -12,11 +12,9 @@ from array import array
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from msgspec import Struct
-
 from ..._util.error_messages import Origin, mismatch, show
 from ..._util.limits import SEED_MAX
-from .axes import POINTS_MAX, Axis, entries, is_integer_key, round_to_12_digits
+from .axes import POINTS_MAX, Axis, Recipe, entries, is_integer_key, round_to_12_digits
 
 if TYPE_CHECKING:
     from ..._util.array_types import Floats
@@ -30,25 +28,15 @@ _KEYS = ("method", "points", "seed", "keys")
 _FORMS = "{ low = 0, high = 1 }, { log = [1, 100] }, { int = [3, 9] } or { choice = [a, b] }"
 
 
-class Recipe(Struct):
-    """A [sample] table, from which every machine draws the same values.
-
-    The last bits of `math.exp` and `math.log` depend on the machine. For each key, `close_calls`
-    therefore holds the few values whose rounding these bits could change, by their position.
-    """
-
-    table: dict[str, Any]
-    close_calls: dict[str, dict[int, float]]
-
-    def axis(self, source: str | None) -> Axis:
-        """Draw the values again. Raises InputError if the recipe is invalid."""
-        axis = read_sample(self.table, source)
-        for key, column in zip(axis.keys, axis.columns, strict=True):
-            for position, value in self.close_calls.get(key, {}).items():
-                if not (isinstance(column, array) and 0 <= position < len(column)):
-                    raise Origin("sample", source).error(f"{key} has no number at {position}")
-                column[position] = value
-        return Axis(axis.keys, axis.columns, source, self)
+def redrawn(recipe: Recipe, source: str | None) -> Axis:
+    """Draw the values again. Raises InputError if the recipe is invalid."""
+    axis = read_sample(recipe.table, source)
+    for key, column in zip(axis.keys, axis.columns, strict=True):
+        for position, value in recipe.close_calls.get(key, {}).items():
+            if not (isinstance(column, array) and 0 <= position < len(column)):
+                raise Origin("sample", source).error(f"{key} has no number at {position}")
+            column[position] = value
+    return Axis(axis.keys, axis.columns, source, recipe)
 
 
 def read_sample(sample: object, source: str | None) -> Axis:

@@ -22,10 +22,10 @@ from ...scenarios.schema import KEYS, checked
 from ...scenarios.settings import is_setting, read
 from . import contents
 from .adaptive import Adaptive
-from .axes import TOP_KEYS, Axis, check_key
+from .axes import TOP_KEYS, Axis, Recipe, check_key
 from .base import Base, BaseSources
 from .parser import SpecParts
-from .sampling import Recipe
+from .sampling import redrawn
 
 FORMAT = 1
 """The version of the format used to store a sweep's definition in a results file."""
@@ -132,6 +132,11 @@ def to_stored(parts: SpecParts) -> dict[str, Any]:
     return tables
 
 
+def has_recipe(text: str) -> bool:
+    """Return whether `json.dumps` of a definition has RECIPE_FORMAT, without parsing all of it."""
+    return text.startswith(f'{{"format": {RECIPE_FORMAT},')
+
+
 def check_size(parts: SpecParts) -> None:
     """Raise InputError if the lists and ranges of a sweep are clearly too long to be stored."""
     if (load := _load(axis for axis in parts.axes if axis.recipe is None)) > 1.02:
@@ -216,7 +221,7 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
         raise InputError(f"is not a stored sweep: {error}", key="spec") from None
     axes = tuple(Axis(tuple(a.keys), tuple(a.values), a.source) for a in stored.axes)
     if stored.recipe is not None:
-        axes = (stored.recipe.axis(stored.source), *axes)
+        axes = (redrawn(stored.recipe, stored.source), *axes)
     _check(stored, axes)
     base = Base(
         stored.ways,

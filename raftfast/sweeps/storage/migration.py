@@ -27,7 +27,8 @@ def migrate(db: sqlite3.Connection, version: int) -> None:
         format_2.migrate(db)
     if metrics_of(version) != rows.METRICS:
         _add_metrics(db)
-    db.execute(f"PRAGMA user_version = {FORMAT}")
+    (stored,) = db.execute("PRAGMA user_version").fetchone()  # It may include WITH_RECIPE.
+    db.execute(f"PRAGMA user_version = {stored - version + FORMAT}")
 
 
 def _add_metrics(db: sqlite3.Connection) -> None:

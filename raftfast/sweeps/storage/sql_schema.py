@@ -23,6 +23,9 @@ FORMAT = 3 + len(rows.METRICS) - _METRICS_OF_3
 """The format number of results files, stored as SQLite's user_version. Since format 3, each new
 metric raises the number by one."""
 
+WITH_RECIPE = 10_000
+"""This is added to the format number if the file holds a sample's recipe instead of its values."""
+
 OBJECTS = "SELECT type, name, tbl_name, sql FROM sqlite_master"
 """The query that lists all tables, indexes, views and triggers of a database."""
 

@@ -26,7 +26,7 @@ from ...errors import InputError
 from ...statistics.histograms import rows
 from ..part import Begun, Part
 from ..specs.spec import Spec
-from ..specs.stored import TEXT_MAX, parse
+from ..specs.stored import TEXT_MAX, has_recipe, parse
 from . import column_sums, database, sql_schema
 from .insertion import insert_results
 from .migration import OLDEST, migrate
@@ -193,6 +193,9 @@ class Store:
                 self._db.execute(statement)
             for key, value in meta.items():
                 self._set_meta(key, value)
+            if has_recipe(meta.get("spec", "")):
+                version = sql_schema.FORMAT + sql_schema.WITH_RECIPE
+                self._db.execute(f"PRAGMA user_version = {version}")
 
     def _checked(self, log: bool = False) -> Store:
         """Return this store if its file is a valid results file, or close it and raise InputError.
@@ -259,6 +262,8 @@ class Store:
             raise InputError("is empty: no sweep has written to it yet", source=self.path)
         if application != sql_schema.APPLICATION:
             raise InputError("is an SQLite file, but not a raftfast results file", source=self.path)
+        if OLDEST < version - sql_schema.WITH_RECIPE <= sql_schema.FORMAT:
+            version -= sql_schema.WITH_RECIPE
         if not OLDEST <= version <= sql_schema.FORMAT:
             age, remedy = "an older", "run the sweep again into a new file"
             if version > sql_schema.FORMAT:

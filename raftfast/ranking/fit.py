@@ -1,4 +1,9 @@
-"""Finds the smallest factor for a strategy's timeouts that keeps needless elections rare enough."""
+"""Finds the smallest factor for a strategy's timeouts that keeps needless elections rare enough.
+
+The method is regula falsi on the logarithms of the factor and the rate. The rate is noisy, and
+ticks and lost messages give it steps. The search therefore first brackets the limit with growing
+strides, then narrows the bracket, and finally interpolates between its ends.
+"""
 
 from __future__ import annotations
 
@@ -34,8 +39,22 @@ _FAR = math.exp(3 * _NEAR)
 _EARLY = 0.1
 """The share of the limit that may go to timeouts which end between two heartbeats."""
 _ALMOST = 0.025
+"""If the logarithm of a rate is this near the limit, the bracket's other end has little weight."""
 _NARROW = 1.012
+"""A bracket with this ratio between its ends is narrower than the noise of the figures."""
+_MOVED, _MOVED_ROUGH = 0.1, 0.35
+"""A single rate is enough if its logarithm is this near the limit, in a final or a rough fit."""
+_SLOPES = (2.0, 4.5)
+"""Extrapolating with `_SLOPE` is allowed only if the stalls' own slope lies in this range."""
+_CLIFF_STEP = 0.02
+"""The first stride from a good guess if messages are lost, because a cliff may be near."""
+_OVERSHOOT, _STRIDE_MAX = _NEAR / 3, 16
+"""Each try aims this far beyond the limit, to land on its other side. Until one does, the distance
+doubles up to this multiple, which crosses the flat parts of the rate."""
+_MARGIN, _CLIFF_MARGIN = 0.15, 0.4
+"""Each try cuts off at least this share of the bracket. At a cliff, that is almost a bisection."""
 _TICKS_MIN = 4
+"""With fewer ticks in a timeout, whole steps are too coarse to interpolate between."""
 
 
 class Fitted(NamedTuple):
@@ -75,7 +94,12 @@ def fit(scenario: Scenario, limit: float, crashes: float, size: int, guess: floa
         if rough.expectation.leaderless > _HOPELESS or rough.scale >= search.highest:
             return rough
         start = rough.scale
-    return search.solve(start, size)
+    return search.solve(start, size, is_close=guess is not None or size > 2 * ROUGH)
+
+
+def is_lossy(scenario: Scenario) -> bool:
+    """Return whether messages are lost, which makes a fit about six times as slow."""
+    return bool(scenario.network.loss or any(link.loss for link in scenario.network.link))
 
 
 class _Bracket:
@@ -86,6 +110,13 @@ class _Bracket:
         self._too_early: set[float] = set()
         self._step = scenario.timeouts.tick_ms / scenario.timeouts.election_ms[0]
         self.highest = 0.0
+        self._is_lossy = is_lossy(scenario)
+        # The rate falls with about the power _SLOPE if only stalls matter, and their own rate does.
+        self._is_regular = False
+        if len(self._stalls) == 1 and not (self._step or self._is_lossy):
+            long_ms, short_ms = self._stalls[0].lengths_at(np.exp([-0.5, 0.5]) * limit / MONTH_DAYS)
+            spread = math.log(long_ms / short_ms) if short_ms else 0.0
+            self._is_regular = _SLOPES[0] * spread < 1 < _SLOPES[1] * spread
 
     def first_guess(self) -> float:
         """Return the factor at which a follower just outwaits the stalls that must be survived."""
@@ -149,25 +180,30 @@ class _Bracket:
     def _is_stepped(self, scale: float) -> bool:
         return 0 < _TICKS_MIN * self._step <= scale + 1e-9
 
-    def solve(self, scale: float, size: int) -> Fitted:
+    def solve(self, scale: float, size: int, is_close: bool = False) -> Fitted:
         """Narrow the factor down between one that is too small and one that is large enough."""
         self.highest = self.highest or self._highest(scale)
         scale = min(scale, self.highest)
         narrow = _NARROW if size > 2 * ROUGH else _NARROW**2
         low, high = 0.0, math.inf
         below = above = None
-        haste = 1.0
+        stride = 1.0
+        # Where the rate falls steeply, a rough rate gives a precise factor.
+        small = max(size // 4, min(size, ROUGH))
+        is_steep = self._is_lossy and not self._step and size > 2 * ROUGH
         while low < (scale := self._allowed(scale, low, high)) < high:
             # Beside a point that almost meets the limit, the other one has little weight.
             is_minor = (
                 not self._step
                 and min(self._excess(below), -self._excess(above) if above else 1) < _ALMOST
             )
-            point = self._at(scale, max(size // 4, min(size, ROUGH)) if is_minor else size)
+            point = self._at(scale, small if is_minor or is_steep else size)
             excess = self._excess(point)
             is_hopeless = point is not None and point.expectation.leaderless > _HOPELESS
             if point and is_hopeless and excess <= 0 and above is None:
                 return _judged(point)
+            if point and not (is_hopeless or is_minor) and (moved := self._moved(point, size)):
+                return _judged(moved)
             if excess > 0 or is_hopeless:
                 low, below = scale, None if is_hopeless else point
             else:
@@ -175,26 +211,44 @@ class _Bracket:
             if low >= self.highest:
                 break
             if not (low and above):
-                # Aim a little beyond the limit, so that the next factor lies on its other side.
-                scale *= math.exp(
-                    (excess + haste * math.copysign(_NEAR / 3, excess - 1e-12)) / _SLOPE
-                )
-                haste = min(2 * haste, 16)  # Loss makes the rate fall in steps, with flat parts.
+                scale *= _widening(excess, stride, is_close and self._is_lossy)
+                stride = min(2 * stride, _STRIDE_MAX)
                 continue
             too_many, too_few = self._excess(below), -self._excess(above)
             is_near = max(too_many, too_few) <= _NEAR or high <= narrow * low
             if is_near and not self._is_stepped(low):
                 break
-            aim = too_many + math.copysign(_NEAR / 3, too_few - too_many)
-            margin = 0.15 if max(too_many, too_few) < math.log(_FAR) else 0.4
-            scale = low * (high / low) ** min(max(aim / (too_many + too_few), margin), 1 - margin)
+            scale = _narrowed(low, high, too_many, too_few)
         if above is None:
             problem = f"has too many needless elections at any factor up to {self.highest:g}"
             return (point or self._as_given())._replace(problem=problem)
+        if is_steep:
+            exact = self._trials[high].expectation(size)  # type: ignore[union-attr]
+            above = _with_failovers(above, exact, 1)
+            below = below and _with_failovers(below, exact, low / high)
         is_smooth = max(self._excess(below), -self._excess(above)) <= math.log(_FAR)
         if below and (is_smooth or self._is_stepped(low)):
             return _judged(self._between(below, above))
         return _judged(above)
+
+    def _moved(self, point: Fitted, size: int) -> Fitted | None:
+        """Return the figures at the limit, if they follow from a single point that is near it."""
+        excess, figures = self._excess(point), point.expectation
+        if not self._is_regular or abs(excess) > (_MOVED if size > 2 * ROUGH else _MOVED_ROUGH):
+            return None
+        beyond = excess + math.copysign(1e-3, excess)
+        factor = math.exp(beyond / _SLOPE)
+        try:
+            scaled = self._scenario.replace(**{SCALE: point.scale * factor})
+        except InputError:
+            return None
+        if factor < 1 and early_timeouts_per_month(scaled) > _EARLY * self._limit:
+            return None
+        rates = (figures.needless_per_month, *figures.interval("needless_per_month"))
+        changed = with_interval("needless_per_month", *(x * math.exp(-beyond) for x in rates))
+        other = point._replace(scale=point.scale * factor, expectation=replace(figures, **changed))
+        other = _with_failovers(other, figures, factor)
+        return self._between(*((point, other) if factor > 1 else (other, point)))
 
     def _between(self, below: Fitted, above: Fitted) -> Fitted:
         """Return the figures at which the rate equals the limit, by interpolation."""
@@ -216,6 +270,26 @@ class _Bracket:
         unit = 10.0 ** (math.floor(math.log10(scale)) - 3)
         saved = above.scale if self._is_stepped(below.scale) else math.ceil(scale / unit) * unit
         return Fitted(scale, round(saved, 9), replace(figures, **fields), above.months)
+
+
+def _widening(excess: float, stride: float, is_near_cliff: bool) -> float:
+    """Return the multiplier that should take a factor to the other side of the limit."""
+    step = (excess + stride * (_OVERSHOOT if excess > 0 else -_OVERSHOOT)) / _SLOPE
+    most = _CLIFF_STEP * stride * math.sqrt(stride) if is_near_cliff else math.inf
+    return math.exp(min(max(step, -most), most))
+
+
+def _narrowed(low: float, high: float, too_many: float, too_few: float) -> float:
+    """Return a factor that should replace the bracket's end that is further from the limit."""
+    share = (too_many + math.copysign(_OVERSHOOT, too_few - too_many)) / (too_many + too_few)
+    margin = _MARGIN if max(too_many, too_few) < math.log(_FAR) else _CLIFF_MARGIN
+    return low * math.pow(high / low, min(max(share, margin), 1 - margin))
+
+
+def _with_failovers(point: Fitted, source: Expectation, factor: float) -> Fitted:
+    times = {k: x * factor for k, x in vars(source).items() if k.startswith("failover")}
+    figures = replace(point.expectation, **times, leaderless=source.leaderless)
+    return point._replace(expectation=figures)
 
 
 def _judged(point: Fitted) -> Fitted:

@@ -1,4 +1,9 @@
-"""Searches each strategy's best setting, and shares the simulations between the processor cores."""
+"""Searches each strategy's best setting, and shares the simulations between the processor cores.
+
+The method is a compass search. It starts at the best point of a coarse grid, tries a step in both
+directions of each key, moves to the best point, and halves the step. The objective is the number of
+environments with a problem, and then the geometric mean of the ranked figure.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +21,18 @@ from .._util.limits import SEED_MAX
 from .._util.processes import submitter
 from ..runs.long_run.trials import ROUGH
 from .entrants import Bounds, Entrant, Setting
-from .fit import Fitted, fit
+from .fit import Fitted, fit, is_lossy
 
 Found = TypeVar("Found")
 
 _REFINEMENTS = 3
+"""The last step is then a sixteenth of a key's range."""
 _FLAT = 0.015
 """A key is not refined if its whole range changes the figure by less than this share."""
+_FINALISTS = 3
+"""Only this many of the best settings are also tried in the environments that lose messages."""
+_LOSSY_SHARE_MAX = 0.25
+"""If more of the environments lose messages, they weigh too much to be left to the finalists."""
 _GRID_KEYS_MAX = 4
 """With more keys than this, the coarse grid varies only one key at a time."""
 _SEARCH_SHARE = 0.6
@@ -43,6 +53,7 @@ class Attempt(NamedTuple):
     share_of_limit: float = 1.0
 
 
+Tried = dict[Setting, dict[int, Fitted]]
 Steps = Generator[list[Attempt], list[Fitted], Found]
 """A computation that yields the fits that it needs next, and receives their results."""
 
@@ -84,30 +95,54 @@ class Contest:
     def best(self, entrant: int) -> Steps[tuple[Setting, list[Fitted]]]:
         """Search a coarse grid, refine its best point, and measure the winner anew."""
         bounds = self.entrants[entrant].bounds
-        tried: dict[Setting, list[Fitted]] = {}
-        guesses: list[float | None] = [None for _ in self._environments]
+        slow = [i for i, x in enumerate(self.entrants[entrant].scenarios) if is_lossy(x)]
+        slow = slow if len(slow) <= _LOSSY_SHARE_MAX * len(self._environments) else []
+        quick = [i for i in self._environments if i not in slow]
+        tried: Tried = {}
         best: tuple[float, ...] = ()
+        winner: Setting = ()
         keys: Sequence[int] = range(len(bounds))
         for step in range(_REFINEMENTS + 1 if bounds else 0):
             places = _around(best, 0.5 ** (step + 1), keys) if step else _grid(bounds)
             settings = {_setting(bounds, place): place for place in places}
-            new = [setting for setting in settings if setting not in tried]
-            fits = yield [
-                Attempt(entrant, i, setting, self._search_size, guesses[i])
-                for setting in new
-                for i in self._environments
-            ]
-            count = len(self._environments)
-            tried |= {x: fits[k * count : (k + 1) * count] for k, x in enumerate(new)}
+            yield from self._try(entrant, [*settings], quick, tried)
             winner = min(settings, key=lambda setting: self._cost(tried[setting]))
-            best, guesses = settings[winner], [x.scale for x in tried[winner]]
-            if step == 0:
+            best = settings[winner]
+            if step == 0:  # Later steps are too small to tell a flat key from noise.
                 keys = [i for i in keys if self._matters(tried, winner, i)]
-            if all(x.problem for x in tried[winner]):
+            if all(x.problem for x in tried[winner].values()):
                 break
-        setting = _setting(bounds, best)
-        final = [Attempt(entrant, i, setting, self.size, x, True) for i, x in enumerate(guesses)]
-        return setting, (yield final)
+        ranked = sorted(tried, key=lambda setting: self._cost(tried[setting])) if slow else []
+        for count in (_FINALISTS, len(ranked)) if ranked else ():
+            yield from self._try(entrant, ranked[:count], slow, tried)
+            winner = min(ranked[:count], key=lambda setting: self._cost(tried[setting]))
+            problems = {i for i, x in tried[winner].items() if x.problem}
+            if not problems or problems - {*slow}:
+                break
+        guesses = [tried[winner][i].scale if tried else None for i in self._environments]
+        final = [Attempt(entrant, i, winner, self.size, x, True) for i, x in enumerate(guesses)]
+        return winner, (yield final)
+
+    def _try(
+        self, entrant: int, settings: list[Setting], environments: list[int], tried: Tried
+    ) -> Steps[None]:
+        """Fit the settings that are new. The first setting and environment predict the others."""
+        first, home = settings[0], environments[0]
+
+        def guess(setting: Setting, i: int) -> float | None:
+            own, model = tried.get(setting, {}), tried.get(first, {})
+            known = model.get(i) or model.get(home)
+            if known is None or known.problem:
+                return None
+            is_known = home in own and not (own[home].problem or model[home].problem)
+            return known.scale * (own[home].scale / model[home].scale if is_known else 1)
+
+        pairs = [(x, i) for x in settings for i in environments if i not in tried.get(x, {})]
+        for distance in range(3):
+            now = [(x, i) for x, i in pairs if (x != first) + (i != home) == distance]
+            fits = yield [Attempt(entrant, i, x, self._search_size, guess(x, i)) for x, i in now]
+            for (setting, i), fitted in zip(now, fits, strict=True):
+                tried.setdefault(setting, {})[i] = fitted
 
     def curve(self, entrant: int, setting: Setting, scales: Sequence[float]) -> Steps[list[Fitted]]:
         """Fit the factors for the limits in CURVE, each in every environment."""
@@ -120,17 +155,17 @@ class Contest:
             ]
         )
 
-    def _matters(self, tried: dict[Setting, list[Fitted]], best: Setting, key: int) -> bool:
+    def _matters(self, tried: Tried, best: Setting, key: int) -> bool:
         """Return whether changing only one key of the best setting has changed the result."""
         problems, cost = self._cost(tried[best])
         others = [x for x in tried if x != best and (*x[:key], best[key], *x[key + 1 :]) == best]
         costs = [self._cost(tried[setting]) for setting in others]
-        most = cost + _FLAT * len(self._environments)
-        return not costs or max(costs) > (problems, most)
+        flat = _FLAT * len(tried[best])
+        return not costs or any(n != problems or abs(x - cost) > flat for n, x in costs)
 
-    def _cost(self, fits: Sequence[Fitted]) -> tuple[int, float]:
-        figures = (getattr(x.expectation, self.by) for x in fits)
-        return sum(x.problem is not None for x in fits), sum(math.log(x + 1e-9) for x in figures)
+    def _cost(self, fits: dict[int, Fitted]) -> tuple[int, float]:
+        figures = (math.log(getattr(x.expectation, self.by) + 1e-9) for x in fits.values())
+        return sum(x.problem is not None for x in fits.values()), sum(figures)
 
     def finish(
         self, searches: dict[int, Steps[Found]], expected: dict[int, int], jobs: int | None,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from functools import lru_cache
 from typing import Any
 
 import numpy as np
@@ -32,6 +33,16 @@ def episodes(kinds: ArrayLike, at_ns: ArrayLike, lengths: ArrayLike = 0) -> Epis
         kinds, at_ns, lengths,
     )  # fmt: skip
     return rows
+
+
+def uniforms(key: tuple[int, ...], count: int) -> NDArray[np.float64]:
+    """Return the first random numbers for a key. All factors and settings ask for the same."""
+    return _uniforms(key, max(1024, 1 << count.bit_length()))[:count]
+
+
+@lru_cache(maxsize=1024)
+def _uniforms(key: tuple[int, ...], count: int) -> NDArray[np.float64]:
+    return np.random.default_rng(key).random(count)
 
 
 class Player:
@@ -72,7 +83,7 @@ class Player:
         # Timers that heartbeats do not restart need time to forget when they began.
         is_short = self._is_slow and not self.config.timers.free_running
         span_ns = math.ceil(self.timeout_ns / heartbeat_ns) * heartbeat_ns
-        phases = np.random.default_rng([seed, trial, 0]).random(len(planned))
+        phases = uniforms((seed, trial, 0), len(planned))
         while True:
             if self._driver is None:
                 recovery_ns = (memory_ns if is_short else self.timeout_ns) + self._lease_ns

@@ -22,7 +22,7 @@ from ...errors import InputError
 from ...scenarios.scenario import Scenario
 from .bursts import Bursts
 from .expectation import Expectation, failover_figures, margin, with_interval
-from .player import Episodes, Player, episodes
+from .player import Episodes, Player, episodes, uniforms
 from .stalls import MONTH_MS, StallRate
 
 ROUGH, EXACT = 240, 4000
@@ -221,8 +221,8 @@ class LongTrials:
         parts = []
         rates = [x.per_day(ms) for x, ms in zip(self._stalls, self._harmless_ms, strict=True)]
         for index, expected in enumerate([*(rate * days for rate in rates), crashes * months]):
-            rng = np.random.default_rng([self._seed, trial, index + 1])
-            places, times = rng.random((math.ceil(expected), 2)).T
+            numbers = uniforms((self._seed, trial, index + 1), 2 * math.ceil(expected))
+            places, times = numbers.reshape(-1, 2).T
             places = places + np.arange(places.size)
             places, times = places[places < expected], times[places < expected]
             if index == len(rates):
@@ -248,11 +248,12 @@ class LongTrials:
         faults, bursts = rows[: min(count, played)], rows[count:played]
         is_crash = faults[:, c.EPISODE_KIND] == c.FAULT_CRASH
         faults[is_crash, c.EPISODE_CHANGES] = 0
-        for i in np.flatnonzero(faults[:, c.EPISODE_CHANGES] + faults[:, c.EPISODE_LOST_LEASES]):
-            index, length_ms = of_stall[i], faults[i, c.EPISODE_LENGTH] / NS_PER_MS
-            if not is_crash[i] and _NEAR * length_ms < self._harmless_ms[index]:
-                self._harmless_ms[index] *= _RETREAT
-                return None
+        harms = faults[:, c.EPISODE_CHANGES] + faults[:, c.EPISODE_LOST_LEASES] != 0
+        harmless_ms = np.array([*self._harmless_ms, 0.0])[of_stall[: len(faults)]]
+        is_near = harms & (_NEAR * (faults[:, c.EPISODE_LENGTH] / NS_PER_MS) < harmless_ms)
+        if is_near.any():
+            self._harmless_ms[of_stall[is_near.argmax()]] *= _RETREAT
+            return None
         times_ms = faults[is_crash, c.EPISODE_FAILOVER] / NS_PER_MS
         if played < count:  # The next crash would find no leader, and leave none.
             times_ms = np.append(times_ms, -1)

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from .._util.files import check_name, whole_file
+from .._util.wording import duration
 from ..errors import InputError
-from .option_types import OUTPUT, rate
+from .option_types import OUTPUT, percentage, rate
 from .options import (
     RunOptions,
     ScenarioSource,
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from ..ranking.result import Leaderboard
     from ..scenarios.scenario import Scenario
 
+_OF_STRATEGIES = ("timeouts.parameters.", "protocol.priorities", "timeouts.escape_ms")
 _OPTIONS = {"by": "--by", "strategy": "--strategy"}
 
 
@@ -56,7 +58,8 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
 @click.option(
     "-P", "ranges", metavar="KEY=LOW..HIGH", multiple=True,
     help="Search timeouts.parameters.NAME or timeouts.election_ms.ratio in this range, for the "
-    "strategies that use it. With a step, as in LOW..HIGH:STEP, -P works like -L. Repeatable.",
+    "strategies that use it. The range widens a strategy's own bounds, and never narrows them. "
+    "With a step, as in LOW..HIGH:STEP, -P works like -L. Repeatable.",
 )  # fmt: skip
 @click.option(
     "--fixed-parameters", is_flag=True,
@@ -82,6 +85,14 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     "--by", metavar="METRIC", default="failover_tail_ms", show_default=True,
     help="Rank by failover_tail_ms (mean of the slowest tenth), failover_ms or failover_p99_ms.",
 )  # fmt: skip
+@click.option(
+    "--band", type=percentage, metavar="PERCENT", default="2", show_default=True,
+    help="Count a lead of up to this percentage as a tie.",
+)  # fmt: skip
+@click.option(
+    "--no-verify", is_flag=True,
+    help="Do not check the winner by plain runs and under lasting faults.",
+)  # fmt: skip
 @preset_option("Start from this preset, instead of the one that the file names.")
 @keys_option("Set a scenario key, such as cluster.nodes=7. Repeatable.")
 @click.option(
@@ -96,6 +107,8 @@ def command(
     ranges: tuple[str, ...],
     lists: tuple[str, ...],
     needless: float,
+    band: float,
+    no_verify: bool,
     stalls: float | str | None,
     stall_ms: object,
     crashes: float,
@@ -132,12 +145,13 @@ def command(
         advise("the scenario's stalls are ignored; to use them, add --stalls own")
     options |= {"stalls": "own" if stalls == "own" else (stalls or 1.0, stall_ms), "bounds": bounds}
     options |= {"needless_per_month": per_month(needless), "crashes_per_month": per_month(crashes)}
+    options |= {"band": band / 100, "verify": not no_verify}
     options |= {"trials": settings.trials} if settings.trials else {}
     try:
         with reporting(0, "fits") as progress:
             board = rank(
                 base, strategy, environments=environments, seed=settings.seed, jobs=settings.jobs,
-                progress=progress, **options,
+                progress=progress, on_estimate=None if asked("quiet") else _announce, **options,
             )  # fmt: skip
     except RankingInterrupted as interrupt:
         _write(interrupt.leaderboard, settings, is_whole=False)
@@ -147,6 +161,10 @@ def command(
             raise InputError(error.problem, key=option) from None
         raise
     _write(board, settings, is_whole=True, save=save)
+
+
+def _announce(seconds: float) -> None:
+    advise(f"a class is slower than a formula; expect roughly {duration(seconds)}, plus the checks")
 
 
 def _bounds(ranges: Sequence[str]) -> tuple[dict[str, tuple[float, float]], list[str]]:
@@ -173,6 +191,10 @@ def _environments(
     labels = [side.label for side in sides]
     names = labels if len({*labels}) == len(sides) else [side.name for side in sides]
     scenarios = [side.load() for side in sides]
+    # The strategies are not applied yet, and they may read parameters and priorities.
+    errors = (error for scenario in scenarios for error in scenario.without_effect())
+    for message in {str(x): None for x in errors if not (x.key or "").startswith(_OF_STRATEGIES)}:
+        advise(message)
     return scenarios[0], dict(zip(names, scenarios, strict=True)) if axes else {}
 
 
@@ -196,7 +218,10 @@ def _write(
         show(report, settings.trials, board.to_dict()["seed"])
     if save is not None:
         if not board.standings[0].place:
-            raise InputError("no strategy is ranked, so there is no winner to save", key="--save")
+            problem = "no strategy is ranked, so there is no winner to save"
+            if any(x.verdict == "failed" for x in board.standings):
+                problem += "; to save a strategy that fails the checks, add --no-verify"
+            raise InputError(problem, key="--save")
         with whole_file(save, "--save") as file:
             file.write(board.scenario().to_toml().encode())
         advise(f"saved {board.standings[0].strategy} as {save}")

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+import re
+import warnings
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing
+from dataclasses import replace
 from typing import Any, Literal
 
 from .._util.aliases import FilePath, Progress
 from .._util.error_messages import Origin
 from .._util.wording import joined
-from ..errors import Interrupted
+from ..errors import Interrupted, Notice
 from ..runs.long_run.expectation import FAILOVERS
 from ..runs.long_run.stalls import Lengths, as_pair, with_stalls
 from ..runs.long_run.trials import EXACT, check_crashes
@@ -21,6 +24,7 @@ from ..scenarios.scenario import Scenario
 from .entrants import entrants, suite as built_in
 from .result import Curves, Leaderboard, Standing, geometric_mean, placed, standing
 from .search import CURVE, Contest
+from .verification import verified
 
 SIGMA = 0.8
 """The sigma of the lognormal stalls that are assumed if none are given."""
@@ -44,10 +48,13 @@ def rank(
     bounds: Mapping[str, tuple[float, float]] | None = None,
     fixed_parameters: bool = False,
     by: str = "failover_tail_ms",
+    band: float = 0.02,
+    verify: bool = True,
     trials: int = EXACT,
     seed: int | None = None,
     jobs: int | None = None,
     progress: Progress | None = None,
+    on_estimate: Callable[[float], object] | None = None,
 ) -> Leaderboard:
     """Rank timeout strategies by their failover, as `raftfast rank` does.
 
@@ -72,10 +79,15 @@ def rank(
             timeouts.parameters.step. They widen the ranges that named strategies declare.
         fixed_parameters: Whether to keep the ratio and the parameters as they are.
         by: The figure to rank by: "failover_tail_ms", "failover_ms" or "failover_p99_ms".
+        band: The largest lead that counts as a tie, as a fraction.
+        verify: Whether a winner must pass an audit by plain runs and a search for lasting faults.
+            A strategy that fails keeps its figures, but has no place.
         trials: The number of crashes behind each figure. The default gives about 2 %.
         seed: The random seed. The default is the scenario's seed.
         jobs: The number of workers. The default is one for each core.
         progress: A function that is called with the number of finished fits and the expected total.
+        on_estimate: A function that is called at the start with the expected duration in seconds,
+            if a strategy is a class. The checks of the winner are not included.
 
     Returns:
         The strategies in their order, with their settings, factors and figures.
@@ -85,7 +97,8 @@ def rank(
         RankingInterrupted: Ctrl-C was pressed after at least one strategy had been measured.
 
     Example:
-        >>> board = rank("paper", ["uniform", "uniform_ms / 2"], fixed_parameters=True, trials=400)
+        >>> same = ["uniform", "uniform_ms / 2"]
+        >>> board = rank("paper", same, fixed_parameters=True, trials=400, verify=False)
         >>> [standing.place for standing in board.standings]
         [1, 1]
     """
@@ -94,6 +107,8 @@ def rank(
         raise Origin("needless_per_month").wrong(needless_per_month, "must be finite and above 0")
     if by not in _METRICS:
         raise Origin("by").wrong(by, f"must be {joined(FAILOVERS, 'or')}")
+    if not 0 <= band < math.inf:
+        raise Origin("band").wrong(band, "must be a fraction, 0 or above")
     base = Scenario.of(scenario)
     base = base.replace(trials=trials, seed=base.seed if seed is None else seed)
     places = _environments(base, environments or {}, suite)
@@ -107,13 +122,15 @@ def rank(
     for entrant in field:
         warn_if_unrepeatable(entrant.scenarios[0])
     contest = Contest(field, needless_per_month, crashes_per_month, _METRICS[by], trials, base.seed)
+    if on_estimate and (seconds := contest.estimated_s(jobs)):
+        on_estimate(seconds)
     found: dict[int, Standing] = {}
 
     def board() -> Leaderboard:
         missing = tuple(x.name for i, x in enumerate(field) if i not in found)
         standings = tuple(found[i] for i in sorted(found))
         given = None if isinstance(stalls, tuple) and stalls[1] is None else stalls
-        return placed(Leaderboard(standings, places, given, missing, contest))  # type: ignore[arg-type]
+        return placed(Leaderboard(standings, places, given, missing, contest, band))  # type: ignore[arg-type]
 
     searches = {i: contest.best(i) for i in range(len(field))}
     expected = {i: contest.fits_at_most(i) for i in searches}
@@ -121,11 +138,24 @@ def rank(
         with closing(contest.finish(searches, expected, jobs, progress)) as results:
             for i, (setting, fits) in results:
                 found[i] = standing(field[i], setting, dict(zip(places, fits, strict=True)))
+        numbers = {entrant.name: i for i, entrant in enumerate(field)}
+        while verify and (one := _next_verified(board())):
+            found[numbers[one.strategy]] = one
     except KeyboardInterrupt:
         if not found:
             raise
         raise RankingInterrupted(board()) from None
     return board()
+
+
+def _next_verified(board: Leaderboard) -> Standing | None:
+    """Verify one more of the strategies in first place, or return None if all have passed."""
+    for one in board.standings:
+        if one.place == 1 and one.verification is None:
+            scenarios = {name: board.scenario(one.strategy, name) for name in board.environments}
+            checks = verified(scenarios, one.fits, board.needless_per_month)
+            return replace(one, verification=checks, problem=checks.problem)
+    return None
 
 
 class RankingInterrupted(Interrupted):
@@ -170,13 +200,28 @@ def _environments(
     places = {k: x if isinstance(x, Scenario) else base.replace(**x) for k, x in variants.items()}
     if not has_suite:
         return places or {base.name or "default": base}
-    return {
-        f"{prefix}, {name}" if prefix else name: place.layered(
-            keys, source=f"environment {name}", folder="."
-        )
-        for prefix, place in (places or {"": base}).items()
-        for name, keys in built_in().items()
-    }
+    found: dict[str, Scenario] = {}
+    overridden: dict[str, dict[str, None]] = {}
+    for label, variant in (places or {"": base}).items():
+        for name, tables in built_in().items():
+            scenario = variant.layered(tables, source=f"environment {name}", folder=".")
+            keys = [f"{table}.{key}" for table, values in tables.items() for key in values]
+            for key in keys:
+                if variant.is_given(key) and variant.value(key) != scenario.value(key):
+                    overridden.setdefault(key, {})[name] = None
+            full_name = ", ".join([*_parts_without(label, keys), name])
+            if found.setdefault(full_name, scenario).to_dict() != scenario.to_dict():
+                found[f"{full_name} ({len(found) + 1})"] = scenario
+    for key, names in overridden.items():
+        warnings.warn(f"{key}: the suite overrides it in {joined([*names])}", Notice, stacklevel=3)
+    return found
+
+
+def _parts_without(label: str, keys: Iterable[str]) -> list[str]:
+    """Split a label such as "nodes=7, loss=0.1", and drop the parts that name one of the keys."""
+    names = {key.rpartition(".")[2] for key in keys}
+    parts = filter(None, re.split(r", (?=[\w.]+=)", label))
+    return [x for x in parts if names.isdisjoint(x.partition("=")[0].split("."))]
 
 
 def _stalling(

@@ -77,6 +77,11 @@ def entrants(
         if name in found and found[name].scenarios != scenarios:
             raise InputError(f"two strategies are called {name}; rename one", key="strategy")
         own = _bounds(scenarios[0], environments[0], bounds) if searches else {}
+        for key, (low, high) in own.items():
+            if key in bounds and (low, high) != (*bounds[key],):
+                problem = f"is searched from {low:g} to {high:g} for {name}"
+                reason = "given bounds only widen the usual range"
+                warnings.warn(f"{key}: {problem}, because {reason}", Notice, stacklevel=3)
         found[name] = Entrant(name, scenarios, own)
     for key in bounds.keys() - {key for entrant in found.values() for key in entrant.bounds}:
         raise InputError("has no effect, because none of the strategies uses it", key=key)

@@ -17,6 +17,7 @@ from ..version import VERSION
 from .entrants import RATIO, Entrant, Setting
 from .fit import SCALE, Fitted
 from .search import Contest
+from .verification import Verification
 
 _ERROR_MIN = 0.002
 """No figure counts as more precise than this share, which is about the error of interpolating."""
@@ -44,6 +45,7 @@ class Standing:
         searched: The value of each key that was searched.
         on_bounds: The searched keys whose best value is an end of their range.
         fits: The factor (`scale`) and the figures (`expectation`) in each environment, by name.
+        verification: The results of the audit and the search for faults, or None if neither ran.
     """
 
     strategy: str
@@ -54,6 +56,14 @@ class Standing:
     searched: Mapping[str, float]
     on_bounds: tuple[str, ...]
     fits: Mapping[str, Fitted]
+    verification: Verification | None = None
+
+    @property
+    def verdict(self) -> str:
+        """The result of the checks: "passed", "failed" or "not verified"."""
+        if self.verification is None:
+            return "not verified"
+        return "failed" if self.verification.problem else "passed"
 
     def figure(self, name: str, environment: str | None = None) -> float:
         """Return an attribute of `Expectation` in one environment, or its geometric mean over
@@ -100,9 +110,10 @@ class Leaderboard(Displayed):
         environments: The scenario of each environment, by name, with the stalls as its events.
         stalls: The stalls as they were given, "own" for the scenario's, or None if assumed.
         unfinished: The strategies that are missing because Ctrl-C was pressed.
+        band: The largest lead that counts as a tie, as a fraction.
 
     Example:
-        >>> board = rank("paper", ["uniform", "slots"], fixed_parameters=True, trials=400)
+        >>> board = rank("paper", ["uniform", "slots"], trials=100, verify=False)
         >>> [row["strategy"] for row in board.rows()]
         ['slots', 'uniform']
     """
@@ -112,6 +123,7 @@ class Leaderboard(Displayed):
     stalls: Stalls | str | None
     unfinished: tuple[str, ...]
     _contest: Contest = field(compare=False)
+    band: float = 0.0
 
     def __repr__(self) -> str:
         """Return one line that names the winners."""
@@ -134,7 +146,7 @@ class Leaderboard(Displayed):
         return self._contest.crashes
 
     def differ(self, first: Standing, other: Standing, environment: str | None = None) -> bool:
-        """Return whether two strategies differ by more than the noise.
+        """Return whether two strategies differ by more than the noise and the `band`.
 
         The chance that any two equal strategies of the ranking are called different is at most 5 %.
 
@@ -146,7 +158,8 @@ class Leaderboard(Displayed):
         pairs = max(math.comb(len(self.standings), 2), 1)
         error = math.hypot(*(x.error(self.by, environment) for x in (first, other)))
         low, high = sorted(x.figure(self.by, environment) for x in (first, other))
-        return high > low * math.exp(NormalDist().inv_cdf(1 - ALPHA / 2 / pairs) * error)
+        noise = math.exp(NormalDist().inv_cdf(1 - ALPHA / 2 / pairs) * error)
+        return high > low * noise and high - low > self.band * high
 
     def scenario(self, strategy: str | None = None, environment: str | None = None) -> Scenario:
         """Return a strategy as a scenario, with its factor and setting, the stalls and crashes.
@@ -191,6 +204,7 @@ class Leaderboard(Displayed):
                 **{figure: getattr(fit.expectation, figure) for figure in FAILOVERS},
                 **asdict(fit.expectation),
                 "problem": fit.problem,
+                "verdict": one.verdict,
             }
             for one in self.standings
             for name, fit in one.fits.items()
@@ -205,12 +219,15 @@ class Leaderboard(Displayed):
                 **{figure: one.figure(figure) for figure in FAILOVERS},
                 "on_bounds": [*one.on_bounds],
                 "problem": one.problem,
+                "verdict": one.verdict,
+                "verification": one.verification and one.verification.to_dict(),
             }
             for one in self.standings
         ]
         return {
             "raftfast": {"version": VERSION},
             "by": self.by,
+            "band": self.band,
             "needless_per_month": self.needless_per_month,
             "crashes_per_month": self.crashes_per_month,
             "stalls": {name: own_stalls(x) for name, x in self.environments.items()},

@@ -10,6 +10,7 @@ from __future__ import annotations
 import heapq
 import itertools
 import math
+import time
 from collections.abc import Generator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import dataclass
@@ -37,6 +38,8 @@ _GRID_KEYS_MAX = 4
 """With more keys than this, the coarse grid varies only one key at a time."""
 _SEARCH_SHARE = 0.6
 """The crashes for one setting in all environments together, as a share of those for a result."""
+_GUESSED_COST = 0.4
+"""The time for a crash in a fit with a predicted factor, relative to the first rough fit."""
 CURVE = (4.0, 0.25)
 """The further points of a plotted curve, as multiples of the limit on needless elections."""
 
@@ -91,6 +94,18 @@ class Contest:
         bounds = self.entrants[entrant].bounds
         settings = len(_grid(bounds)) + 2 * _REFINEMENTS * len(bounds) if bounds else 0
         return (settings + 1) * len(self._environments)
+
+    def estimated_s(self, jobs: int | None) -> float:
+        """Estimate the time for the strategies in Python code, from one rough fit of each."""
+        total_s, finals = 0.0, len(self._environments)
+        for i, entrant in enumerate(self.entrants):
+            if entrant.scenarios[0].timeouts.code:
+                began_s = time.monotonic()
+                self.run(Attempt(i, 0, (), min(ROUGH, self.size), None))
+                crashes = (self.fits_at_most(i) - finals) * self._search_size + finals * self.size
+                seconds = (time.monotonic() - began_s) * crashes / min(ROUGH, self.size)
+                total_s += seconds / min(cores.workers(jobs), self.fits_at_most(i))
+        return _GUESSED_COST * total_s
 
     def best(self, entrant: int) -> Steps[tuple[Setting, list[Fitted]]]:
         """Search a coarse grid, refine its best point, and measure the winner anew."""

@@ -10,6 +10,8 @@ from raftfast.ranking import fit, search
 from raftfast.runs.long_run.expectation import FAILOVERS, with_interval
 from raftfast.runs.long_run.stalls import MONTH_MS, with_stalls
 
+from ..support.command import raftfast as command
+
 
 def expectation(ms, rate=1.0, leaderless=0.0):
     """The three figures are 1, 2 and 3 times `ms`, each with a standard error of 1 %."""
@@ -34,7 +36,7 @@ def test_strategies_tie_with_the_first_of_their_group_over_all_environments(monk
     board = raftfast.rank(
         "paper", [f"{name}=uniform_ms" for name in costs], fixed_parameters=True, by="p99",
         environments={"small": {"cluster.nodes": 4}, "large": {"cluster.nodes": 9}},
-        needless_per_month=3, crashes_per_month=4, trials=70, seed=20, jobs=1,
+        needless_per_month=3, crashes_per_month=4, trials=70, seed=20, jobs=1, verify=False,
     )  # fmt: skip
     assert calls == {(4, 21, 3, 4, 70), (9, 23, 3, 4, 70)}
     data = board.to_dict()
@@ -84,3 +86,64 @@ def test_the_factor_is_where_the_rate_meets_the_limit(
     assert found.expectation.interval("failover_ms") == pytest.approx(
         (ms * (1 - off), ms * (1 + off))
     )
+
+
+def fake_fits(monkeypatch, cost, problem=lambda _: None):
+    monkeypatch.setattr(
+        search, "fit", lambda x, *_: fit.Fitted(1, 1, expectation(cost(x)), 1, problem(x))
+    )
+
+
+def test_the_search_avoids_faster_settings_that_have_a_problem(monkeypatch):
+    fake_fits(
+        monkeypatch,
+        lambda x: x.parameters["k"],
+        lambda x: "fails" if x.parameters["k"] < 200 else None,
+    )
+    bounds = {"timeouts.parameters.k": (100, 400)}
+    (found,) = raftfast.rank("paper", ["k + u"], bounds=bounds, jobs=1, verify=False).standings
+    assert (found.parameters, found.place) == ({"k": 200}, 1)
+
+
+def test_a_small_lead_is_a_tie_or_names_the_rival_at_a_bound(monkeypatch):
+    fake_fits(monkeypatch, lambda x: 105 + x.parameters["share"] if x.parameters else 100)
+    words = [
+        "rank",
+        "paper",
+        "--strategy",
+        "slots",
+        "--strategy",
+        "a=low_ms+u",
+        "--no-verify",
+        "-j1",
+    ]
+    text = " ".join(command(*words).stdout.split())
+    assert "slots is close behind, and was held at a bound" in text and "a was not verified" in text
+    assert "a and slots tie" in command(*words, "--band", "6").stdout
+
+
+def test_the_suite_sets_its_keys_and_labels_only_what_it_used(monkeypatch):
+    fake_fits(monkeypatch, lambda _: 100)
+    variants = {f"loss={x}": {"network.loss": x} for x in (0, 0.1)}
+    with pytest.warns(raftfast.Notice, match="network.loss: the suite overrides it in lossy$"):
+        found = raftfast.rank(
+            "paper",
+            "uniform",
+            environments=variants,
+            suite=True,
+            fixed_parameters=True,
+            jobs=1,
+            verify=False,
+        ).environments
+    assert len(found) == 13 and found["lossy"].network.loss == 0.01
+    assert found["loss=0.1, rack-3"].network.loss == 0.1
+    assert found["loss=0, regions"].network.link and found["loss=0, lagging"].cluster.log[0] == 1
+    assert found["loss=0, slow-disks"].node.persist_ms.kind == "lognormal"
+
+
+def test_the_command_warns_about_keys_that_it_does_not_use(monkeypatch):
+    fake_fits(monkeypatch, lambda _: 100)
+    line = "rank paper --suite -L cluster.nodes=3,7 -p timeouts.backoff_ms=9 --strategy uniform"
+    done = command(*line.split(), "--fixed-parameters", "--no-verify", "-j1")
+    assert "7 environments" in done.stdout and "nodes=7" not in done.stdout
+    assert "cluster.nodes: the suite overrides" in done.stderr and "no effect" in done.stderr

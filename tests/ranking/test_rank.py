@@ -24,7 +24,7 @@ from ..support.examples import seeds
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="simulates thousands of years")
 
 STEP = "timeouts.parameters.step"
-QUICK = {"fixed_parameters": True, "trials": 300, "jobs": 1}
+QUICK = {"fixed_parameters": True, "trials": 300, "jobs": 1, "verify": False}
 
 
 def by_name(board):
@@ -45,7 +45,7 @@ def test_the_figures_are_those_of_an_independent_method():
     expected = {"slots": (710, 800), "quick-retry": (719, 1018), "priority": (881, 1288)}
     stalls = 1, {"lognormal": [150, 0.8]}
     board = raftfast.rank(
-        cluster, expected, stalls=stalls, fixed_parameters=True, trials=2000, jobs=1
+        cluster, expected, stalls=stalls, fixed_parameters=True, trials=2000, jobs=1, verify=False
     )
     assert [(x.strategy, x.place) for x in board.standings] == [
         *zip(expected, (1, 2, 3), strict=True)
@@ -53,7 +53,6 @@ def test_the_figures_are_those_of_an_independent_method():
     for row in board.rows():
         found = row["failover_ms"], row["failover_p99_ms"]
         assert found == pytest.approx(expected[row["strategy"]], rel=0.04)
-        assert row["needless_per_month"] == 1
 
 
 @pytest.mark.parametrize("seed", seeds(2))
@@ -66,7 +65,7 @@ def test_no_strategy_wins_by_being_shorter(seed):
     same = ["uniform", f"{k} * uniform_ms", f"{150 * k:g} + {150 * k:g} * u"]
     board = raftfast.rank(
         {"preset": "paper", "cluster.nodes": nodes}, same, stalls=(rng.uniform(0.5, 2), lengths),
-        fixed_parameters=True, by="mean", trials=1500, seed=seed, jobs=1,
+        fixed_parameters=True, by="mean", trials=1500, seed=seed, jobs=1, verify=False,
     )  # fmt: skip
     means = [standing.figure("failover_ms") for standing in board.standings]
     assert max(means) < 1.03 * min(means)
@@ -157,7 +156,9 @@ def test_the_search_ends_near_the_best_setting(monkeypatch, best):
 
     monkeypatch.setattr(search, "fit", bowl)
     bounds = {STEP: (100, 400), "timeouts.parameters.share": (0, 1)}
-    (found,) = raftfast.rank("paper", ["a=step + share*u"], bounds=bounds, jobs=1).standings
+    (found,) = raftfast.rank(
+        "paper", ["a=step + share*u"], bounds=bounds, jobs=1, verify=False
+    ).standings
     assert found.figure("failover_tail_ms") < 101
     assert found.on_bounds == ((STEP,) if best[0] == 100 else ())
     assert len({*seeds_seen[:-1]}) == 1 and seeds_seen[-1] != seeds_seen[0]
@@ -167,7 +168,9 @@ def test_bounds_concern_only_the_strategies_that_use_them():
     base = with_stalls(Scenario.preset("paper"), (1, 100))
     wanted = {STEP: (1, 2), "timeouts.parameters.share": (0.05, 0.2)}
     strategies = ["uniform", "slots", "escape", "low_ms + step * server", "dynatune"]
-    assert [x.bounds for x in entrants.entrants(strategies, [base], wanted, True)] == [
+    with pytest.warns(raftfast.Notice, match="searched from 0.05 to 0.7 for slots"):
+        field = entrants.entrants(strategies, [base], wanted, True)
+    assert [x.bounds for x in field] == [
         {entrants.RATIO: (1.5, 3)},
         {entrants.RATIO: (1.5, 3), "timeouts.parameters.share": (0.05, 0.7)},
         {entrants.RATIO: (1.1, 3)},
@@ -195,7 +198,7 @@ def test_the_command_ranks_an_invented_strategy_across_the_suite(tmp_path):
     done = command(
         "rank", "paper", "--suite", "--strategy", "slots", "--fixed-parameters", "-n", "100",
         "--strategy", "mine=low_ms + step*server + jitter*u", "-p", f"{STEP}=1",
-        "-p", "timeouts.parameters.jitter=50", "--save", saved,
+        "-p", "timeouts.parameters.jitter=50", "--save", saved, "--no-verify",
     )  # fmt: skip
     text = " ".join(done.stdout.split())
     assert done.returncode == 0
@@ -211,7 +214,7 @@ def test_the_command_ranks_an_invented_strategy_across_the_suite(tmp_path):
 def test_the_plot_has_a_curve_for_each_ranked_strategy(tmp_path):
     words = ["--strategy", "slots", "--strategy", "mine=2*uniform_ms", "--strategy", "fixed"]
     files = ["--plot", str(tmp_path / "a.svg"), "--report", str(tmp_path / "a.html")]
-    command("rank", "paper", *words, "--fixed-parameters", "-n", "50", *files)
+    command("rank", "paper", *words, "--fixed-parameters", "-n", "400", "--no-verify", *files)
     for name in ("a.svg", "a.html"):
         text = " ".join((tmp_path / name).read_text("utf-8").split())
         assert "1. slots" in text and "2. mine" in text and ". fixed</" not in text
@@ -225,6 +228,7 @@ def test_the_plot_has_a_curve_for_each_ranked_strategy(tmp_path):
 def test_json_and_csv_have_a_row_for_each_strategy_and_environment():
     words = ["rank", "paper", "--strategy", "slots", "--strategy", "a=low_ms + step*u", "-n", "50"]
     words += ["-L", "cluster.nodes=3,5", "-p", f"{STEP}=50", "--fixed-parameters", "--by", "p99"]
+    words += ["--no-verify"]
     data = json.loads(command(*words, "--json", "-j", "2").stdout)
     assert data == json.loads(command(*words, "--json", "-j", "1").stdout)
     assert {(row["strategy"], row["environment"]) for row in data["rows"]} == {

@@ -14,6 +14,7 @@ from ...runs.long_run.stalls import own_stalls
 from ...sweeps.export import as_text
 from .document import Aside, Document, Figure, Item, Report, Strong, Table
 from .rates import crashes_text, often, stalls_text
+from .verification import failed, passed
 
 _FIGURES = {
     "failover_tail_ms": ("tail", "mean of the slowest tenth of failovers"),
@@ -24,6 +25,8 @@ _FIGURES = {
 _NAME_MAX = 20
 _ENVIRONMENTS_MAX = 14
 _USUAL = "uniform"
+_CLOSE = 1.1
+"""A rival within this multiple of the winner's figure might win with wider bounds."""
 
 
 class LeaderboardReport(Report):
@@ -32,6 +35,7 @@ class LeaderboardReport(Report):
     def __init__(self, board: Leaderboard, curves: Curves | None = None) -> None:
         self.board, self.curves = board, curves
         self.ranked = [one for one in board.standings if one.place]
+        self.failed = [one for one in board.standings if one.verdict == "failed"]
         self.is_single = len(board.environments) == 1
         long = [x.strategy for x in board.standings if len(x.strategy) > _NAME_MAX]
         self.labels = {name: f"strategy {i}" for i, name in enumerate(long, 1)}
@@ -39,12 +43,14 @@ class LeaderboardReport(Report):
     def document(self, width: int | None = None) -> Document:
         board = self.board
         headline, *findings = self._findings()
-        sections: list[Sequence[Item]] = [[Strong(headline), *findings]]
+        sections: list[Sequence[Item]] = [[Strong(headline), *findings, *self._caveats()]]
         if board.unfinished:
             missing = joined(board.unfinished)
             sections.insert(0, [Strong(f"Interrupted, so this ranking lacks {missing}.")])
         sections.append([self._table(), *self._key()])
-        sections.append([self._problem(one) for one in board.standings if one.problem])
+        unranked = [one for one in board.standings if one.problem]
+        sections += [failed(one, one.verification) for one in unranked if one.verification]
+        sections.append([self._problem(one) for one in unranked if not one.verification])
         if not self.is_single and self.ranked:
             sections.append(self._by_environment())
         return Document([*sections, self._notes(), self.repeat()], self._about())
@@ -88,6 +94,11 @@ class LeaderboardReport(Report):
         """Return the answer, and then sentences on where the winner does worst."""
         board, by = self.board, self.board.by
         limit = often(board.needless_per_month, "needless election")
+        checks = self.ranked[0].verification if self.ranked else None
+        if checks and any(audit.has_spikes for audit in checks.audits):
+            limit = "an equal rate of elections from stalls"
+        if not self.ranked and self.failed:
+            return ["No strategy passes the checks."]
         if not self.ranked:
             return [f"No strategy works at {limit}."]
         best, *others = self.ranked
@@ -102,11 +113,30 @@ class LeaderboardReport(Report):
             gain = 100 * (1 - best.figure(by) / rival.figure(by))
             figure += f", {gain:.0f} % less than with {rival.strategy}"
         if len(winners) == 1:
-            headline = f"At {limit}, {best.strategy} is the best: {figure}."
+            which = "the best that passes the checks" if self.failed else "the best"
+            headline = f"At {limit}, {best.strategy} is {which}: {figure}."
         else:
             tie = "tie for first place" if behind else "tie"
             headline = f"At {limit}, {joined(winners)} {tie}. With {best.strategy}, {figure}."
         return [headline] if self.is_single else [headline, self._weakness(best)]
+
+    def _caveats(self) -> list[str]:
+        board, texts = self.board, []
+        if self.failed:
+            texts.append(
+                f"{joined([x.strategy for x in self.failed])} failed the checks; see below."
+            )
+        for one in self.ranked:
+            if one.place == 1 and one.verification:
+                texts += passed(one, one.verification, board.scenario(one.strategy))
+            elif one.place == 1:
+                texts.append(f"{one.strategy} was not verified under cut links or in a plain run.")
+            elif one.on_bounds and one.figure(board.by) < _CLOSE * self.ranked[0].figure(board.by):
+                texts.append(
+                    f"{one.strategy} is close behind, and was held at a bound of "
+                    f"{joined(one.on_bounds)}. With a wider range (-P), it might win."
+                )
+        return [*dict.fromkeys(texts)]
 
     def _weakness(self, best: Standing) -> str:
         board, by = self.board, self.board.by

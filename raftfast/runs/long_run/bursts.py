@@ -3,6 +3,16 @@
 Only a *burst*, in which a link loses many messages in a row, can cause an election. Such bursts are
 too rare to wait for, but their rate is known. The simulator therefore forces bursts of each length,
 and each outcome is weighted by the rate of its burst.
+
+This is importance sampling. If k of the leader's n - 1 links each lose L messages, and link i loses
+a message with probability p_i, then m simulated episodes each have the weight
+
+    heartbeats a month * C(n - 1, k) * product of p_i^L (1 - p_i)^2 / m.
+
+For k > 1, link i also loses a_i *extra* messages before the common L, and b_i after them. Extras
+are drawn from q = `_EXTRAS`, until some a_i and some b_i are 0. That multiplies the weight by
+
+    product of p_i^(a_i + b_i) / (q(a_i) q(b_i)) * (1 - (1 - q(0))^k)^2.
 """
 
 from __future__ import annotations
@@ -25,10 +35,13 @@ _NEGLIGIBLE = 1e-3
 harmful burst."""
 _PROTECTING = (c.PRE_VOTE_BY_LEASE, c.PRE_VOTE_HEARTBEAT_DEAD)
 _LONGEST = 100
+"""Bursts are shorter than this, which bounds the search on links that lose almost everything."""
 _TRIED = 60
+"""This many tries find, with 95 % certainty, a length at which one burst in 20 does harm."""
 _EXTRAS = np.array([0.5, 0.3, 0.14, 0.06])
 """How often a link is given 0, 1, 2 or 3 extra losses. That is far more often than in reality."""
 _LINKS_WITH_EXTRAS = 8
+"""The extras of all links share one integer, in which `_SHIFTS[i]` locates a_i and b_i."""
 _SHIFTS = c.EXTRA_BITS * np.arange(2 * _LINKS_WITH_EXTRAS).reshape(-1, 2)
 _SHORT, _LONG = 150, 40
 """The number of bursts in a trial, for each of the two shortest lengths and for each longer one."""

@@ -8,8 +8,9 @@ stalls that are too short to matter. docs/guides/ranking.md describes the method
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
-from typing import NamedTuple
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import NamedTuple, TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -25,6 +26,8 @@ from .expectation import Expectation, failover_figures, margin, with_interval
 from .player import Episodes, Player, episodes, uniforms
 from .stalls import MONTH_MS, StallRate
 
+Figures = TypeVar("Figures")
+
 ROUGH, EXACT = 240, 4000
 """The numbers of crashes and of months for rough figures, and for figures within about 2 %."""
 MONTHS = 48
@@ -32,7 +35,8 @@ MONTHS = 48
 `_LONG` heartbeats, or more than `_EPISODES_MAX` episodes."""
 
 _FAULTS_MAX, _LONG, _EPISODES_MAX = 600, 3, 3000
-_TRIALS_MIN = 5
+_TRIALS_MIN, _EXACT_TRIALS_MIN = 5, 15
+"""The confidence intervals come from the differences between trials, so they need several."""
 _PER_CRASH = 30
 """The most episodes to simulate for each crash that is asked for."""
 _PER_ADDED_CRASH, _CRASHES_MIN = 7, 0.05
@@ -41,6 +45,11 @@ in further trials with more crashes. Only then do added crashes hardly change th
 _UNSTABLE = 10
 """A cluster that keeps no leader is slow to simulate, so it gets this many times fewer crashes."""
 _PILOT_TRIALS, _PILOT_CRASHES, _PROBES = 4, 30, 50
+"""The size of the preparation. It can be small, because the trials correct its result."""
+_PROBES_PER_CRASH, _RETREATS_MAX = 5, 5
+"""Crashes among the probes vary the leader. After that many retreats, no stall is left out."""
+_UNSEEN = 3
+"""The rule of three: an event that was never seen may still have this expected count, at 95 %."""
 _PILOT = 1 << 40  # the number of the first trial that only prepares the measurement
 _HARMLESS, _NEAR, _RETREAT = 0.8, 0.9, 0.6
 """At first, stalls count as harmless up to `_HARMLESS` times the earliest campaign after a crash.
@@ -50,6 +59,12 @@ _SPONTANEOUS_MIN, _SPONTANEOUS_LOSSY_MIN = 3, 20
 _MONTH_NS = MONTH_MS * NS_PER_MS
 _KINDS = {"pause": c.FAULT_PAUSE, "isolate": c.FAULT_ISOLATE, "disk-stall": c.FAULT_DISK_STALL}
 _TOTALS = [c.EPISODE_CHANGES, c.EPISODE_OUTAGE, c.EPISODE_LOST_LEASES, c.EPISODE_LEASELESS]
+_CHANGES, _OUTAGE, _REST_MONTHS = range(3)
+"""The columns of `_Outcome.rests`. The first two are also the first two of `_TOTALS`."""
+
+
+class _HarmfulStallsOmittedError(Exception):
+    """The trials have left out stalls that may do harm, so the measurement must start again."""
 
 
 class _Outcome(NamedTuple):
@@ -67,6 +82,12 @@ def check_crashes(per_month: float) -> None:
         raise InputError(
             f"value {per_month}: must be finite, and 0 or more", key="crashes_per_month"
         )
+
+
+def _retried(measure: Callable[[], Figures]) -> Figures:
+    while True:
+        with suppress(_HarmfulStallsOmittedError):
+            return measure()
 
 
 class LongTrials:
@@ -105,26 +126,23 @@ class LongTrials:
 
     def expectation(self, size: int = EXACT) -> Expectation:
         """Return the figures from about `size` crashes, and from about as many months."""
-        while size not in self._expectations:
-            if (rates := self._rates(size)) and (failovers := self._run(*self._crash_trials(size))):
-                self._expectations[size] = self._evaluate(rates, failovers)
+        if size not in self._expectations:
+            self._expectations[size] = _retried(
+                lambda: self._evaluate(self._rates(size), self._run(*self._choose_crashes(size)))
+            )
         return self._expectations[size]
 
     def needless_per_month(self, size: int = EXACT) -> float:
         """Return one figure of `expectation`, which takes less time than all of them."""
-        while not (rates := self._rates(size)):
-            pass
-        return float(self._totals(rates)[:, 0].mean())
+        return float(self._totals(_retried(lambda: self._rates(size)))[:, _CHANGES].mean())
 
     def _least_trials(self, size: int) -> int:
-        # More trials make the confidence intervals themselves more reliable.
-        return _TRIALS_MIN * (1 if size <= 2 * ROUGH or self._is_unstable else 3)
+        return _TRIALS_MIN if size <= 2 * ROUGH or self._is_unstable else _EXACT_TRIALS_MIN
 
-    def _crash_trials(self, size: int) -> tuple[float, float]:
-        """Return the rate of crashes and the number of trials with which to measure failover."""
-        while not (first := self._run(self._crashes, _TRIALS_MIN)):
-            pass
-        deposed = float(np.mean([outcome.faults[0] for outcome in first]))
+    def _choose_crashes(self, size: int) -> tuple[float, float]:
+        """Run a few trials, and return the rate of crashes and the trials for the failover."""
+        first = self._run(self._crashes, _TRIALS_MIN)
+        deposed = float(np.mean([outcome.faults[_CHANGES] for outcome in first]))
         harmful = self._harmful_per_month()
         crashes = max(
             self._crashes, deposed / _PER_ADDED_CRASH, harmful / (10 * _PER_CRASH), _CRASHES_MIN
@@ -134,16 +152,16 @@ class LongTrials:
         return crashes, max(self._least_trials(size), months / self._months(crashes))
 
     def _rates(self, size: int) -> list[_Outcome]:
-        """Return enough outcomes for the rates to suit `size`, or [] as `_run` does."""
-        crashes, trials = self._crash_trials(size)
+        """Return enough outcomes for the rates to suit `size`."""
+        crashes, trials = self._choose_crashes(size)
         outcomes = self._run(
             self._crashes, trials if crashes == self._crashes else self._least_trials(size)
         )
-        if not outcomes or self._is_unstable:
+        if self._is_unstable:
             return outcomes
         episodes_each = max((self._harmful_per_month() + self._crashes) * self.months, 1.0)
         most = min(size / self.months, _PER_CRASH / 3 * size / episodes_each)
-        rates = self._totals(outcomes)[:, 0]
+        rates = self._totals(outcomes)[:, _CHANGES]
         needed = size * (rates.std() / rates.mean()) ** 2 if rates.any() else 0.0
         if self._has_lease or not rates.any():  # A rare event may not have happened yet.
             needed = max(needed, most / 4)
@@ -174,8 +192,12 @@ class LongTrials:
     def _probe(self, stall: StallRate, length_ms: float) -> tuple[float, float]:
         """Return a length up to which stalls are harmless, and their share without a leader."""
         times_ns = np.linspace(0, MONTHS * _MONTH_NS, _PROBES)
-        kinds = np.where(np.arange(_PROBES) % 5 == 4, c.FAULT_CRASH, _KINDS[stall.do])
-        for _ in range(5 if stall.per_day(length_ms) < stall.per_day(0.0) else 0):
+        kinds = np.where(
+            np.arange(_PROBES) % _PROBES_PER_CRASH == _PROBES_PER_CRASH - 1,
+            c.FAULT_CRASH,
+            _KINDS[stall.do],
+        )
+        for _ in range(_RETREATS_MAX if stall.per_day(length_ms) < stall.per_day(0.0) else 0):
             planned = episodes(kinds, times_ns, length_ms * NS_PER_MS)
             rows = np.concatenate([self._try(planned) for _ in range(_PILOT_TRIALS)])
             rows = rows[rows[:, c.EPISODE_KIND] != c.FAULT_CRASH]
@@ -199,15 +221,11 @@ class LongTrials:
         return 1 / max(1 / MONTHS, (long + crashes) / _FAULTS_MAX, simulated)
 
     def _run(self, crashes: float, trials: float) -> list[_Outcome]:
-        """Return the outcomes of the first trials, or [] if too many stalls had been left out."""
+        """Return the outcomes of the first trials, and simulate the missing trials."""
         count = math.ceil(trials)
         outcomes = self._outcomes.setdefault(crashes, [])
         while len(outcomes) < count:
-            outcome = self._trial(crashes, 2 * len(outcomes) + (crashes != self._crashes))
-            if outcome is None:
-                self._outcomes.clear()
-                return []
-            outcomes.append(outcome)
+            outcomes.append(self._trial(crashes, 2 * len(outcomes) + (crashes != self._crashes)))
         return outcomes[:count]
 
     def _plan(self, crashes: float, trial: int) -> tuple[Episodes, NDArray[np.intp]]:
@@ -235,8 +253,8 @@ class LongTrials:
         order = rows[:, c.EPISODE_AT].argsort()
         return rows[order], np.repeat(np.arange(len(parts)), [*map(len, parts)])[order]
 
-    def _trial(self, crashes: float, trial: int) -> _Outcome | None:
-        """Run a trial, or lower the harmless length and return None if it proves too high."""
+    def _trial(self, crashes: float, trial: int) -> _Outcome:
+        """Run a trial, or lower the harmless length and start again if it proves too high."""
         months = self._months(crashes)
         planned, of_stall = self._plan(crashes, trial)
         count = len(planned)
@@ -253,7 +271,8 @@ class LongTrials:
         is_near = harms & (_NEAR * (faults[:, c.EPISODE_LENGTH] / NS_PER_MS) < harmless_ms)
         if is_near.any():
             self._harmless_ms[of_stall[is_near.argmax()]] *= _RETREAT
-            return None
+            self._outcomes.clear()
+            raise _HarmfulStallsOmittedError
         times_ms = faults[is_crash, c.EPISODE_FAILOVER] / NS_PER_MS
         if played < count:  # The next crash would find no leader, and leave none.
             times_ms = np.append(times_ms, -1)
@@ -273,8 +292,9 @@ class LongTrials:
         totals = np.array([outcome.faults for outcome in rates])
         rests = np.array([outcome.rests for outcome in rates])
         is_lossy = self._bursts.is_lossy
-        if rests[:, 0].sum() >= (_SPONTANEOUS_LOSSY_MIN if is_lossy else _SPONTANEOUS_MIN):
-            totals[:, :2] += rests[:, :2] / rests[:, 2].mean()
+        if rests[:, _CHANGES].sum() >= (_SPONTANEOUS_LOSSY_MIN if is_lossy else _SPONTANEOUS_MIN):
+            shared = [_CHANGES, _OUTAGE]
+            totals[:, shared] += rests[:, shared] / rests[:, _REST_MONTHS].mean()
         else:
             totals += [outcome.bursts for outcome in rates]
         return totals
@@ -282,9 +302,9 @@ class LongTrials:
     def _evaluate(self, rates: list[_Outcome], failovers: list[_Outcome]) -> Expectation:
         totals = self._totals(rates)
         needless, outage_ns, lost_leases, leaseless_ns = totals.mean(axis=0).tolist()
-        off = margin(totals[:, 0])
+        off = margin(totals[:, _CHANGES])
         # If trials hardly differ, up to three more elections in all of them are still plausible.
-        most = needless + max(off, 3 / (len(rates) * self.months))
+        most = needless + max(off, _UNSEEN / (len(rates) * self.months))
         short = zip(self._stalls, self._harmless_ms, self._unavailable, strict=True)
         short_ms = MONTH_DAYS * sum(share * x.total_below(ms) for x, ms, share in short if share)
         limit_ms = c.PATIENCE * self._player.timeout_ns / NS_PER_MS

@@ -1,0 +1,208 @@
+"""Checks a would-be winner by two other methods: lasting faults, and a plain run.
+
+The ranking knows only crashes and stalls of the leader, and leaves out the time between them. A
+strategy can exploit either omission.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from .. import engine
+from .._util.limits import NS_PER_MS, ns
+from ..core import constants as c
+from ..errors import InputError
+from ..runs.convergence import NO_LEADER, Judge, JudgedFault, search
+from ..runs.distribution_table import share_above
+from ..runs.engine_config import engine_config
+from ..runs.long_run.expectation import TAIL
+from ..runs.long_run.player import episodes
+from ..runs.long_run.stalls import MONTH_MS, own_stalls, steady
+from ..runs.timeout_samples import follower_timeouts
+from ..runs.worker import Worker
+from ..scenarios.scenario import Scenario
+from ..statistics.counts import binomial_tail, poisson_tail
+from .fit import SCALE, Fitted
+
+_EVENTS, _EVENTS_OF_CODE = 4e7, 4e6
+"""The budget of a strategy's audit, in all environments together. Python code is slower."""
+_CLUSTERS = 6
+"""A crash can reset a drift, so each audited crash needs a cluster of its own."""
+_CHANCE = 2e-4
+"""A result contradicts the ranking if it is less likely than this. A suite makes 21 such tests."""
+_TIME_SLACK, _RATE_SLACK = 1.1, 1.5
+"""The audit allows these multiples of the ranked figures, which are estimates themselves."""
+_MOSTLY, _WORSE = 0.5, 0.25
+"""A fault counts if it costs most of the time, and a quarter of the time more than with uniform
+timeouts. Clusters that flap alike differ by less."""
+_SPIKES_SHARE = 0.1
+"""Spikes of latency matter if they could cause this share of the limit on needless elections."""
+
+
+class Audit(NamedTuple):
+    """The result of plain runs that each lasted `each_ms` and then lost their leader.
+
+    `failover_ms` is their mean failover, and is infinite if a cluster elected no leader.
+    """
+
+    environment: str
+    clusters: int
+    each_ms: float
+    failover_ms: float
+    needless: int
+    is_slower: bool
+    is_restless: bool
+    has_spikes: bool
+
+    @property
+    def needless_per_month(self) -> float:
+        return self.needless * MONTH_MS / (self.clusters * self.each_ms)
+
+    @property
+    def contradicts(self) -> bool:
+        return self.is_slower or (self.is_restless and not self.has_spikes)
+
+
+@dataclass(frozen=True)
+class Verification:
+    """The results of the checks, up to the first one that failed.
+
+    Attributes:
+        scopes: What the search for faults tried, by the number of servers.
+        shared_faults: How many faults leave no working leader with uniform timeouts either.
+        stuck: The smallest fault under which only uniform timeouts have a working leader.
+        pre_vote_helps: Whether pre-vote with check-quorum cures all such faults, or None.
+    """
+
+    audits: tuple[Audit, ...]
+    scopes: Mapping[int, str]
+    shared_faults: int = 0
+    stuck: JudgedFault | None = None
+    pre_vote_helps: bool | None = None
+
+    @property
+    def problem(self) -> str | None:
+        if self.stuck:
+            return f"can stay without a working leader ({self.stuck.fault})"
+        if any(audit.contradicts for audit in self.audits):
+            return "does worse in a plain run than in the ranking"
+        return None
+
+    def to_dict(self) -> dict[str, Any]:
+        audits = [
+            {k: None if x == math.inf else x for k, x in a._asdict().items()} for a in self.audits
+        ]
+        fault = self.stuck and str(self.stuck.fault)
+        return {"audits": audits, "fault": fault, "pre_vote_helps": self.pre_vote_helps}
+
+
+def verified(
+    scenarios: Mapping[str, Scenario], fits: Mapping[str, Fitted], limit: float
+) -> Verification:
+    """Audit a fitted strategy in each environment, and search faults once for each cluster size."""
+    found = Verification((), {})
+    for name, scenario in scenarios.items():
+        events = (_EVENTS_OF_CODE if scenario.timeouts.code else _EVENTS) / len(scenarios)
+        result = audit(name, scenario, fits[name], limit, events)
+        found = replace(found, audits=(*found.audits, result))
+        if found.problem:
+            return found
+    for scenario in scenarios.values():
+        if not found.stuck and scenario.cluster.nodes not in found.scopes:
+            found = _with_faults(found, scenario)
+    return found
+
+
+def _with_faults(found: Verification, scenario: Scenario) -> Verification:
+    result = search(scenario)
+    found = replace(found, scopes={**found.scopes, scenario.cluster.nodes: result.scope})
+    # The strategy's factor says nothing about uniform timeouts, because a formula can offset it.
+    scale = max(1.0, follower_timeouts(scenario).shortest_ms / scenario.timeouts.election_ms[0])
+    uniform = Judge(scenario.replace(**{SCALE: scale}).with_strategy("uniform"))
+    suspects = [*filter(_lacks_leader, result.findings)]
+    for finding in suspects:
+        usual = uniform(finding.fault)
+        if usual.outcome == NO_LEADER:
+            found = replace(found, shared_faults=found.shared_faults + 1)
+        elif finding.unavailable >= usual.unavailable + _WORSE:
+            return replace(found, stuck=finding, pre_vote_helps=_pre_vote_helps(scenario, suspects))
+    return found
+
+
+def _lacks_leader(finding: JudgedFault) -> bool:
+    return finding.outcome == NO_LEADER or finding.unavailable > _MOSTLY
+
+
+def _pre_vote_helps(scenario: Scenario, findings: list[JudgedFault]) -> bool | None:
+    if scenario.protocol.pre_vote != "off":
+        return None
+    # Without check-quorum, pre-vote protects a leader that has lost its quorum.
+    keys = {"pre_vote": "on", "check_quorum": scenario.protocol.check_quorum or True}
+    try:
+        judge = Judge(scenario.replace(protocol=keys))
+    except InputError:
+        return None
+    return not any(_lacks_leader(judge(finding.fault)) for finding in findings)
+
+
+def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: float) -> Audit:
+    """Run clusters with all their heartbeats and stalls, and then crash their leaders."""
+    heartbeats = events / _CLUSTERS / (2 * scenario.cluster.nodes - 1)
+    each_ms = min(heartbeats * scenario.timeouts.heartbeat_ms, fit.months * MONTH_MS)
+    figures = fit.expectation
+    timeout_ms = max(figures.failover_p99_ms, 2 * scenario.timeouts.heartbeat_ms)
+    # The run may have to wait for a leader before the crash, after it, and after the restart.
+    plain = steady(scenario, own_stalls(scenario), each_ms + 3 * c.PATIENCE * timeout_ms)
+    worker = Worker(engine_config(plain), engine.name())
+    rows = episodes(c.FAULT_CRASH, np.zeros(_CLUSTERS))
+    for trial, phase in enumerate(np.random.default_rng(scenario.seed).random(_CLUSTERS)):
+        while True:
+            row = rows[trial].copy()
+            row[c.EPISODE_QUIET] = ns(each_ms + phase * timeout_ms)
+            driver = engine.load().LongRun(worker.ensemble, ns(timeout_ms), 0)
+            driver.run(scenario.seed, trial, row.data, 1)
+            if worker.ensemble.status == c.STATUS_RUNNING:
+                break
+            worker.grow(trial)
+        rows[trial] = row
+    times_ms = rows[:, c.EPISODE_FAILOVER] / NS_PER_MS
+    times_ms[times_ms <= 0] = math.inf
+    slack = _TIME_SLACK * fit.saved_scale / fit.scale
+    shares = ((figures.failover_tail_ms_ci95_high, TAIL), (figures.failover_p99_ms_ci95_high, 0.01))
+    is_slower = any(
+        binomial_tail(int((times_ms > slack * ms).sum()), _CLUSTERS, share) < _CHANCE
+        for ms, share in shares
+    )
+    needless = int(rows[:, c.EPISODE_QUIET_CHANGES].sum())
+    expected = _RATE_SLACK * limit * _CLUSTERS * each_ms / MONTH_MS
+    is_restless = poisson_tail(needless, expected) < _CHANCE
+    has_spikes = _spikes_per_month(scenario) > _SPIKES_SHARE * limit
+    mean_ms = float(times_ms.mean())
+    return Audit(name, _CLUSTERS, each_ms, mean_ms, needless, is_slower, is_restless, has_spikes)
+
+
+def _spikes_per_month(scenario: Scenario) -> float:
+    """Estimate how often delays alone keep all heartbeats from a follower until its timeout."""
+    timeouts, network = follower_timeouts(scenario), scenario.network
+    spare_ms = np.arange(timeouts.shortest_ms - timeouts.heartbeat_ms, 0, -timeouts.heartbeat_ms)
+    is_ordered = network.ordered or network.transport == "tcp"
+    delays = [(x.latency_ms, is_ordered) for x in network.link if x.latency_ms]
+    chance = 0.0
+    for delay, blocks in (
+        *delays,
+        (network.latency_ms, is_ordered),
+        (scenario.node.process_ms, True),
+    ):
+        # Only the excess over the usual delay opens a gap between two heartbeats.
+        grid_ms = np.linspace(0, timeouts.shortest_ms).tolist()
+        usual_ms = next((ms for ms in grid_ms if share_above(delay, ms) <= 0.5), grid_ms[-1])
+        late = [
+            share_above(delay, usual_ms + ms) for ms in spare_ms[: 1 if blocks else None].tolist()
+        ]
+        chance = max(chance, math.prod(late or [0.0]))
+    return chance * (scenario.cluster.nodes - 1) * MONTH_MS / timeouts.heartbeat_ms

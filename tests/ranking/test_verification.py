@@ -1,0 +1,85 @@
+"""The checks that the winner of `raftfast rank` must pass."""
+
+import json
+
+import pytest
+
+import raftfast
+from raftfast.output.reports.verification import run_command
+from raftfast.ranking import verification
+
+from ..conftest import HAS_COMPILED
+from ..support.command import raftfast as command
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not HAS_COMPILED, reason="simulates for days")]
+
+
+@pytest.fixture(autouse=True)
+def short_audits(monkeypatch):
+    monkeypatch.setattr(verification, "_EVENTS", 8e6)
+    monkeypatch.setattr(verification, "_EVENTS_OF_CODE", 2e5)
+
+
+def ranked(*strategies, scenario="paper", **options):
+    board = raftfast.rank(
+        scenario, strategies, fixed_parameters=True, trials=400, jobs=1, **options
+    )
+    return board, " ".join(str(board).split())
+
+
+def test_a_faster_strategy_that_gets_stuck_does_not_win():
+    board, text = ranked("slots", "uniform", "priority")
+    data = json.loads(json.dumps(board.to_dict(), allow_nan=False))
+    assert data["winners"] == ["uniform"] == [board.scenario().strategy]
+    assert [x["verdict"] for x in data["strategies"]] == ["passed", "not verified", "failed"]
+    assert "Pre-vote with check-quorum cures all" in text
+    stuck = board.standings[-1].verification.stuck
+    done = command(*run_command(stuck.scenario)[1:], "--json")
+    assert raftfast.run(stuck.scenario).digest in done.stdout
+
+
+def test_pre_vote_does_not_help_if_only_two_servers_campaign():
+    board, text = ranked("two=low_ms+14*server+2*u if 1<=server<=2 else 60000")
+    assert board.standings[0].verification.stuck and "No strategy passes" in text
+    assert "Pre-vote does not cure" in text
+
+
+def test_the_audit_finds_timeouts_that_grow():
+    _, text = ranked("a=uniform_ms if campaigning or previous_ms==0 else previous_ms+0.002")
+    assert "No strategy passes" in text and "the mean failover was" in text
+
+
+def test_the_audit_finds_a_class_that_grows_impatient():
+    class Impatient:
+        term = calls = 0
+
+        def timeout_ms(self, draw):
+            self.term, self.calls = draw.term, self.calls + 1 if draw.term == self.term else 0
+            return 10 if self.calls > 2000 else 150 + 150 * draw.u
+
+    estimates_s = []
+    _, text = ranked(Impatient, on_estimate=estimates_s.append)
+    assert "needless elections an hour, instead of" in text and len(estimates_s) == 1
+
+
+def test_a_strategy_that_reads_the_time_is_verified_for_a_stated_time():
+    _, text = ranked(
+        "a=uniform_ms + 1e-12*now_ms", scenario={"preset": "paper", "cluster.nodes": 3}
+    )
+    assert "was verified for only" in text and "not promised" not in text
+
+
+def test_spikes_of_latency_withdraw_the_rate_but_not_the_place():
+    spiky = {"preset": "paper", "network.latency_ms": {"lognormal": [5, 1.2]}}
+    board, text = ranked("uniform", scenario=spiky)
+    assert board.standings[0].verdict == "passed"
+    assert "not promised" in text and "1 needless election a month" not in text
+
+
+@pytest.mark.parametrize("pre_vote", ["off", "on"])
+def test_rotating_slots_get_stuck_only_where_uniform_timeouts_do(pre_vote):
+    board, text = ranked(
+        "rotating-slots", scenario={"preset": "paper", "protocol.pre_vote": pre_vote}
+    )
+    assert board.standings[0].verdict == "passed"
+    assert ("even uniform timeouts" in text) == (pre_vote == "on")

@@ -3,7 +3,7 @@
     python validation/leaderboard.py
 
 The page holds the unchanged output and plot of `raftfast rank PRESET --suite` for two presets. This
-takes about five minutes on two cores. Afterwards, check that the text around them still holds.
+takes a few minutes on two cores. Afterwards, check that the text around them still holds.
 """
 
 from __future__ import annotations

@@ -34,6 +34,9 @@ _FINALISTS = 3
 """Only this many of the best settings are also tried in the environments that lose messages."""
 _LOSSY_SHARE_MAX = 0.25
 """If more of the environments lose messages, they weigh too much to be left to the finalists."""
+_CLOSE, _NOISY, _REMEASURED = 0.04, 1.25, 4
+"""Split votes make a rough tail noisy. Settings within `_CLOSE` of the best get `_REMEASURED` times
+the crashes wherever the ends of their confidence interval have a ratio above `_NOISY`."""
 _GRID_KEYS_MAX = 4
 """With more keys than this, the coarse grid varies only one key at a time."""
 _SEARCH_SHARE = 0.6
@@ -90,7 +93,7 @@ class Contest:
         )
 
     def fits_at_most(self, entrant: int) -> int:
-        """Return the most fits that `best` can need."""
+        """Return the most fits that `best` can need, apart from repeated fits."""
         bounds = self.entrants[entrant].bounds
         settings = len(_grid(bounds)) + 2 * _REFINEMENTS * len(bounds) if bounds else 0
         return (settings + 1) * len(self._environments)
@@ -114,6 +117,7 @@ class Contest:
         slow = slow if len(slow) <= _LOSSY_SHARE_MAX * len(self._environments) else []
         quick = [i for i in self._environments if i not in slow]
         tried: Tried = {}
+        remeasured: set[Setting] = set()
         best: tuple[float, ...] = ()
         winner: Setting = ()
         keys: Sequence[int] = range(len(bounds))
@@ -121,6 +125,7 @@ class Contest:
             places = _around(best, 0.5 ** (step + 1), keys) if step else _grid(bounds)
             settings = {_setting(bounds, place): place for place in places}
             yield from self._try(entrant, [*settings], quick, tried)
+            yield from self._remeasure(entrant, [*settings], tried, remeasured)
             winner = min(settings, key=lambda setting: self._cost(tried[setting]))
             best = settings[winner]
             if step == 0:  # Later steps are too small to tell a flat key from noise.
@@ -158,6 +163,25 @@ class Contest:
             fits = yield [Attempt(entrant, i, x, self._search_size, guess(x, i)) for x, i in now]
             for (setting, i), fitted in zip(now, fits, strict=True):
                 tried.setdefault(setting, {})[i] = fitted
+
+    def _remeasure(
+        self, entrant: int, settings: list[Setting], tried: Tried, done: set[Setting]
+    ) -> Steps[None]:
+        """Repeat the noisy fits of the best settings with more crashes, if the race is close."""
+        best = sorted(settings, key=lambda setting: self._cost(tried[setting]))[:_FINALISTS]
+        most = self._cost(tried[best[0]])[1] + _CLOSE * len(tried[best[0]])
+        close = [x for x in best if self._cost(tried[x]) <= (0, most)]
+        close = [x for x in close if x not in done] if len(close) > 1 else []
+        done.update(close)
+        attempts = [
+            Attempt(entrant, i, setting, _REMEASURED * self._search_size, fitted.scale)
+            for setting in close
+            for i, fitted in tried[setting].items()
+            for low, high in [fitted.expectation.interval(self.by)]
+            if high > _NOISY * low
+        ]
+        for attempt, fitted in zip(attempts, (yield attempts), strict=True):
+            tried[attempt.setting][attempt.environment] = fitted
 
     def curve(self, entrant: int, setting: Setting, scales: Sequence[float]) -> Steps[list[Fitted]]:
         """Fit the factors for the limits in CURVE, each in every environment."""
@@ -218,7 +242,7 @@ class Contest:
                 for future in wait(running, return_when=FIRST_COMPLETED).done:
                     i, k = running.pop(future)
                     results[i][k] = future.result()
-                    done, left[i] = done + 1, left[i] - 1
+                    done, left[i] = done + 1, max(left[i] - 1, 1)
                     ready += [i] if None not in results[i] else []
 
 

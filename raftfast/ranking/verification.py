@@ -18,13 +18,13 @@ from .._util.limits import NS_PER_MS, ns
 from ..core import constants as c
 from ..errors import InputError
 from ..runs.convergence import NO_LEADER, Judge, JudgedFault, search
-from ..runs.distribution_table import share_above
 from ..runs.engine_config import engine_config
 from ..runs.long_run.expectation import TAIL
 from ..runs.long_run.player import episodes
 from ..runs.long_run.stalls import MONTH_MS, own_stalls, steady
 from ..runs.timeout_samples import follower_timeouts
 from ..runs.worker import Worker
+from ..scenarios.distributions import share_above
 from ..scenarios.scenario import Scenario
 from ..statistics.counts import binomial_tail, poisson_tail
 from .fit import SCALE, Fitted
@@ -191,13 +191,10 @@ def _spikes_per_month(scenario: Scenario) -> float:
     timeouts, network = follower_timeouts(scenario), scenario.network
     spare_ms = np.arange(timeouts.shortest_ms - timeouts.heartbeat_ms, 0, -timeouts.heartbeat_ms)
     is_ordered = network.ordered or network.transport == "tcp"
-    delays = [(x.latency_ms, is_ordered) for x in network.link if x.latency_ms]
+    latencies = filter(None, [network.latency_ms, *(link.latency_ms for link in network.link)])
+    delays = [(scenario.node.process_ms, True), *((x, is_ordered) for x in latencies)]
     chance = 0.0
-    for delay, blocks in (
-        *delays,
-        (network.latency_ms, is_ordered),
-        (scenario.node.process_ms, True),
-    ):
+    for delay, blocks in delays:  # A delay that blocks holds up the later heartbeats, too.
         # Only the excess over the usual delay opens a gap between two heartbeats.
         grid_ms = np.linspace(0, timeouts.shortest_ms).tolist()
         usual_ms = next((ms for ms in grid_ms if share_above(delay, ms) <= 0.5), grid_ms[-1])

@@ -101,7 +101,8 @@ def test_the_winner_is_compared_with_the_usual_strategy():
     found = board(standing("a", 1, 100), standing("b", 2, 125), standing("uniform", 3, 250))
     expected = """crashes 5.0 times a month, with 15 stalls a month of 10 ms to 90 ms At 2.0
         needless elections a month, a is the best: the mean failover is 100 ms, 60 % less than with
-        uniform. | mean | +/- | tail | p99 | factor | setting / 1 a | 100 | 3 % | 200 | 300 | 1.5 |
+        uniform. a was not verified under cut links or in a plain run.
+        | mean | +/- | tail | p99 | factor | setting / 1 a | 100 | 3 % | 200 | 300 | 1.5 |
         k=4* / ... 1.5 | k=4 / ... add -P x.k=LOW..HIGH"""
     assert_says(found, expected, ["same place", "interpolated", "assumption"])
     found = board(standing("a", 1, 100), standing("b", 1, 101), standing("c", 3, 125))

@@ -444,6 +444,8 @@ class Spec:
 
     def validate_to_start(self, progress: Progress | None = None) -> None:
         """Do the same as `validate`, but check only the `telling_points` of a large sample."""
+        if self._has_large_sample:
+            progress = None  # It would claim that all points were checked.
         self._check_points(() if self._may_start else self._to_check(self._telling), progress)
 
     def _check_points(self, points: Sequence[int], progress: Progress | None) -> None:

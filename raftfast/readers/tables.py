@@ -139,8 +139,7 @@ class TextTable:
     def _join_units(self) -> None:
         """Merge a row of units into the header row above it."""
         rows = self.rows
-        dashes = ["", *"-" * (self.width - 1)]
-        if len(rows) > 2 and rows[0].is_text and len(dashes) > 2 and rows[1].cells == dashes:
+        if len(rows) > 2 and rows[0].is_text and _lacks_units(rows[1].cells):
             self.left_out["row"].append(rows.pop(1).text)  # No column has a unit.
         if len(rows) > 2 and rows[0].is_text and any(map(is_unit, rows[1].cells[1:])):
             marks = [x for x in rows[1].cells if not is_unit(x) and any(map(str.isalnum, x))]
@@ -167,6 +166,11 @@ class TextTable:
 
 def _is_like(label: str, other: str) -> bool:
     return re.sub(r"\d+", "0", label) == re.sub(r"\d+", "0", other)
+
+
+def _lacks_units(cells: Sequence[str]) -> bool:
+    """Return whether a row has only dashes and blanks. A failed run would still have its number."""
+    return len(cells) > 1 and all(not cell.strip("-\u2013\u2014[]()") for cell in cells)
 
 
 def _count_titles(rows: Sequence[Row]) -> int:

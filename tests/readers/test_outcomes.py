@@ -59,7 +59,8 @@ def read(text, **options):
         "timed_out,false,true", "error,<nil>,connection refused", "leader_found,1,0",
         "has_leader,yes,no", "new_leader,n2,none", "failure_reason,,lost quorum",
         "election_failed,0,1", "outcome,split_vote,error: no quorum", "how,passed,timeout",
-        "status,failed_over,failed_to_elect", "leader_ok,1,0", "status,ok,500",
+        "status,failed_over,failed_to_elect", "leader_ok,1,0", "status,ok,500", "failures,0,1",
+        "Fails,0,1",
     ],
 )  # fmt: skip
 def test_a_documented_column_marks_failures_whatever_their_times(column):
@@ -221,3 +222,9 @@ def test_the_headings_of_a_measurement_may_have_capitals(case):
     assert [*benchmarks(text)] == ["PR #1", "timeout=150"]
     text = lines(start + case("stall_ms,leader_changed,election_ms"), "{ms},1,900", "{i},0,")
     assert benchmarks(text)["stalls"].times_ms == [float(i not in MARKED) for i in range(40)]
+
+
+@pytest.mark.parametrize("units", ["-,,", ",-,-", "-,-,-", ",,-", "[-],,"])
+def test_a_row_that_names_no_unit_is_not_an_election(units):
+    assert read(lines(f"run,failover_ms,term\n{units}", "{i},{ms},2")) == TIMES
+    assert read(lines("run,failover_ms,term\n0,-,-", "{i},{ms},2")) == [math.inf, *TIMES]

@@ -24,6 +24,7 @@ from ..statistics.differences import (
     UNKNOWN,
     Difference,
     Ends,
+    bursty_rate_difference,
     maximum_difference,
     rate_difference,
 )
@@ -373,7 +374,10 @@ def election_difference(
         longest = max(before.limit, after.limit)
         both = (np.minimum(sample.by_trial, longest) for sample in (before, after))
         return mean_difference(*both, paired=False, alpha=alpha, also_pooled=True)
-    return _rates_difference(_hits(metric, before), _hits(metric, after), alpha)
+    hits = _hits(metric, before), _hits(metric, after)
+    if metric in OF_INCIDENTS:
+        return _confirmed(bursty_rate_difference(*hits, alpha), *hits, alpha)
+    return _confirmed(rate_difference(*hits, paired=False, alpha=alpha), *hits, alpha)
 
 
 def _hits(metric: str, sample: Sample) -> Bools:
@@ -382,13 +386,11 @@ def _hits(metric: str, sample: Sample) -> Bools:
     return sample.by_trial > (Metric.of(metric).like_election.over_ms or 0.0)
 
 
-def _rates_difference(before: Bools, after: Bools, alpha: float) -> Difference:
-    """Return the difference between two rates.
+def _confirmed(difference: Difference, before: Bools, after: Bools, alpha: float) -> Difference:
+    """Return a difference of rates that is significant only if Fisher's exact test agrees.
 
-    The difference is significant only if Fisher's exact test agrees, because Newcombe's interval
-    alone gives too much weight to a single failure in the smaller sample.
+    Newcombe's interval alone gives too much weight to a single failure in the smaller sample.
     """
-    difference = rate_difference(before, after, paired=False, alpha=alpha)
     if difference.p >= alpha:
         return difference
     from scipy import stats

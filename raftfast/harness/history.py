@@ -84,6 +84,10 @@ class ClusterHistory:
         self.twins: tuple[Claim, ...] = ()
         self._by_term: dict[int, Claim] = {}
         self._repeats_leads = is_probed
+        self._repeats_both = False
+        """Whether a leader keeps matching both `leads` and `follows` while it leads."""
+        self._unconfirmed: HistoryEntry | None = None
+        """A repeated `leads` that counts as an election once all followers react to it."""
         self._reports_changes = False
         self._echoes: list[int] = []
         """How often each leader of a calm cluster had matched `follows`, as etcd's leader does."""
@@ -116,6 +120,7 @@ class ClusterHistory:
         if entry.kind in ("fault", "force", "row"):
             for claim in self.claims.values():
                 claim.is_hit = entry.kind != "row" or claim is not self.leader
+        self._confirm()
         self.episodes[-1].rivals = self._rivals()
 
     def given_up_s(self, claim: Claim) -> float:
@@ -123,7 +128,9 @@ class ClusterHistory:
         # The first leader may also have reported that it had joined, so prefer the later leaders.
         echoes = max(self._echoes[1:] or self._echoes or [0])
         # If healthy leaders match `follows` again and again, another match shows nothing.
-        return min(claim.follows_s[echoes:], default=math.inf) if echoes < 2 else math.inf
+        if echoes > 1 or self._repeats_both:
+            return math.inf
+        return min(claim.follows_s[echoes:], default=math.inf)
 
     def lasting(self, claims: list[Claim]) -> Claim:
         """Return the first of some consecutive claims that is not void."""
@@ -155,9 +162,28 @@ class ClusterHistory:
             own.follows_s.append(entry.at_s)
 
     def _note_leads(self, entry: HistoryEntry, own: Claim | None) -> None:
-        if own and not self._is_election(entry, own):
-            self._repeats_leads = True
+        if not own or self._is_election(entry, own):
+            self._elect(entry)
             return
+        if own is self.leader and entry.term is None and not self.is_probed:
+            # Lines that are printed together with `leads` do not report a loss of leadership.
+            later_s = [at_s for at_s in own.follows_s if at_s > own.at_s + AT_ONCE_S]
+            has_gap = bool(later_s) and later_s[0] < entry.at_s - AT_ONCE_S
+            may_be_new = has_gap and entry.at_s - own.at_s > self.hold_s
+            self._unconfirmed = entry if may_be_new and not self._repeats_leads else None
+            self._repeats_both |= bool(later_s)
+        self._repeats_leads = True
+
+    def _confirm(self) -> None:
+        if entry := self._unconfirmed:
+            followings = self.episodes[-1].followings
+            reacted = {x.server for x in followings if abs(x.at_s - entry.at_s) < _OVERTAKEN_S}
+            if reacted and reacted >= self.joined - {entry.server}:
+                self._repeats_leads = self._repeats_both = False
+                self._elect(entry)
+
+    def _elect(self, entry: HistoryEntry) -> None:
+        self._unconfirmed = None
         claim = Claim(entry.server, entry.at_s, entry.term, entry.line)
         if claim.term is not None:
             if (first := self._by_term.setdefault(claim.term, claim)).server != claim.server:
@@ -175,8 +201,14 @@ class ClusterHistory:
         if entry.at_s - own.at_s < AT_ONCE_S:
             return False
         if self._repeats_leads:  # A former leader that was paused still believes that it leads.
-            return bool(own.follows_s) and (self.is_probed or own is not self.leader)
-        return bool(own.follows_s) or own.is_hit or own is not self.leader
+            follows_s = own.follows_s
+            if self._repeats_both and self.leader:
+                follows_s = [x for x in follows_s if self.leader.at_s < x < entry.at_s - AT_ONCE_S]
+            return bool(follows_s) and (self.is_probed or own is not self.leader)
+        if own.is_hit or own is not self.leader:
+            return True
+        # Only a calm cluster shows what a healthy leader prints.
+        return bool(self._echoes) and self.given_up_s(own) < entry.at_s - AT_ONCE_S
 
     def _rivals(self) -> tuple[Claim, ...]:
         """Return an earlier claim that should have been given up by now, and the latest claim."""

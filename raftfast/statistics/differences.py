@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from statistics import NormalDist
 
@@ -124,6 +124,34 @@ def rate_difference(
     shares = hits[0] / reference.size, hits[1] / other.size
     ratio = quotient(shares[1], shares[0])
     return Difference(*shares, shares[1] - shares[0], ends, p, ratio, testable=testable)
+
+
+_LAGS_MAX, _CARRY_OVER_MAX = 8, 2 / 3
+"""The limits of a burst. Events that persist for longer show a lasting defect."""
+
+
+def bursty_rate_difference(
+    reference: NDArray[np.bool_], other: NDArray[np.bool_], alpha: float = ALPHA
+) -> Difference:
+    """Return the unpaired `rate_difference` of two series whose events may come in bursts.
+
+    In a Markov chain whose successive rows have the correlation r, the variance of a rate is
+    (1 + r) / (1 - r) times the variance for independent rows. The rows of several chains may
+    alternate, so r is the largest autocorrelation at a short lag.
+    """
+    difference = rate_difference(reference, other, paired=False, alpha=alpha)
+    hits, sizes = (int(reference.sum()), int(other.sum())), (reference.size, other.size)
+    centred = [side - side.mean() for side in (reference, other)]
+    lags = range(1, min(_LAGS_MAX, math.isqrt(min(sizes))) + 1)
+    covariance = max(sum(x[lag:] @ x[:-lag] for x in centred) for lag in lags)
+    if covariance <= 0:
+        return difference
+    r = min(_CARRY_OVER_MAX, covariance / sum(x @ x for x in centred))
+
+    def interval(z: float) -> tuple[float, float]:
+        return newcombe(hits, sizes, z * math.sqrt((1 + r) / (1 - r)))
+
+    return replace(difference, ci95=interval(z_of(alpha)), p=p_of_interval(interval))
 
 
 @lru_cache(maxsize=4096)  # Many points of a sweep have the same counts.

@@ -157,4 +157,16 @@ def false_alarms(size, bursts, stay, checks=1000):
 
 @pytest.mark.slow
 def test_bursts_on_both_sides_rarely_fail_the_gate():
-    assert false_alarms(40, 0.15, 0.3) <= 50
+    assert false_alarms(100, 0.15, 0.5) <= 40
+
+
+@pytest.mark.parametrize(
+    ("hit", "passes"),
+    [(range(12), True), (range(0, 48, 4), True), (range(0, 100, 9), False), (range(50), False)],
+)
+def test_a_burst_is_less_evidence_than_scattered_or_lasting_incidents(hit, passes):
+    old, new = (
+        replace(variant("any"), failovers=[Failover(300, unplanned=i in x) for i in range(100)])
+        for x in ((), hit)
+    )
+    assert raftfast.check(measured=new, against=old).passed == passes

@@ -63,6 +63,34 @@ def test_a_row_tells_what_happened_after_the_first_claim(start, rest, expected):
     assert not history.twins
 
 
+@pytest.mark.parametrize("followers_repeat", [False, True])
+@pytest.mark.parametrize(
+    ("period_ms", "lag_ms"), [(100, 1), (100, 50), (600, 1), (600, 300), (600, 599), (2500, 1),
+                              (2500, 2499)],
+)  # fmt: skip
+def test_a_leader_that_keeps_matching_both_patterns_does_not_flap(
+    period_ms, lag_ms, followers_repeat
+):
+    entries = [(0, "calm"), (0, "fault 1")]
+    for leader, from_ms, to_ms in (1, -2000, 0), (2, 300, 9000):
+        for ms in range(from_ms, to_ms, period_ms):
+            lines = [(ms, f"leads {leader}"), (ms + lag_ms, f"follows {leader}")]
+            lines += ((ms + 70 * x, f"follows {x}") for x in {2, 3} - {leader} if followers_repeat)
+            entries += (line for line in lines if line[0] < to_ms)
+    script = [BOOT, *(f"{ms} {text}" for ms, text in sorted(entries)[1:])]
+    history = played(", ".join(script))
+    row = judge(history, Method(servers=3, fault="kill"))
+    assert (row.failover_ms, row.unplanned, row.rivals) == (300, 0, ())
+    assert history.given_up_s(history.leader) == math.inf
+    # The former leader wakes from a pause.
+    assert played(", ".join([*script, "9000 follows 1", "9001 leads 1"])).leader.server == 2
+
+
+def test_the_first_leader_is_elected_again_if_its_followers_react():
+    history = played(f"{BOOT}, -1000 follows 1, -501 follows 2, -500 leads 1, -499 follows 3")
+    assert judge(history, Method(servers=3, fault="kill")).unplanned == 1
+
+
 def test_two_leaders_of_one_term_violate_safety_unless_the_cluster_is_new():
     assert [x.server for x in played(f"{TERMS}, 1 leads 2 5, 2 leads 3 4").twins] == [1, 3]
     assert not played(f"{TERMS}, 1 boot, 2 leads 3 4").twins

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from functools import cached_property
+from functools import cache, cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import counted, joined, plural, time
@@ -14,6 +14,7 @@ from ...comparisons.metrics import OF_LEASES, is_rate
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sweep_points import averages, text_of
 from ...comparisons.verdicts import rounded
+from ...comparisons.winner import ties_with
 from ...scenarios.range_parts import short_name
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
@@ -59,6 +60,7 @@ class ComparisonReport(Report):
     ) -> None:
         self.compared = compared
         self.results = {x.name: x.result for x in compared.sides if x.result is not None}
+        self._ties_with = cache(partial(ties_with, compared)) if len(self.results) > 2 else None
         self.labels = labels or {}
         self.groups: dict[str, list[PairwiseResult]] = {}
         for pair in compared.pairs:
@@ -139,7 +141,10 @@ class ComparisonReport(Report):
 
     def _sides(self, pairs: Pairs) -> metrics.SideTable:
         reference, shown = self.compared.reference, self.compared.shown_rows
-        return metrics.SideTable(reference, pairs, shown, self._label, is_ranking=self.is_ranking)
+        return metrics.SideTable(
+            reference, pairs, shown, self._label, is_ranking=self.is_ranking,
+            ties_with=self._ties_with,
+        )  # fmt: skip
 
     def _sentences(self) -> list[str]:
         """Return the findings as sentences, the most important first."""

@@ -16,6 +16,9 @@ from .document import Aside, CodeText, Item, Strong, Table
 
 BEST, MAYBE = "*", "~"
 
+Ties = Callable[[str, int, int], Sequence[bool]]
+"""`winner.ties_with` for one comparison."""
+
 _CELL = 7
 _SMALL = 0.1
 _PLACES_MAX = 8
@@ -206,6 +209,7 @@ class SideTable:
         label: Callable[[str], str] = str,
         *,
         is_ranking: bool = False,
+        ties_with: Ties | None = None,
     ) -> None:
         rows = by_metric(pair.rows for pair in pairs)
         self.metrics = [metric for metric in by_metric(map(shown, pairs)) if metric not in AGAINST]
@@ -226,7 +230,7 @@ class SideTable:
             rivals = [x or y for x, y in zip(column, rows.get(_twin(metric), column), strict=True)]
             rated = [known.reference, *(row.value if row else None for row in rivals)]
             rated = [x if elects else None for x, elects in zip(rated, electing, strict=True)]
-            marks = _marks(metric, rated, rivals)
+            marks = _marks(metric, rated, rivals, ties_with, len({*map(plain, self.metrics)}))
             if Metric.of(metric).winner is not None or Metric.of(metric).statistic == "max":
                 marks = [""] * len(marks)  # No server is the right one, and a maximum is chance.
             if is_ranking and not self.columns:
@@ -293,15 +297,21 @@ def _sign(metric: str) -> float:
 
 
 def _marks(
-    metric: str, values: Sequence[float | None], rows: Sequence[Comparison | None]
+    metric: str,
+    values: Sequence[float | None],
+    rows: Sequence[Comparison | None],
+    ties_with: Ties | None,
+    metrics: int,
 ) -> list[str]:
     """Return the mark (BEST, MAYBE or "") of the reference and of each other scenario."""
     sign = _sign(metric)
     ranked = [i for i, number in enumerate(values) if number is not None]
     best = min(ranked, key=lambda i: sign * (values[i] or 0.0), default=0)
-    ties = [
-        i in ranked and (i == best or _may_tie(i, best, rows, sign)) for i in range(len(values))
-    ]
+    if ties_with is None:
+        ties = [i == best or _may_tie(i, best, rows, sign) for i in range(len(values))]
+    else:
+        ties = [*ties_with(metric, best, metrics)]
+    ties = [tie and i in ranked for i, tie in enumerate(ties)]
     if all(ties) or not ranked:
         return [""] * len(values)
     return [BEST if i == best else MAYBE if tie else "" for i, tie in enumerate(ties)]

@@ -6,7 +6,8 @@ alarms: how often p < 0.05 if a scenario is compared with itself
 power: how often a true change is found, and how much pairing narrows the intervals
 looks: false alarms with up to eight looks at more and more trials, as in --until decided
 settling: how often the recommended number of trials is enough to decide
-measured: how often unchanged measured elections breach a default threshold, and the power
+measured: how often unchanged measured elections breach a default threshold
+gate: how often the default thresholds catch each kind of regression
 history: how often `raftfast history` finds a step, or reports one that is not there
 speed: the duration of a comparison of 100,000 trials per side
 """
@@ -28,7 +29,15 @@ from raftfast.comparisons.api import looks as sizes_of
 from raftfast.comparisons.metric_rows import Comparison, Trials, compare, find, judge
 from raftfast.comparisons.metrics import choose
 from raftfast.statistics.differences import ALPHA
-from tests.support.known_elections import SHAPES, breaches, false_steps, steps_found, worst
+from tests.support.known_elections import (
+    REGRESSIONS,
+    SHAPES,
+    breaches,
+    caught,
+    false_steps,
+    steps_found,
+    worst,
+)
 from tests.support.known_pairs import DISTRIBUTIONS, coverage_of
 
 NARROW = {"timeouts": {"election_ms": [150, 200]}}
@@ -58,6 +67,7 @@ def main() -> None:
         "looks": lambda: looks(arguments.repetitions // 2),
         "settling": lambda: settling(arguments.repetitions // 2),
         "measured": lambda: measured(arguments.repetitions),
+        "gate": lambda: gate(arguments.repetitions // 2),
         "history": lambda: history(arguments.repetitions // 5),
         "speed": speed,
     }
@@ -268,8 +278,16 @@ def measured(repetitions: int = 1000) -> None:
         most += map(worst, shares)
         print(f"  {shape:24}", *(f"{100 * x['any']:8.1f}" for x in shares), flush=True)
     print(f"  one threshold: {np.mean(most):.1%} on average, and at most {max(most):.1%}")
-    found = breaches("exact", (300, 300), 1.08, repetitions)["any"]
-    print(f"  8 % slower, 300 exact times a side: found in {100 * found:.1f} %")
+
+
+def gate(checks: int = 1000) -> None:
+    """The table of power in docs/guides/checks-in-ci.md."""
+    sizes = 5, 50, 200, 2000
+    print("| regression |", *(f"{size:,} times |" for size in sizes))
+    print("|---|" + "--:|" * len(sizes))
+    for name, regression in REGRESSIONS.items():
+        cells = (f"{100 * caught(regression, size, checks):.1f} % |" for size in sizes)
+        print(f"| {name} |", *cells, flush=True)
 
 
 def history(repetitions: int = 400) -> None:

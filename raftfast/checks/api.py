@@ -9,6 +9,7 @@ from typing import Any
 
 from .._util.aliases import FilePath
 from .._util.outputs import declared_output
+from .._util.wording import joined
 from ..comparisons.elections import Elections, elections_of, joined_elections, read_files
 from ..comparisons.failovers import Failovers
 from ..errors import InputError, Notice
@@ -30,8 +31,8 @@ class Verdict:
         False
     """
 
-    def __init__(self, report: runner.CheckRun) -> None:
-        self._report = report
+    def __init__(self, report: runner.CheckRun, is_saved: bool = False) -> None:
+        self._report, self._is_saved = report, is_saved
 
     @property
     def passed(self) -> bool:
@@ -40,7 +41,7 @@ class Verdict:
 
     @property
     def exit_code(self) -> int:
-        """The exit code: 0 (passed), 1 (safety violated), 3 (breach) or 4 (benchmark missing)."""
+        """The exit code: 0 (passed), 1 (safety violated), 3 (breach) or 4 (incomplete)."""
         return self._report.exit_code
 
     @property
@@ -52,6 +53,12 @@ class Verdict:
     def breaches(self) -> list[CheckResult]:
         """The results for the breached thresholds."""
         return self._report.breaches
+
+    @property
+    def caveats(self) -> list[str]:
+        """Clauses on new leaderless elections, unchecked thresholds and too small samples."""
+        has_gaps = self._report.is_strict or not self._is_saved or self._report.baseline
+        return [*self._report.newly_leaderless, *(self._report.gaps if has_gaps else ())]
 
     def assert_passed(self) -> None:
         """Fail the calling test unless the check passed.
@@ -80,7 +87,10 @@ class Verdict:
         lines += (f"{x.name}: {x.changes[-1]}" for x in self._report.checked if x.rerun)
         shown = [x for x in self.results if x.has_own_threshold] if self.passed else self.breaches
         lines += (f"{result.scenario}: {result}" for result in shown)
-        return "\n  ".join([f"The check {'passed' if self.passed else 'failed'}.", *lines])
+        outcome = "passed" if self.passed else "failed"
+        if self.caveats and not self.breaches:
+            outcome += f"{', but' if self.passed else ':'} {joined(self.caveats)}"
+        return "\n  ".join([f"The check {outcome}.", *lines])
 
 
 def check(
@@ -99,6 +109,7 @@ def check(
     jobs: int | None = None,
     allow_missing: bool = False,
     failed_if: str | Sequence[str] | None = None,
+    strict: bool = False,
 ) -> Verdict:
     """Check scenarios, measured elections or both against thresholds, as `raftfast check` does.
 
@@ -122,6 +133,8 @@ def check(
             baseline.
         failed_if: One or more rules that mark failed elections in the file `measured`, such as
             "status!=ok", or "none". The default is the rules that the baseline was saved with.
+        strict: Whether the check fails, with exit code 4, if a threshold was not checked or a
+            sample could not have shown a doubling.
 
     Returns:
         A verdict, which is truthy if the check passed.
@@ -169,13 +182,14 @@ def check(
         elections=elections,
         allow_changed=allow_changed,
         allow_missing=allow_missing,
+        strict=strict,
         jobs=jobs,
     )
     if save is None:
         report.check_not_empty()
     elif not report.save(os.fspath(save)):
         warnings.warn(runner.NOT_REPLACED.format(path=os.fspath(save)), Notice, 2)
-    return Verdict(report)
+    return Verdict(report, save is not None)
 
 
 def _variants(measured: object) -> list[Failovers]:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -21,6 +21,7 @@ import numpy as np
 from .._util.wording import number, number_text, signed
 from ..comparisons.elections import (
     CENSORED,
+    CHANGES,
     Elections,
     election_difference,
     election_estimate,
@@ -37,6 +38,7 @@ from ..statistics.intervals import trials_for
 from ..statistics.means import restricted_mean_difference
 from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample
+from ..statistics.ranks import chance_of_ranks
 from ..statistics.summary import summarise
 from .baseline import Record
 from .checklist import ChecklistEntry
@@ -78,6 +80,9 @@ _BIN = 1e-3
 _BLIND = 0.2
 """The half-width of an interval, relative to the baseline, that hides even large regressions."""
 
+_FEW = 20
+"""A sample of fewer times also gets the rank test, because one outlier ruins its intervals."""
+
 _TRIALS_MAX = 10**10
 """The largest number of additional trials that a result may suggest."""
 
@@ -104,6 +109,8 @@ class CheckResult:
         trials: The number of trials on which the evidence is based.
         counted: What messages call the trials, either "trials" or "elections".
         ratio_ends: The 95 % interval of value / reference, from which percentages are taken.
+        rank_p: For a small sample, the p-value of the exact rank test against the upper bound.
+        doubled_p: The value of `rank_p` if the metric had doubled.
     """
 
     scenario: str
@@ -119,12 +126,17 @@ class CheckResult:
     trials: int = 0
     counted: str = "trials"
     ratio_ends: Ends = UNKNOWN
+    rank_p: float | None = None
+    doubled_p: float = 1.0
 
-    def settled(self, factor: float) -> CheckResult:
-        """Return the result with its status. `factor` comes from `interval_factor`."""
+    def settled(self, factor: float, level: float = 0.0) -> CheckResult:
+        """Return the result with its status, given the `interval_factor` and the `rank_level`."""
         if self.status:
             return self
         status = status_of(self.evidence, factor)
+        if status == UNDECIDED and self.rank_p is not None and self.rank_p < level:
+            words = f"p = {self.rank_p:.2g} in an exact rank test"
+            return replace(self, status=BREACHED, words=words)
         if status != UNDECIDED or self.words:
             words = self.words if status == UNDECIDED else ""
             return replace(self, status=status, words=words)
@@ -134,6 +146,21 @@ class CheckResult:
         also = ", in the baseline too," if self.reference is not None else ""
         words = f"about {rounded(more):,} more {self.counted}{also} would settle it"
         return replace(self, status=status, words=words, more_trials=more)
+
+    def could_show_doubling(self, factor: float, level: float) -> bool:
+        """Return whether a sample of this size and spread would show twice the baseline's value."""
+        estimate, low = self.evidence.estimate, self.evidence.ends[0]
+        if self.doubled_p < level:
+            return True
+        if estimate is None or low is None or self.reference is None or self.trials < 2:
+            return False
+        reach = factor * (estimate - low)
+        if is_rate(self.metric):  # A rate of 0 cannot double, so ask for half of all rows.
+            return reach < (self.reference or 0.5)
+        if not self.reference or not self.value:
+            return True
+        margin = (self.evidence.high or 0.0) / self.reference
+        return 2 * (1 - reach / self.value) > 1 + (margin if margin < 1 else 0)
 
     def _sensitivity(self, factor: float) -> str:
         """Say how large a regression this sample would have found."""
@@ -238,6 +265,33 @@ def comparisons(pending: Sequence[CheckResult]) -> int:
     return sum(not comparison.evidence.exact for comparison in pending)
 
 
+def rank_level(pending: Sequence[CheckResult]) -> float:
+    """Return the level of each rank test. They share the 2.5 % that upper limits leave unused."""
+    tested = {(x.scenario, Metric.of(x.metric).column) for x in pending if x.rank_p is not None}
+    return 0.025 / max(1, len(tested))
+
+
+def limits_by_column(results: Sequence[CheckResult]) -> dict[str, list[CheckResult]]:
+    """Group the results of the limits on a slowdown by their measurement, such as election_ms."""
+    groups: dict[str, list[CheckResult]] = {}
+    for x in results:
+        is_level = x.metric not in (*AGAINST, THROUGHPUT, ALL) and not is_rate(x.metric)
+        if x.threshold and limits_slowdown(x.threshold) and is_level and x.status != UNCHECKED:
+            groups.setdefault(Metric.of(x.metric).column, []).append(x)
+    return {
+        column: group
+        for column, group in groups.items()
+        if column == "election_ms" or any(x.has_own_threshold for x in group)
+    }
+
+
+def is_too_small(results: Sequence[CheckResult], factor: float, level: float) -> bool:
+    """Return whether some measurement with a relative limit could have doubled unnoticed."""
+    groups = [*limits_by_column(results).values()]
+    groups += ([x] for x in results if x.metric == CHANGES and x.reference is not None)
+    return not all(any(x.could_show_doubling(factor, level) for x in group) for group in groups)
+
+
 @dataclass
 class _Evaluation(ABC):
     """The base class that evaluates a set of trials against thresholds.
@@ -248,6 +302,7 @@ class _Evaluation(ABC):
         trials: The number of trials.
         is_compared: Whether there is a baseline.
         same: Whether the results equal the results in the baseline.
+        off: The metrics that must not get a threshold.
         counted: What messages call the trials.
     """
 
@@ -256,7 +311,12 @@ class _Evaluation(ABC):
     trials: int
     is_compared: bool
     same: bool = False
+    off: Collection[str] = ()
     counted = "trials"
+
+    @abstractmethod
+    def _samples(self, metric: str) -> list[Sample]:
+        """Return the values behind a metric, in the baseline and in this run."""
 
     @abstractmethod
     def _find(self, metric: str) -> Difference | None:
@@ -282,6 +342,33 @@ class _Evaluation(ABC):
 
         Throughput thresholds are skipped, because the runner evaluates them separately.
         """
+        results = [*self._of_thresholds()]
+        if self.is_compared and not self.same:
+            results += self._others()
+            added = [
+                x for group in limits_by_column(results).values() for x in self._stand_ins(group)
+            ]
+            names = {x.metric for x in added}
+            results = [x for x in results if x.threshold or plain(x.metric) not in names] + added
+        yield from results
+
+    def _stand_ins(self, limited: Sequence[CheckResult]) -> Iterator[CheckResult]:
+        """If the sample is too small for all limits on a measurement, apply them to its middle.
+
+        Otherwise a limit on p99 would let a hundred elections pass even if all times had doubled.
+        """
+        if not all(map(_is_blind, limited)):
+            return
+        limits = [replace(x.threshold, metric=x.metric) for x in limited if x.threshold]
+        loosest = max(limits, key=lambda x: (x.of == "ratio", x.high or 0.0))
+        named, taken = Metric.of(loosest.metric), {*self.off, *(x.metric for x in limits)}
+        for metric in (f"{named.column}.mean", f"{named.column}.p50"):
+            if metric not in map(plain, taken) and (difference := self._find(metric)):
+                text = f"{loosest.text} (for {named.statistic})"
+                threshold = replace(loosest, metric=metric, text=text, low=None)
+                yield self._change(threshold, metric, difference)
+
+    def _of_thresholds(self) -> Iterator[CheckResult]:
         for threshold in self.thresholds:
             if threshold.metric == THROUGHPUT:
                 continue
@@ -299,8 +386,6 @@ class _Evaluation(ABC):
                 yield self._pending(threshold, status=UNDECIDED, words="a run has no value")
             else:
                 yield self._change(threshold, threshold.metric, difference)
-        if self.is_compared and not self.same:
-            yield from self._others()
 
     def _pending(
         self, threshold: Threshold | None, evidence: ThresholdEvidence = NO_EVIDENCE, **known: Any
@@ -313,6 +398,9 @@ class _Evaluation(ABC):
     def _value(self, threshold: Threshold) -> CheckResult:
         """Evaluate an absolute threshold, which needs no baseline."""
         value, ends, exact = self._estimate(threshold.metric)
+        if value and threshold.high == 0 and is_rate(threshold.metric):
+            # One such event proves that the rate is not 0.
+            return self._pending(threshold, status=BREACHED, value=value, ends=ends)
         evidence = ThresholdEvidence(value, ends, threshold.low, threshold.high, exact)
         reason = _why_undecided(threshold, evidence, self.trials, self.counted)
         return self._pending(threshold, evidence, value=value, ends=ends, words=reason)
@@ -347,7 +435,25 @@ class _Evaluation(ABC):
             reference=reference, value=value, ends=difference.ci95,
             ratio_ends=difference.ratio_ci95,
             words="" if difference.reference is not None else "the baseline has no value",
+            **self._rank_tests(threshold, metric, difference),
         )  # fmt: skip
+
+    def _rank_tests(self, threshold: Threshold, metric: str, change: _Change) -> dict[str, float]:
+        """Return `rank_p` and `doubled_p` for a limit on the middle of a small sample."""
+        is_middle = plain(metric).endswith(("_ms.mean", "_ms.p50"))
+        reference, value, margin = change.reference, change.value, threshold.high
+        if not is_middle or margin is None or not reference or not value:
+            return {}
+        before, after = (sample.ascending for sample in self._samples(metric))
+        if min(before.size, after.size) >= _FEW:
+            return {}
+        factor, offset = (1 + margin, 0.0) if threshold.of == "ratio" else (1.0, margin)
+        allowed, most = factor * before + offset, factor * reference + offset
+        doubled = after * 2 * reference / value
+        return {
+            "rank_p": chance_of_ranks(allowed, after) if value > most else 1.0,
+            "doubled_p": chance_of_ranks(allowed if most < 2 * reference else before, doubled),
+        }
 
 
 class Evaluation(_Evaluation):
@@ -362,7 +468,10 @@ class Evaluation(_Evaluation):
         self.reference = reference
         same = reference is not None and record.repeats(reference)
         is_compared = reference is not None
-        super().__init__(entry.name, entry.thresholds, result.trials, is_compared, same)
+        super().__init__(entry.name, entry.thresholds, result.trials, is_compared, same, entry.off)
+
+    def _samples(self, metric: str) -> list[Sample]:
+        return [self._sides.column(i, Metric.of(metric).column).sample for i in range(2)]
 
     def _find(self, metric: str) -> Difference | None:
         return self._sides.find(metric)
@@ -432,7 +541,6 @@ class MeasuredEvaluation(_Evaluation):
         reference: Elections | None,
     ) -> None:
         self._sides = [measured] if reference is None else [reference, measured]
-        self._own = own
         thresholds = for_measured(own, *self._sides)
         self._unknown = [
             x
@@ -440,44 +548,30 @@ class MeasuredEvaluation(_Evaluation):
             if not is_known(x.metric, *(self._sides if x.is_relative else [measured]))
         ]
         known = [threshold for threshold in thresholds if threshold not in self._unknown]
-        super().__init__(name, known, measured.sample.size, is_compared=reference is not None)
+        off = [metric for metric, limits in own.items() if not limits]
+        super().__init__(name, known, measured.sample.size, reference is not None, off=off)
 
     def results(self) -> Iterator[CheckResult]:
         results = [*super().results()]
-        if not self._sides[-1].sample.seen and self._own.get(CENSORED) != ():
+        if not self._sides[-1].sample.seen and CENSORED not in self.off:
             results = [x for x in results if x.metric != CENSORED]
             threshold = next(x for x in self.thresholds if x.metric == CENSORED)
             words = "no election found a leader"
             yield self._pending(threshold, status=BREACHED, value=1.0, ends=(1.0, 1.0), words=words)
         yield from results
-        yield from self._stand_ins(results)
         for threshold in self._unknown:
             words = "the times are means of several iterations, so quantiles are unknown"
             if column := further_column(threshold.metric):
                 words = f"one side lacks {column}, or defines it differently; measure both again"
             yield self._pending(threshold, status=UNCHECKED, words=words)
 
-    def _stand_ins(self, results: Sequence[CheckResult]) -> Iterator[CheckResult]:
-        """If the sample is too small for the user's limits on a slowdown, apply them to its middle.
-
-        Otherwise a limit on p99 would let a hundred elections pass even if all times had doubled.
-        """
-        limited = [
-            (x, x.threshold) for x in results if x.threshold and limits_slowdown(x.threshold)
-        ]
-        if not self.is_compared or not limited or not all(_is_blind(x) for x, _ in limited):
-            return
-        loosest = max((x for _, x in limited), key=lambda x: (x.of == "ratio", x.high or 0.0))
-        for metric in ("election_ms.mean", "election_ms.p50"):
-            is_free = all(x.metric != metric for _, x in limited) and self._own.get(metric) != ()
-            if is_free and is_known(metric, *self._sides) and (difference := self._find(metric)):
-                text = f"{loosest.text} (for {Metric.of(loosest.metric).statistic})"
-                threshold = replace(loosest, metric=metric, text=text, low=None)
-                yield self._change(threshold, metric, difference)
+    def _samples(self, metric: str) -> list[Sample]:
+        return [side.sample_of(metric) for side in self._sides]
 
     def _find(self, metric: str) -> Difference | None:
-        before, after = self._sides
-        return election_difference(metric, before.sample_of(metric), after.sample_of(metric))
+        before, after = self._samples(metric)
+        is_possible = is_known(metric, *self._sides)
+        return election_difference(metric, before, after) if is_possible else None
 
     def _estimate(self, metric: str) -> MetricEstimate:
         return MetricEstimate(*election_estimate(metric, self._sides[-1].sample_of(metric)))
@@ -486,7 +580,7 @@ class MeasuredEvaluation(_Evaluation):
 def _is_blind(result: CheckResult) -> bool:
     """Return whether a threshold is undecided because its interval is very wide, or unknown."""
     estimate, low = result.evidence.estimate, result.evidence.ends[0]
-    if estimate is None or low is None or not result.reference:
+    if estimate is None or low is None or result.reference is None:
         return True
     return status_of(result.evidence, 1.0) != OK and estimate - low > _BLIND * result.reference
 

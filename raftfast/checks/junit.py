@@ -37,6 +37,10 @@ def document(report: CheckRun) -> bytes:
         kind = "skipped" if report.may_miss else "error"
         _add_outcome(_case(suite, name, "measured"), kind, "in the baseline, but not measured")
         _count(suite)
+    if report.is_strict and report.gaps:
+        suite = ElementTree.SubElement(root, "testsuite", name="strict")
+        _add_outcome(_case(suite, "strict", "complete"), "error", _text("; ".join(report.gaps)))
+        _count(suite)
     _count(root)
     ElementTree.indent(root)
     text: bytes = ElementTree.tostring(root, encoding="utf-8", xml_declaration=True)

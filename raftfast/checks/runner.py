@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from types import MappingProxyType
 
 import msgspec
@@ -13,8 +13,10 @@ from .. import engine as engines
 from .._util.aliases import Progress
 from .._util.error_messages import show
 from .._util.outputs import is_same_file
+from .._util.wording import counted
 from ..comparisons.elections import Elections, applies_to, further_column
 from ..errors import BaselineError, InputError, Notice, RunError
+from ..readers.elections import selected
 from ..runs.result import need_samples, run
 from ..scenarios.corrections import corrected_rules
 from ..statistics.quantiles import Sample
@@ -148,6 +150,8 @@ class CheckRun:
         engine: The name of the backend that ran the scenarios.
         missing: The benchmarks of the baseline that the measured files lack.
         may_miss: Whether the check passes without those benchmarks.
+        is_strict: Whether any of the `gaps` fails the check.
+        too_small: The parts whose samples could not have shown a doubling.
     """
 
     checklist: Checklist
@@ -157,6 +161,8 @@ class CheckRun:
     measured: list[CheckedElections]
     missing: Sequence[str] = ()
     may_miss: bool = False
+    is_strict: bool = False
+    too_small: Sequence[str] = ()
 
     @property
     def parts(self) -> list[CheckedScenario | CheckedElections]:
@@ -193,6 +199,38 @@ class CheckRun:
         return [(name, failures, size) for name, failures, size in counts if 2 * failures > size]
 
     @property
+    def gaps(self) -> list[str]:
+        """A clause for each reason why a regression could have passed."""
+        gaps = []
+        if unchecked := sum(result.status == UNCHECKED for result in self.results):
+            reason = "" if self.baseline else ", and there is no baseline"
+            gaps.append(f"{counted(unchecked, 'threshold')} could not be checked{reason}")
+        if self.too_small and not self.breaches:
+            first, *others = self.too_small
+            more = f" (and {len(others)} more)" if others else ""
+            gaps.append(f"the sample of {first}{more} could not have shown a doubling")
+        return gaps
+
+    @property
+    def newly_leaderless(self) -> list[str]:
+        """A clause for each part that lacked a leader more often than in the baseline."""
+        counts = [
+            (f"trials of {x.name}", x.record.censored, x.record.trials, old.censored, old.trials)
+            for x in self.checked
+            if (old := x.reference)
+        ]
+        counts += [
+            (x.name, x.sample.size - x.sample.seen, x.sample.size, then.size - then.seen, then.size)
+            for x in self.measured
+            if (then := x.reference)
+        ]
+        return [
+            f"{now:,} of {size:,} {name} found no leader ({before:,} of {total:,} in the baseline)"
+            for name, now, size, before, total in counts
+            if now * total > before * size
+        ]
+
+    @property
     def violations(self) -> int:
         """The total number of Raft safety violations across all scenarios."""
         return sum(checked.record.violations for checked in self.checked)
@@ -203,10 +241,11 @@ class CheckRun:
 
     @property
     def exit_code(self) -> int:
-        """The exit code: 1 for a safety violation, 3 for a breach, 4 for a missing benchmark."""
+        """The exit code: 1 for a safety violation, 3 for a breach, 4 for an incomplete check."""
         if self.violations or self.breaches:
             return 1 if self.violations else 3
-        return BaselineError.exit_code if self.missing and not self.may_miss else 0
+        is_incomplete = (self.missing and not self.may_miss) or (self.is_strict and self.gaps)
+        return BaselineError.exit_code if is_incomplete else 0
 
     def check_not_empty(self) -> None:
         """Raise InputError if nothing was checked, so that the check could not have failed."""
@@ -239,12 +278,15 @@ def check(
     elections: Mapping[str, Elections] = MappingProxyType({}),
     allow_changed: bool = False,
     allow_missing: bool = False,
+    strict: bool = False,
+    column: str | None = None,
     jobs: int | None = None,
     progress: Progress | None = None,
 ) -> CheckRun:
     """Run and evaluate every scenario, and evaluate the measured elections of each benchmark.
 
     A scenario that cannot be compared with the baseline raises BaselineError before any runs.
+    If `column` selected the benchmarks of `elections`, it also selects those of the baseline.
     """
     references = [
         baseline.reference(entry.scenario, changed=allow_changed) if baseline else Reference()
@@ -254,7 +296,10 @@ def check(
     if baseline and elections:
         known, pairs = baseline.elections(), baseline.measured(elections, changed=allow_changed)
         before = {new: known[old] for new, old in pairs.items()}
-        missing = [name or MEASURED for name in known if name not in pairs.values()]
+        metrics = [x.method.column for x in (*elections.values(), *known.values()) if x.method.tool]
+        wanted = selected(column, [*known, *elections], metrics) if column and metrics else known
+        expected = (name for name in known if name in wanted)
+        missing = [name or MEASURED for name in expected if name not in pairs.values()]
     main = main_name(elections)
     measured = []
     for benchmark, now in elections.items():
@@ -269,8 +314,8 @@ def check(
                 if measured[0].elections.are_stalls
                 else "no stalls were measured"
             )
-            if column := further_column(threshold.metric):
-                words = f"{column} was not measured"
+            if further := further_column(threshold.metric):
+                words = f"{further} was not measured"
             unused = CheckResult(
                 measured[0].name, threshold.metric, threshold, UNCHECKED, words=words
             )
@@ -292,11 +337,14 @@ def check(
     speeds = sum(len(checked.limits) for checked in runs)
     looks = max((part.method.looks for part in elections.values()), default=1)
     factor = interval_factor(looks * (evaluate.comparisons(report.results) + speeds))
+    level = evaluate.rank_level(report.results) / looks
     for part in report.parts:
-        part.results = [result.settled(factor) for result in part.results]
+        part.results = [result.settled(factor, level) for result in part.results]
     for checked in runs:
         checked.check_throughput(factor)
-    return report
+    changed: list[CheckedPart] = [*(x for x in runs if not x.same), *measured]
+    too_small = [x.name for x in changed if evaluate.is_too_small(x.results, factor, level)]
+    return replace(report, is_strict=strict, too_small=too_small)
 
 
 def _run(

@@ -35,7 +35,7 @@ from ..readers.method import LATER_TIMES
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
 from ..statistics.histograms.rows import RATES
-from ..statistics.intervals import PERCENTILES, Z
+from ..statistics.intervals import PERCENTILES, Z, trials_for
 from ..statistics.metric import Metric
 from .key_lines import dotted_items
 
@@ -129,6 +129,8 @@ The defaults allow no margin, because a margin would also hide most slowdowns th
 exceed it. The mean is more sensitive to slowdowns than the median, unless there are split votes.
 """
 
+_DEFAULT_TAIL = Threshold("election_ms.p95", "<= +0%", "ratio", None, 0.0)
+"""Joins the defaults for the times if the samples are large enough to estimate it."""
 
 ByMetric = Mapping[str, tuple[Threshold, ...]]
 """The thresholds of a table. A metric that is set to "off" has an empty tuple."""
@@ -142,6 +144,16 @@ def read_measured(table: object, source: str | None) -> ByMetric:
             problem = f"is not measured; use {MEASURED_EXAMPLES}"
             raise InputError(problem, key=f"thresholds.{metric}", source=source)
     return by_metric
+
+
+def table_of(texts: Sequence[str]) -> dict[str, list[str]]:
+    """Return a valid table for `read_measured`, given strings such as "rate.censored <= 0"."""
+    table: dict[str, list[str]] = {}
+    for text in map(str.strip, texts):
+        metric = re.split(r"[\s<>=+]", text)[0]
+        table.setdefault(metric, []).append(text.removeprefix(metric).lstrip("= "))
+    read_measured(table, None)
+    return table
 
 
 def for_measured(own: ByMetric, *sides: Elections) -> list[Threshold]:
@@ -158,6 +170,10 @@ def for_measured(own: ByMetric, *sides: Elections) -> list[Threshold]:
     # If the baseline lacks an incident's column, mention that only if the incident occurred.
     rates = [x for x in rates if is_known(x.metric, *sides) or sides[-1].hits(x.metric)]
     times = [x for x in defaults if not is_rate(x.metric) and own.get(x.metric) != ()]
+    has_tail = all(x.sample.size >= trials_for(0.95) and x.sample.quantile(0.95) for x in sides)
+    tail = _DEFAULT_TAIL.metric
+    if times and has_tail and is_known(tail, *sides) and own.get(tail) != ():
+        times.append(_DEFAULT_TAIL)
     chosen = [*rates, *given, *([] if has_relative else times)]
     return [*chosen, *_of_later_times(chosen, own, sides)]
 

@@ -73,6 +73,10 @@ _SHOWN = 3
     "--allow-missing", is_flag=True,
     help="Pass even if the measured files lack a benchmark of the baseline.",
 )  # fmt: skip
+@click.option(
+    "--strict", is_flag=True,
+    help="Exit with 4 if a threshold is unchecked, or if a sample could not have shown a doubling.",
+)  # fmt: skip
 @strategy_option("It applies to all scenarios.")
 @click.option(
     "--github", is_flag=True, help="Also write a GitHub step summary and annotations.",
@@ -93,6 +97,7 @@ def command(
     measured: tuple[str, ...],
     allow_changed: bool,
     allow_missing: bool,
+    strict: bool,
     strategy: str | None,
     github: bool,
     junit: str | None,
@@ -128,7 +133,7 @@ def command(
     github-action-benchmark if you set its "tool" input to customSmallerIsBetter.
 
     Exit codes: 0 success, 1 failure or a safety violation, 2 invalid usage or input,
-    3 breached threshold, 4 no comparable baseline or a missing benchmark, 130 interrupted.
+    3 breached threshold, 4 no comparable baseline or an incomplete check, 130 interrupted.
     """
     from ..checks import runner
     from ..checks.baseline import Baseline
@@ -158,14 +163,12 @@ def command(
         read_times = (lambda path: _elections([path], None, "--against")) if measured else None
         baseline = None if against is None else Baseline.load(against, read_times)
         elections = _elections(measured, baseline) if measured else {}
-        # If --column names a benchmark, the user has left out the others on purpose.
-        if column := asked("column"):
-            allow_missing |= all(column.lower().partition(".")[0] in x.lower() for x in elections)
         total = sum(entry.scenario.trials for entry in wanted.entries)
         with reporting(total, scenarios=[entry.scenario for entry in wanted.entries]) as progress:
             report = runner.check(
                 wanted, baseline, elections=elections, allow_changed=allow_changed,
-                allow_missing=allow_missing, jobs=settings.jobs, progress=progress,
+                allow_missing=allow_missing, strict=strict, column=asked("column"),
+                jobs=settings.jobs, progress=progress,
             )  # fmt: skip
         if save is None:
             report.check_not_empty()
@@ -285,6 +288,8 @@ def _report_exit_code(report: CheckRun, against: str | None) -> None:
             tell(f"{where}: breached: {', '.join(metrics[:_SHOWN])}{more}")
     for part in (part for part in report.measured if part.breaches):
         tell(f"{part.name}: breached: {', '.join(breach.metric for breach in part.breaches)}")
+    for gap in report.gaps if report.is_strict else ():
+        tell(f"--strict: {gap}")
     if report.missing and not report.may_miss:
         missing = ", ".join(report.missing[:_SHOWN]) + (", ..." if report.missing[_SHOWN:] else "")
         tell(

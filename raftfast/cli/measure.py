@@ -111,6 +111,14 @@ def _loss(text: str) -> float:
     help="Exit with 3 if a later variant is clearly worse than the first, as `check` decides.",
 )  # fmt: skip
 @click.option(
+    "--threshold", "limits", metavar="'METRIC LIMIT'", multiple=True,
+    help="A threshold for --check, such as 'rate.censored <= 0'. Repeatable.",
+)  # fmt: skip
+@click.option(
+    "--strict", is_flag=True,
+    help="Exit with 4 if a threshold is unchecked, or if a sample could not have shown a doubling.",
+)  # fmt: skip
+@click.option(
     "-o", "--output", type=OUTPUT, metavar="FILE.csv",
     help="Write each failover to this file, for `compare`, `check` and `history`.",
 )  # fmt: skip
@@ -129,6 +137,8 @@ def command(
     vary: tuple[str, ...],
     band: float,
     is_gate: bool,
+    limits: tuple[str, ...],
+    strict: bool,
     **options: Any,
 ) -> None:
     """Start a real cluster on loopback, remove its leader repeatedly, and time the failovers.
@@ -153,6 +163,7 @@ def command(
     cut links need Linux with user namespaces, but no root.
     """
     from ..checks.api import check
+    from ..checks.thresholds import table_of
     from ..comparisons.api import compare
     from ..harness.api import MeasurementInterrupted, measure
     from ..output.reports.failovers import FailoversReport
@@ -162,6 +173,9 @@ def command(
     if (is_gate or is_given("band")) and len(systems) == 1 and not vary:
         key = "--check" if is_gate else "--band"
         raise InputError("needs two variants: add another system, or -L NAME=A,B", key=key)
+    if (limits or strict) and not is_gate:
+        raise InputError("needs --check", key="--strict" if strict else "--threshold")
+    rules: dict[str, Any] = {"thresholds": table_of(limits), "strict": strict}
     lists = {name: values.split(",") for name, values in _pairs(vary, "-L").items()}
     options |= {"variables": _pairs(variables, "-p"), "vary": lists, "band": band / 100}
     is_partial = False
@@ -175,10 +189,11 @@ def command(
         show(FailoversReport(variants[0], is_partial))
     else:
         is_gate &= not is_partial
-        verdict = check(measured=variants[1:], against=variants[0]) if is_gate else None
+        verdict = check(measured=variants[1:], against=variants[0], **rules) if is_gate else None
         show(VariantsReport(compare(*variants, band=band / 100), variants, is_partial, verdict))
         if verdict is not None and not verdict.passed:
-            tell(f"breached: {', '.join(dict.fromkeys(x.metric for x in verdict.breaches))}")
+            breached = ", ".join(dict.fromkeys(x.metric for x in verdict.breaches))
+            tell(f"breached: {breached}" if breached else "--strict: the check is incomplete")
             raise click.exceptions.Exit(verdict.exit_code)
     if is_partial:
         raise KeyboardInterrupt

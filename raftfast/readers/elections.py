@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
@@ -305,6 +305,18 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
     return series
 
 
+def selected(column: str, names: Sequence[str], metrics: Iterable[str] = ()) -> list[str]:
+    """Return the names of the benchmarks that --column selects."""
+    sought, _ = _name_and_metric(column, metrics)
+    return [x for x in names if x.lower() == sought] or [x for x in names if sought in x.lower()]
+
+
+def _name_and_metric(column: str, metrics: Iterable[str]) -> tuple[str, str | None]:
+    sought = column.strip().lower()
+    metric = next((x for x in metrics if f".{sought}".endswith(f".{x.lower()}")), None)
+    return sought[: -len(metric)].removesuffix(".") if metric else sought, metric
+
+
 def _choose(output: Output, column: str | None) -> tuple[list[Benchmark], str | None]:
     """Return the benchmarks and the metric that --column selects.
 
@@ -314,13 +326,11 @@ def _choose(output: Output, column: str | None) -> tuple[list[Benchmark], str | 
     if column is None:
         return benchmarks, None
     metrics = dict.fromkeys(metric for benchmark in benchmarks for metric in benchmark.values)
-    sought = column.lower()
-    metric = next((x for x in metrics if f".{sought}".endswith(f".{x.lower()}")), None)
+    sought, metric = _name_and_metric(column, metrics)
     if metric is not None:
         benchmarks = [x for x in benchmarks if metric in x.values or not x.values]
-        sought = sought[: -len(metric)].removesuffix(".")
-    chosen = [benchmark for benchmark in benchmarks if benchmark.name.lower() == sought]
-    chosen = chosen or [x for x in benchmarks if sought in x.name.lower()]
+    names = selected(sought, [benchmark.name for benchmark in benchmarks])
+    chosen = [benchmark for benchmark in benchmarks if benchmark.name in names]
     if not chosen:
         known = ", ".join([*metrics, *output.benchmarks])[:200]
         raise output.file.fail(f"has no benchmark or metric {column}, only {known}")

@@ -144,9 +144,9 @@ def bursty_rate_difference(
     centred = [side - side.mean() for side in (reference, other)]
     lags = range(1, min(_LAGS_MAX, math.isqrt(min(sizes))) + 1)
     covariance = max(sum(x[lag:] @ x[:-lag] for x in centred) for lag in lags)
-    if covariance <= 0:
+    r = min(_CARRY_OVER_MAX, covariance / (sum(x @ x for x in centred) or 1))
+    if r < Z / math.sqrt(min(sizes)):  # Independent rows show this much by chance.
         return difference
-    r = min(_CARRY_OVER_MAX, covariance / sum(x @ x for x in centred))
 
     def interval(z: float) -> tuple[float, float]:
         return newcombe(hits, sizes, z * math.sqrt((1 + r) / (1 - r)))

@@ -170,3 +170,14 @@ def test_a_burst_is_less_evidence_than_scattered_or_lasting_incidents(hit, passe
         for x in ((), hit)
     )
     assert raftfast.check(measured=new, against=old).passed == passes
+
+
+def test_the_gate_of_measure_takes_thresholds_and_can_be_strict(monkeypatch):
+    old, new = variant("old"), variant("new")
+    new = replace(new, failovers=(*new.failovers, Failover(math.inf, failover_ms=math.inf)))
+    monkeypatch.setattr("raftfast.harness.api.measure", lambda *_, **__: (old, new))
+    gate = "measure", "a", "b", "--check", "--strict"
+    code, text = said(*gate)
+    assert (code, "than old, but 1 of 21" in text) == (0, True)
+    for limit, code in ("rate.censored <= 0", 3), ("rate.leader_changed<=0", 4), ("nothing", 2):
+        assert said(*gate, "--threshold", limit)[0] == code

@@ -12,6 +12,7 @@ from raftfast.checks.baseline import Baseline
 from raftfast.checks.checklist import Checklist
 from raftfast.checks.history import Version, trends
 from raftfast.checks.runner import check
+from raftfast.checks.thresholds import read_measured
 from raftfast.comparisons.elections import Elections, elections
 
 
@@ -50,6 +51,40 @@ def breaches(shape, sizes, factor, pairs):
         report = check(Checklist("", ()), Baseline.of(before, ""), elections=after)
         counts.update([*(x.metric for x in report.breaches), *["any"] * bool(report.breaches)])
     return {metric: count / pairs for metric, count in counts.items()}
+
+
+def longer_tail(_, times_ms):
+    """Stretch the slowest 7 % by half, and shorten the fastest 40 % to keep the mean."""
+    low_ms, high_ms, shrink = _tail_shape()
+    return times_ms * np.select([times_ms > high_ms, times_ms < low_ms], [1.5, shrink], 1)
+
+
+@cache
+def _tail_shape():
+    all_ms = population_ms("etcd-3.5")
+    low_ms, high_ms = np.quantile(all_ms, [0.4, 0.93])
+    return low_ms, high_ms, 1 - 0.5 * all_ms[all_ms > high_ms].sum() / all_ms[all_ms < low_ms].sum()
+
+
+REGRESSIONS = {
+    "none": lambda _, ms: ms,
+    "10 % slower": lambda _, ms: 1.1 * ms,
+    "twice as slow": lambda _, ms: 2 * ms,
+    "a tenth ten times as slow": lambda rng, ms: np.where(rng.random(ms.size) < 0.1, 10 * ms, ms),
+    "p95 longer by half, equal mean and median": longer_tail,
+    "5 % leaderless": lambda rng, ms: np.where(rng.random(ms.size) < 0.05, np.inf, ms),
+}
+
+
+def caught(regression, size, checks, limits=()):
+    """The share of checks that fail if the function `regression` changes the new times."""
+    rng, failed = np.random.default_rng(size), 0
+    checklist = Checklist("", (), read_measured(dict(limits), None))
+    for _ in range(checks):
+        before = Baseline.of(measure(rng, "exact", size), "")
+        after = Elections(elections(regression(rng, draw(rng, "exact", size))))
+        failed += bool(check(checklist, before, elections={"": after}).breaches)
+    return failed / checks
 
 
 def false_steps(shape, sizes, runs, series):

@@ -61,6 +61,11 @@ def of_report(report: CheckRun) -> list[str]:
     if report.missing:
         lacking = [(name, "in the baseline, but not measured") for name in report.missing]
         by_cause[not report.may_miss, _Cause(None, "missing")] = lacking
+    if report.is_strict and report.gaps:
+        by_cause[True, _Cause(None, "")] = [
+            *by_cause.get((True, _Cause(None, "")), ()),
+            ("--strict", "; ".join(report.gaps)),
+        ]
     commands = [
         _command(bad, cause.place, ", ".join(dict(effects)), _message(cause.words, effects))
         for (bad, cause), effects in sorted(by_cause.items(), key=lambda item: not item[0][0])

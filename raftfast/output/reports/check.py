@@ -121,18 +121,18 @@ class CheckReport(Report):
 
     def _headline(self) -> str:
         """Return the most important result, and what was not compared, in one sentence."""
-        report, gaps = self.report, []
+        report, gaps = self.report, self.report.newly_leaderless
         if report.corrections:
             gaps.append(f"the cause may be that raftfast corrected {joined(report.corrections)}")
         if report.missing:
             gaps.append(f"the measured files lack {_listed(report.missing)}")
         if report.not_given:
             gaps.append(f"the check was not given {_listed(report.not_given)} of the baseline")
-        if report.baseline is not None:
-            if new := [part.benchmark or MEASURED for part in report.measured if not part.before]:
-                gaps.append(f"the baseline lacks {_listed(new)}")
-            if unchecked := sum(result.status == UNCHECKED for result in report.results):
-                gaps.append(f"{counted(unchecked, 'threshold')} could not be checked")
+        new = [part.benchmark or MEASURED for part in report.measured if not part.before]
+        if new and report.baseline is not None:
+            gaps.append(f"the baseline lacks {_listed(new)}")
+        if not self._is_first_save:
+            gaps += report.gaps
         if other := next((part for part in report.measured if part.other_column), None):
             now = other.elections.method.column or "another column"
             gaps.append(
@@ -141,7 +141,13 @@ class CheckReport(Report):
         if report.exit_code == BaselineError.exit_code:
             return f"The check is incomplete: {joined(gaps)}; otherwise, {self._standing()}."
         outcome = self._outcome()
-        return f"{outcome[:-1]}; however, {joined(gaps)}." if gaps else outcome
+        link = "also" if report.breaches and report.newly_leaderless else "however"
+        return f"{outcome[:-1]}; {link}, {joined(gaps)}." if gaps else outcome
+
+    @property
+    def _is_first_save(self) -> bool:
+        """Whether relative thresholds are unchecked only because this run makes their baseline."""
+        return self.saved is not None and not (self.report.baseline or self.report.is_strict)
 
     def _outcome(self) -> str:
         size, standing = len(self.report.checked), self._standing()
@@ -175,7 +181,8 @@ class CheckReport(Report):
         if not statuses:
             return "there are no thresholds"
         if statuses != {UNCHECKED}:
-            return "all thresholds hold"
+            is_whole = UNCHECKED not in statuses or self._is_first_save
+            return "all thresholds hold" if is_whole else "the checked thresholds hold"
         return "relative thresholds will be checked once there is a baseline"
 
     def _title(self) -> str:

@@ -320,9 +320,10 @@ class VariantsReport(FilesReport):
         if self.verdict is None:
             return []
         if not (breaches := self.verdict.breaches):
-            return [
-                Strong(f"The check passed: no variant is clearly worse than {self.first.path}.")
-            ]
+            outcome = "passed" if self.verdict.passed else "is incomplete"
+            but = f", but {joined(self.verdict.caveats)}" if self.verdict.caveats else ""
+            finding = f"no variant is clearly worse than {self.first.path}{but}"
+            return [Strong(f"The check {outcome}: {finding}.")]
         found = joined(defects(breaches) or ["elections take longer"])
         has_names = len(self.others) > 1
         lines = [f"- {x.scenario}: {x}" if has_names else f"- {x}" for x in breaches]

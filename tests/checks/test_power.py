@@ -1,0 +1,114 @@
+"""What the gate must catch, and what it must admit that it could not have caught."""
+
+from __future__ import annotations
+
+import math
+from itertools import combinations
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast.checks.checklist import template
+from raftfast.statistics.ranks import chance_of_ranks
+
+from ..support.checks import Folder
+from ..support.known_elections import REGRESSIONS, caught, longer_tail
+
+FIVE = [1350, 1151, 1660, 1047, 1188]
+MANY = [*range(1000, 1200)]
+ETCD = '[[scenario]]\nname = "a"\npreset = "etcd-3.5"\nelection-timeout = 1000\ntrials = 50\n'
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path, monkeypatch, capsys):
+    return Folder(tmp_path, monkeypatch, capsys)
+
+
+def checked(before, after, **options):
+    raftfast.check(measured=before, save="b.json")
+    return raftfast.check(measured=after, against="b.json", **options)
+
+
+def test_the_rank_test_counts_all_orders():
+    every = [*combinations(range(8), 3)]
+    for other in every:
+        expected = sum(sum(x) >= sum(other) for x in every) / len(every)
+        assert chance_of_ranks(np.delete(range(8), other), np.array(other)) == pytest.approx(
+            expected
+        )
+    assert chance_of_ranks(np.ones(5), np.ones(5)) == pytest.approx(1)
+
+
+def test_five_rounds_that_are_all_slower_breach_unless_the_limit_allows_it():
+    slow = [2500, 91219, 4258, 3444, 4681]
+    assert checked(FIVE, slow).exit_code == 3
+    assert not checked(dict.fromkeys("abc", FIVE), {"a": FIVE, "b": slow, "c": FIVE})
+    assert not checked(FIVE, slow, thresholds={"election_ms.p99": "<= +40%"})
+    assert checked(FIVE, slow, thresholds={"election_ms.mean": "<= +200%"})
+
+
+@pytest.mark.slow
+def test_the_defaults_guard_the_tail():
+    assert caught(longer_tail, 2000, 20) == 1
+    assert caught(REGRESSIONS["none"], 5, 200) <= 0.05
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("statistic", ["p1", "p50", "p90", "p95", "p99.9", "mean"])
+def test_any_limit_catches_a_fivefold_slowdown(here, statistic):
+    assert caught(lambda _, ms: 5 * ms, 50, 30, {f"election_ms.{statistic}": "<= +50%"}) == 1
+    text = f'[thresholds]\n"election_ms.{statistic}" = "<= +50%"\n{ETCD}'
+    here.write(text)
+    here.check("--save", "b.json")
+    here.write(text.replace("1000", "5000"))
+    assert here.check("--against", "b.json", "--allow-changed").code == 3
+
+
+@pytest.mark.slow
+def test_the_example_catches_long_outages(here):
+    here.write(template())
+    assert "all thresholds hold" in here.check("-n100", "--save", "b.json").out
+    options = "-n100", "--against", "b.json", "--allow-changed", "--strict"
+    assert here.check(*options, "--seed", "2").code == 0
+    formula = '\ntimeouts.formula = "uniform_ms if u < 0.6 else 30000"\nelection-timeout'
+    here.write(template().replace("\nelection-timeout", formula))
+    assert here.check(*options).code == 3
+
+
+def test_unchecked_thresholds_do_not_hold(here):
+    here.write(f'[thresholds]\n"election_ms.p50" = ["<= +5%", "<= 9s"]\n{ETCD}')
+    done = here.check()
+    assert (done.code, "all thresholds" in done.out) == (0, False)
+    assert "1 threshold could not be checked" in " ".join(done.out.split())
+    done = here.check("--strict", "--github", "--junit", "j.xml")
+    assert (done.code, "::error" in done.out) == (4, True)
+    assert "<error" in Path("j.xml").read_text()
+
+
+@pytest.mark.parametrize(("times", "code"), [([900], 4), ([900, 1900], 4), (FIVE, 0), (MANY, 0)])
+def test_a_strict_check_needs_a_sample_that_would_show_a_doubling(times, code):
+    assert checked(times, times)
+    assert checked(times, times, strict=True).exit_code == code
+    assert checked(times, [2 * ms for ms in times]).passed == bool(code)
+
+
+def test_new_leaderless_elections_are_named_and_can_be_forbidden(here):
+    stuck, words = [*MANY[1:], math.inf], "1 of 200 measured elections found no leader"
+    assert repr(checked(MANY, stuck)).startswith(f"The check passed, but {words}")
+    here.write("\n".join(map(str, stuck)), "t.csv")
+    assert words in " ".join(here.check("--measured", "t.csv", "--against", "b.json").out.split())
+    assert not checked(stuck, stuck).caveats
+    assert not checked(MANY, stuck, thresholds={"rate.censored": "<= 0"})
+    assert checked(MANY, MANY, thresholds={"rate.censored": "<= 0"}, strict=True)
+
+
+@pytest.mark.parametrize(("column", "code"), [("Failover", 4), ("n=3", 0), ("n=3.ns/op", 0)])
+def test_a_selected_benchmark_may_not_be_missing(here, column, code):
+    for name, sizes in ("old.txt", "35"), ("new.txt", "3"):
+        rows = (f"BenchmarkFailover/n={n}-8 1 {ms}000000 ns/op\n" for n in sizes for ms in FIVE)
+        here.write("".join(rows), name)
+    here.check("--measured", "old.txt", "--save", "b.json")
+    done = here.check("--measured", "new.txt", "--column", column, "--against", "b.json")
+    assert done.code == code

@@ -45,13 +45,14 @@ def _write(folder: Folder, name: str, times: Sequence[str]) -> None:
 def test_slower_elections_fail_without_a_file_of_scenarios(here: Folder) -> None:
     done = here.check("--measured", "after.csv", "--against", "b.json", "--junit", "j.xml")
     assert done.code == 3
-    assert done.err == f"raftfast: {MEASURED}: breached: election_ms.mean, election_ms.p50\n"
+    breached = "election_ms.mean, election_ms.p50, election_ms.p95"
+    assert done.err == f"raftfast: {MEASURED}: breached: {breached}\n"
     assert done.out.startswith("Check of measured elections against b.json")
     assert f"\n{MEASURED}: 300; 300 in the baseline\n  ok         rate.censored" in done.out
     assert "\n  breached   election_ms.mean <= +0%" in done.out
     assert all(len(line) <= 80 for line in done.out.splitlines())
     (suite,) = ElementTree.parse("j.xml").getroot()
-    assert (suite.get("name"), suite.get("tests"), suite.get("failures")) == (MEASURED, "3", "2")
+    assert (suite.get("name"), suite.get("tests"), suite.get("failures")) == (MEASURED, "4", "3")
 
 
 def test_elections_that_are_no_slower_pass(here: Folder) -> None:
@@ -62,7 +63,7 @@ def test_elections_that_are_no_slower_pass(here: Folder) -> None:
     _write(here, "faster.csv", _elections(0.9, 3))
     done = here.check("--measured", "faster.csv", "--against", "b.json")
     assert done.code == 0
-    assert done.out.count("  ok  ") == 3
+    assert done.out.count("  ok  ") == 4
 
 
 def test_undecided_says_how_many_elections_are_missing(here: Folder) -> None:
@@ -123,7 +124,7 @@ def test_the_example_has_the_default_thresholds(here: Folder) -> None:
     here.write(template().partition("\n[[scenario]]")[0])
     done = here.check("--measured", "after.csv", "--against", "b.json")
     assert done.code == 3
-    assert done.out.count("<= +0%") == 2
+    assert done.out.count("<= +0%") == 3
 
 
 @pytest.mark.parametrize(

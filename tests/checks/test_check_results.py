@@ -87,7 +87,7 @@ def test_the_intervals_are_widened_for_each_threshold_and_each_look(monkeypatch)
     counts = []
     monkeypatch.setattr(runner, "interval_factor", lambda x: counts.append(x) or interval_factor(x))
     checked({"": TIMES_MS}, {"": [x + 5 for x in TIMES_MS]}, {"rate.censored": "off"}, looks=3)
-    assert counts == [3 * 2]
+    assert counts == [3 * 3]
 
 
 def test_too_few_elections_for_a_tail_apply_the_loosest_limit_to_the_middle():
@@ -121,7 +121,7 @@ def test_missing_benchmarks_are_in_every_report(may_miss, kind, level, names, li
     now = {"x": TIMES_MS, "new": TIMES_MS}
     run = checked(dict.fromkeys(f"x{names}", TIMES_MS), now, allow_missing=may_miss)
     headline = CheckReport(run).document().as_page()[0]
-    assert f"lack a, b, c, {listed}, the baseline lacks new and 3 thresholds could not" in headline
+    assert f"lack a, b, c, {listed}, the baseline lacks new and 4 thresholds could not" in headline
     assert headline.startswith("The check is incomplete") is not may_miss
     assert ElementTree.fromstring(junit.document(run))[-1][0][0].tag == kind
     (line,) = of_report(run)

@@ -50,7 +50,7 @@ def test_times_that_clearly_vary_with_a_setting_are_refused(tmp_path, heading, l
 def test_stalls_are_read_with_their_outcomes_and_their_method(tmp_path):
     lines = "stall_ms,leader_changed,election_ms", "300,0,", "900,1,850", "700,0,timeout"
     found = read(tmp_path, *comments(PAUSES), *lines)["stalls"]
-    assert found == ([0, 1, math.inf], False, PAUSES, [300, 900, 700])
+    assert found == ([0, 1, math.inf], False, PAUSES, [300, 900, 700], {})
     assert read(tmp_path, *lines)["stalls"].method.stall_ms == UNSTATED
     for wrong in ("500,2,", ",1,850"):
         with pytest.raises(InputError, match="line 5: must have a time in stall_ms, and 0 or 1"):
@@ -79,7 +79,7 @@ def test_methods_conflict_only_in_what_both_know(first, second, conflict):
 def test_a_file_is_read_with_the_column_and_the_given_unit_of_its_baseline(tmp_path):
     lines = "a,b", "30,1.5", "70,2.5"
     before = read(tmp_path, *lines, column="b", unit_ms=1e3)[""]
-    assert before[::2] == ([1500, 2500], Method(column="b", unit="s", is_unit_given=True))
+    assert before[:3:2] == ([1500, 2500], Method(column="b", unit="s", is_unit_given=True))
     assert read(tmp_path, *lines, earlier=[before.method])[""] == before
     assert read(tmp_path, *lines, earlier=[Method(column="a", unit="s")])[""].times_ms == [30, 70]
     assert read(tmp_path, *lines, earlier=[before.method], column="a")[""].times_ms == [3e4, 7e4]

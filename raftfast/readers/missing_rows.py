@@ -62,7 +62,9 @@ def check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
         if tally and 0 < (lacking := int(tally[1] or tally[2]) - failures) <= 2 * len(rows):
             has_total = any(str(len(rows) + lacking) in re.findall(r"[\d.]*\d", x) for x in texts)
             problem = f"{show(text, 40)} may count failed elections, but the times show {failures}"
-            table.doubt(f"{problem}; {_REMEDY}", has_total or _lacks_runs(rows))
+            # A JSON field that is only named "failed" can count nothing but the runs beside it.
+            is_plain = text in table.fields and text.lower().startswith("failed:")
+            table.doubt(f"{problem}; {_REMEDY}", is_plain or has_total or _lacks_runs(rows))
             return
     messages = [text for text in texts if _NO_LEADER.search(text)]
     below = [*table.left_out["comment"][len(table.comments) :], *table.left_out["note"]]

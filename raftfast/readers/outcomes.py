@@ -174,11 +174,10 @@ def _documented_marks(heading: str, values: set[str]) -> set[str]:
     if _EXIT_CODE.fullmatch(topic):
         http_ok = {"200"} if topic.startswith("err") else set()
         return {x for x in filled - false - http_ok if not _SUCCESS.fullmatch(x)}
-    if is_flag and (FAILURE.fullmatch(topic) or _SUCCESS.fullmatch(topic)):
-        return false if _SUCCESS.fullmatch(topic) else filled - false
     # A count of 1 in every row is the number of faults that were injected.
-    if is_flag and topic in ("failures", "fails") and filled - false != values:
-        return filled - false
+    is_count = topic in ("failures", "fails") and filled - false != values
+    if is_flag and (is_count or FAILURE.fullmatch(topic) or _SUCCESS.fullmatch(topic)):
+        return false if _SUCCESS.fullmatch(topic) else filled - false
     # A column "failure" that is never empty names the fault that was injected.
     if _ERROR.fullmatch(topic) or (
         FAILURE.fullmatch(topic) and (filled != values or all(map(_is_failure, filled)))

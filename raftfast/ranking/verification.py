@@ -33,6 +33,8 @@ _EVENTS, _EVENTS_OF_CODE = 4e7, 4e6
 """The budget of a strategy's audit, in all environments together. Python code is slower."""
 _CLUSTERS = 6
 """A crash can reset a drift, so each audited crash needs a cluster of its own."""
+_EARLY_CRASHES = 3
+"""Each further cluster gets one more, because a strategy may elect its leaders in a cycle."""
 _CHANCE = 2e-4
 """A result contradicts the ranking if it is less likely than this. A suite makes 21 such tests."""
 _TIME_SLACK, _RATE_SLACK = 1.1, 1.5
@@ -162,14 +164,17 @@ def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: floa
     rows = episodes(c.FAULT_CRASH, np.zeros(_CLUSTERS))
     for trial, phase in enumerate(np.random.default_rng(scenario.seed).random(_CLUSTERS)):
         while True:
-            row = rows[trial].copy()
-            row[c.EPISODE_QUIET] = ns(each_ms + phase * timeout_ms)
+            # A few early crashes replace the random first leader by one that the strategy elects.
+            crashes = episodes(c.FAULT_CRASH, np.zeros(_EARLY_CRASHES + trial + 1))
+            crashes[:, c.EPISODE_QUIET] = ns((1 + phase) * timeout_ms)
+            crashes[-1, c.EPISODE_QUIET] += ns(each_ms)
+            worker.build()  # A driver leaves the time limit of its ensemble at the end of its run.
             driver = engine.load().LongRun(worker.ensemble, ns(timeout_ms), 0)
-            driver.run(scenario.seed, trial, row.data, 1)
+            driver.run(scenario.seed, trial, crashes.reshape(-1).data, len(crashes))
             if worker.ensemble.status == c.STATUS_RUNNING:
                 break
             worker.grow(trial)
-        rows[trial] = row
+        rows[trial] = crashes[-1]
     times_ms = rows[:, c.EPISODE_FAILOVER] / NS_PER_MS
     times_ms[times_ms <= 0] = math.inf
     slack = _TIME_SLACK * fit.saved_scale / fit.scale

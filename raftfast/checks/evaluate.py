@@ -427,9 +427,6 @@ class _Evaluation(ABC):
         evidence = ThresholdEvidence(
             difference.difference, ends or difference.ci95, low, high, unmoved
         )
-        if Metric.of(metric).like_election.quantile and high == 0 < (difference.difference or 0):
-            # Widening overshoots if the interval spans a gap between fast and slow elections.
-            evidence = replace(evidence, p_above=difference.p)
         includes_zero = (threshold.low or 0) <= 0 <= (threshold.high or 0)
         allows_no_change = threshold.of != "value" and includes_zero
         reference, value = self._values(metric, difference)

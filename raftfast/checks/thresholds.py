@@ -333,7 +333,7 @@ class ThresholdEvidence:
 
     The estimate is either a metric's value or its change from the baseline. Unknown numbers are
     None. If `exact` is True, the estimate has no uncertainty, and both ends of the interval equal
-    it. `p_above` is the two-sided p-value of an estimate above the upper bound, if it is known.
+    it.
     """
 
     estimate: float | None
@@ -341,7 +341,6 @@ class ThresholdEvidence:
     low: float | None
     high: float | None
     exact: bool = False
-    p_above: float = 1.0
 
 
 def interval_factor(comparisons: int) -> float:
@@ -358,8 +357,6 @@ def status_of(evidence: ThresholdEvidence, factor: float) -> str:
     is_above_least = least is None or (low is not None and low >= least)
     if is_below_most and is_above_least:
         return OK
-    if evidence.p_above < 2 * NormalDist().cdf(-factor * Z):
-        return BREACHED
     if evidence.estimate is not None and not evidence.exact:
         low, high = (
             None if end is None else evidence.estimate + factor * (end - evidence.estimate)

@@ -315,11 +315,12 @@ def test_the_template_is_a_check(here: Folder) -> None:
 
 
 TIMEOUT = "election-timeout = 1000"
+OUTAGES = ["longest_outage_ms.p50", "longest_outage_ms.p99"]
 MISTAKES = {
     # docs/guides/checks-in-ci.md halves the timeout.
-    "twice the timeout": (TIMEOUT, "election-timeout = 2000", ["longest_outage_ms.p50"]),
+    "twice the timeout": (TIMEOUT, "election-timeout = 2000", OUTAGES),
     "no pre-vote": (
-        TIMEOUT, "protocol.pre_vote = 'off'", ["leader_changes.mean", "longest_outage_ms.p50"],
+        TIMEOUT, "protocol.pre_vote = 'off'", ["leader_changes.mean", *OUTAGES],
     ),
 }  # fmt: skip
 

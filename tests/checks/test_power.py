@@ -51,7 +51,7 @@ def test_five_rounds_that_are_all_slower_breach_unless_the_limit_allows_it():
 
 @pytest.mark.slow
 def test_the_defaults_guard_the_tail():
-    assert caught(longer_tail, 2000, 20) == 1
+    assert caught(longer_tail, 2000, 1000) >= 0.95
     assert caught(REGRESSIONS["none"], 5, 200) <= 0.05
 
 

@@ -6,5 +6,10 @@ from setuptools import setup
 
 sys.path.insert(0, "")
 from build_support.extensions import extensions
+from build_support.reuse import BuildOnce
 
-setup(ext_modules=extensions(), options={"build_ext": {"parallel": 2}})
+setup(
+    ext_modules=extensions(),
+    cmdclass={"build_ext": BuildOnce},
+    options={"build_ext": {"parallel": 2}},
+)

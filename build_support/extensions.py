@@ -12,6 +12,7 @@ import platform
 import subprocess
 import sys
 import sysconfig
+from pathlib import Path
 
 from Cython.Build import cythonize
 from Cython.Compiler.Errors import CompileError
@@ -19,6 +20,7 @@ from setuptools import Extension
 
 from .joining import COMPILED, JOINED, join_modules, with_real_lines
 from .modules import LANE_MODULES, MODULES, VECTOR_MODULES
+from .reuse import keep_source, source_path
 
 VECTOR_FLAGS = {
     "avx2": ["-DWIDTH=4", "-mavx2"],
@@ -71,6 +73,7 @@ DIRECTIVES = {
     # for either.
     "auto_pickle": False,
     "binding": False,
+    "emit_code_comments": False,
 }
 
 
@@ -89,25 +92,14 @@ def is_clang() -> bool:
     return "__clang__" in (predefined_macros() or "")
 
 
-def translate(name: str, modules: dict[str, str], flags: list[str]) -> Extension:
-    """Translate modules to the C source of one extension, to be compiled with the extra `flags`."""
-    common = [*FLAGS, *([] if is_clang() else GCC_FLAGS), *CHECKS]
-    begins = join_modules(name, modules, common, is_debug=DEBUG)
-    flags = [*common, *flags, *(["-DCHECKS_PLACES"] if CHECKS else [])]
-    extension = Extension(
-        f"raftfast._compiled.{name}",
-        [str(JOINED / f"{name}.py")],
-        include_dirs=[str(COMPILED)],
-        # MSVC needs no flags. Its defaults are /O2 and /fp:precise, which does not reorder
-        # floating-point operations.
-        extra_compile_args=[] if sys.platform == "win32" else flags,
-        extra_link_args=CHECKS[:1],
-    )
+def to_c(name: str, begins: dict[int, Path]) -> str:
+    """Return the C source of a joined module."""
     messages = io.StringIO()
     try:
         with contextlib.redirect_stderr(messages):
             (extension,) = cythonize(
-                extension,
+                Extension(f"raftfast._compiled.{name}", [str(JOINED / f"{name}.py")]),
+                force=True,
                 build_dir="build",
                 include_path=["build/joined"],
                 compiler_directives=DIRECTIVES,
@@ -117,10 +109,36 @@ def translate(name: str, modules: dict[str, str], flags: list[str]) -> Extension
         sys.exit(1)
     finally:
         sys.stderr.write(with_real_lines(messages.getvalue(), begins))
-    # Without a C compiler, the installation succeeds and uses the Python backend, unless
-    # RAFTFAST_REQUIRE_COMPILED is 1. Set `optional` only now, because cythonize() drops it.
-    extension.optional = not IS_REQUIRED
-    return extension
+    return Path(extension.sources[0]).read_text("utf-8")
+
+
+def translate(name: str, modules: dict[str, str], builds: dict[str, list[str]]) -> list[Extension]:
+    """Translate modules to C once, and return an extension for each name and its extra flags."""
+    common = [*FLAGS, *([] if is_clang() else GCC_FLAGS), *CHECKS]
+    begins = join_modules(name, modules, common, is_debug=DEBUG)
+    # The joined files contain the flags, a hash of the headers, and the version of Cython.
+    files = (JOINED / f"{name}.py", JOINED / f"{name}.pxd", Path(__file__))
+    inputs = [*map(Path.read_bytes, files), predefined_macros()]
+    code = None
+    made = []
+    for build, extra in builds.items():
+        source = source_path(build, inputs)
+        if not source.exists():
+            code = code or to_c(name, begins)
+            keep_source(source, code.replace(f"PyInit_{name}", f"PyInit_{build}"))
+        flags = [*common, *extra, *(["-DCHECKS_PLACES"] if CHECKS else [])]
+        extension = Extension(
+            f"raftfast._compiled.{build}",
+            [source.as_posix()],
+            include_dirs=[str(COMPILED)],
+            # MSVC needs no flags. Its defaults are /O2 and /fp:precise, which does not reorder
+            # floating-point operations.
+            extra_compile_args=[] if sys.platform == "win32" else flags,
+            extra_link_args=CHECKS[:1],
+            optional=not IS_REQUIRED,  # Without a C compiler, the Python backend is used.
+        )
+        made.append(extension)
+    return made
 
 
 def extensions() -> list[Extension]:
@@ -132,11 +150,10 @@ def extensions() -> list[Extension]:
                 "RAFTFAST_REQUIRE_COMPILED is 1, but no C compiler works; install one or set CC"
             )
         return []
-    simulator = translate("simulator", MODULES | VECTOR_MODULES, [])
+    simulator = translate("simulator", MODULES | VECTOR_MODULES, {"simulator": []})
     # Build no vector extensions on Windows, because MSVC has no vector types with operators. The
     # debug build has none either, because its checks cannot return early from a function that
     # returns a vector.
     if platform.machine() not in ("x86_64", "amd64") or sys.platform == "win32" or DEBUG:
-        return [simulator]
-    vectorised = (translate(name, LANE_MODULES, flags) for name, flags in VECTOR_FLAGS.items())
-    return [simulator, *vectorised]
+        return simulator
+    return simulator + translate("lanes", LANE_MODULES, VECTOR_FLAGS)

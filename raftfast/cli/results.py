@@ -8,14 +8,14 @@ from pathlib import Path
 import click
 
 from .._util.files import is_special, whole_file
-from .._util.wording import amount, duration
+from .._util.wording import amount, counted, duration
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Item, Lines, Listing, Table
 from ..output.reports.words import shell
 from ..sweeps.export import FORMATS as EXPORT_FORMATS, export as write_rows
 from .option_types import OUTPUT
-from .options import as_argument, examples, format_option, is_given, where_option, whole
+from .options import advise, as_argument, examples, format_option, is_given, where_option, whole
 from .output import axes_options, layout, picture_options, show
 
 _FAILURES_SHOWN = 5
@@ -143,6 +143,11 @@ def top(
             words = ["raftfast", "sweep", as_argument(results)]
             left = f"{status['left']:,} points are left, {status['failed']:,} failed"
             unfinished = [left, "To run them:", Lines(shell(words))]
+        if lacking := result.table.without_figures():
+            advise(
+                f"failover and needless elections are missing for {counted(lacking, 'point')}, "
+                "so a ranking or a condition on these figures considers only the other points"
+            )
         report = RankingReport(result, ranking, layout(result.spec), unfinished)
         if importance:
             show(ImportanceReport(report.importance, ranking.largest, unfinished), page=report)

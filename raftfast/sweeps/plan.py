@@ -199,9 +199,10 @@ class Plan:
         return None
 
     def _opened(self, point: PointProgress, parts: list[Part]) -> PointProgress:
-        # Parts after a gap, overlapping parts, and parts beyond the target are run again.
+        # Parts after a gap, overlapping parts, and parts beyond the target are run again. So is a
+        # part that completes the point, because a point is finished only when a piece arrives.
         for part in sorted(parts):
-            if part.first == point.issued and part.first + part.trials <= point.target:
+            if part.first == point.issued and part.first + part.trials < point.target:
                 point.parts.append(part)
                 point.issued += part.trials
         self.open[point.point] = point

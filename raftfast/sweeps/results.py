@@ -415,7 +415,8 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         """Return the progress of the sweep.
 
         A point is done when it has the requested number of trials. With [adaptive], it must also be
-        precise enough or have reached `max_trials`.
+        precise enough or have reached `max_trials`. With stalls, it must have been simulated
+        with them.
 
         Returns:
             A dict with the keys name, fingerprint, points, done, failed, left, trials, violations,
@@ -425,7 +426,10 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         names = ["point", "violations", *needed_columns(self.spec)]
         points, broken, *needed = self.table.columns(names)
         is_done = map(partial(has_enough, self.spec), *needed)
-        done, violations = len({*compress(points, is_done)} - {*failures}), sum(broken)
+        finished = {*compress(points, is_done)} - {*failures}
+        if self.table.added:
+            finished &= {*self._store.figures(), *self._store.stall_problems()}
+        done, violations = len(finished), sum(broken)
         trials = sum(needed[0]) + sum(self._store.trials_begun().values())
         sessions = self._store.sessions()
         elapsed = sum(session["elapsed_s"] for session in sessions)

@@ -7,9 +7,9 @@ import os
 import platform
 import time
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -27,9 +27,9 @@ from .points import Outcome, Piece
 from .reproducer import with_stored_code
 from .results import SweepResult
 from .specs.spec import Spec
-from .storage.database import BusyError
+from .storage.database import MEMORY, BusyError
 from .storage.opening import open_locked
-from .storage.store import Finished, Store, as_cell
+from .storage.store import Finished, Store, as_cell, options_meta
 
 if TYPE_CHECKING:
     from ..runs.long_run.stalls import Stalls
@@ -144,11 +144,15 @@ def sweep(
     for point in spec.strategy_points():
         warn_if_unrepeatable(spec.scenario(point))
     points = shard_of(spec.size, shard)
-    with open_locked(spec, path) as (store, spec, in_child):
-        if stalls is not None:
-            from .stall_figures import declare
+    settings = None
+    if stalls is not None:
+        from .stall_figures import settings_of
 
-            declare(store, spec, stalls, crashes_per_month)
+        settings = settings_of(spec, stalls, crashes_per_month)
+    options = options_meta(settings, samples)
+    with open_locked(spec, path, options=options) as (store, spec, in_child):
+        if settings is not None:
+            store.set_stalls(settings)
         workers = make(executor, spec, jobs, samples, scheduler, in_child)
         with closing(workers):
             session = _Sweep(spec, store, workers, points, fail_fast, progress)
@@ -156,9 +160,25 @@ def sweep(
         if (settings := store.stalls()) is not None:
             from .stall_figures import complete
 
-            complete(store, spec, settings, jobs, session.report_stalls)
+            with _resumable(
+                store, lambda: f"the stall figures of {len(store.figures()):,}", points
+            ):
+                complete(store, spec, settings, jobs, session.report_stalls)
     # The lock is released by now, so another sweep may add trials while the results are open.
     return SweepResult(store)
+
+
+@contextmanager
+def _resumable(store: Store, stored: Callable[[], str], points: range) -> Iterator[None]:
+    """Add to an interruption how many of the points are `stored`, and how to resume."""
+    try:
+        yield
+    except (KeyboardInterrupt, SchedulerLostError) as error:
+        if store.path == MEMORY:
+            raise
+        kept = f"{stored()} of {len(points):,} points are stored in {store.path}"
+        remedy = "run the same command again to resume"
+        raise type(error)("; ".join([*map(str, error.args), kept, remedy])) from None
 
 
 def check_code(spec: Spec, path: str | os.PathLike[str] | None = None) -> None:
@@ -235,7 +255,7 @@ class _Sweep:
 
     def run(self) -> None:
         """Run the missing trials. After Ctrl-C, the error message reports how much was stored."""
-        try:
+        with _resumable(self.store, lambda: f"{len(self.done):,}", self.points):
             try:
                 self._work()
             except (KeyboardInterrupt, RunError):
@@ -243,12 +263,9 @@ class _Sweep:
                 raise
             finally:
                 self._end()
-        except (KeyboardInterrupt, SchedulerLostError) as error:
-            if self.store.path == ":memory:":
-                raise
-            kept = f"{len(self.done):,} of {len(self.points):,} points are stored in "
-            kept += f"{self.store.path}; run the same command again to resume"
-            raise type(error)("; ".join([*map(str, error.args), kept])) from None
+        if left := len(self.points) - len(self.done) - len(self.failed):
+            problem = f"the sweep ended with {left:,} of {len(self.points):,} points undone"
+            raise RunError(f"{problem}; run the same command again")
 
     def _work(self) -> None:
         while True:
@@ -313,7 +330,7 @@ class _Sweep:
         if self.suspects and not self.pending:
             self._submit(self.suspects.pop())
         while not any(task.alone for task in self.pending.values()) and not self.suspects:
-            workers = self.workers.workers
+            workers = max(1, self.workers.workers)  # Dask holds tasks until a worker joins.
             if len(self.pending) >= 2 * workers or not (pieces := self.plan.take(TASK_S, workers)):
                 break
             self._submit(_Task(pieces))

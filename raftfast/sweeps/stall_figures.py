@@ -16,13 +16,13 @@ from .specs.spec import Spec
 from .storage.store import FIGURES, Store
 
 
-def declare(store: Store, spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> None:
-    """Store the stalls and crashes. Raises InputError if they are invalid or have changed."""
+def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> dict[str, Any]:
+    """Return the stalls and crashes as they are stored. Raises InputError if they are invalid."""
     check_crashes(crashes)
     if stalls == "own":
         of_scenario(spec.scenario(0))
     lengths = None if stalls == "own" else stall_event(stalls)["for_ms"]
-    store.set_stalls({"per_day": lengths and stalls[0], "for_ms": lengths, "crashes": crashes})
+    return {"per_day": lengths and stalls[0], "for_ms": lengths, "crashes": crashes}
 
 
 def complete(
@@ -37,8 +37,7 @@ def complete(
         for done, (point, figures) in enumerate(results, 1):
             if isinstance(figures, str):
                 problems.append((point, figures))
-            else:
-                store.keep_figures({point: figures})
+            store.keep_figures({point: figures})
             report(done, len(points))
     if problems:
         point, problem = min(problems)

@@ -6,7 +6,7 @@ import json
 import os
 import time
 import warnings
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from operator import itemgetter
 
@@ -26,7 +26,10 @@ _POLL_S = 0.1
 
 @contextmanager
 def open_locked(
-    spec: Spec, path: str | os.PathLike[str] | None, place: str = "now"
+    spec: Spec,
+    path: str | os.PathLike[str] | None,
+    place: str = "now",
+    options: Mapping[str, str] | None = None,
 ) -> Iterator[tuple[Store, Spec, Callable[[], None] | None]]:
     """Lock and open the results file of a sweep.
 
@@ -43,7 +46,7 @@ def open_locked(
     # Take the lock first, or two sweeps that start together could both create the file.
     lock = Lock(path)
     try:
-        store, spec = open_for(spec, path, place)
+        store, spec = open_for(spec, path, place, options)
         with store.closed_on_error():
             yield store, spec, lock.release
     finally:
@@ -51,18 +54,23 @@ def open_locked(
 
 
 def open_for(
-    spec: Spec, path: str | os.PathLike[str] | None, place: str = "now"
+    spec: Spec,
+    path: str | os.PathLike[str] | None,
+    place: str = "now",
+    options: Mapping[str, str] | None = None,
 ) -> tuple[Store, Spec]:
     """Open or create the results file of a sweep. If `path` is None, the results stay in memory.
 
     Return the store and the `Spec` to continue with. If presets have changed since the sweep began,
-    that `Spec` uses the old presets, and a `Notice` is issued.
+    that `Spec` uses the old presets, and a `Notice` is issued. A new file also gets the rows
+    `options` in `meta`.
 
     Raises InputError if the file belongs to another sweep. The message lists the differences, and
     labels the values of `spec` with `place`.
     """
     spec_json = json.dumps(spec.to_dict(), allow_nan=False)
     meta = {"spec": spec_json, "fingerprint": spec.fingerprint(), "version": VERSION}
+    meta.update(options or {})
     store = Store.create(path or MEMORY, meta, rows.header(spec.keys), spec.size)
     with store.closed_on_error():
         if store.meta()["fingerprint"] != meta["fingerprint"]:
@@ -210,7 +218,7 @@ def _copy(source: Store, store: Store) -> None:
                 store.keep_samples((number, *kept) for kept in source.samples(number))
     if (stalls := source.stalls()) is not None:
         store.set_stalls(stalls)
-        store.keep_figures(source.figures())
+        store.keep_figures({**source.stall_problems(), **source.figures()})
     done = {*store.columns(["point"])[0]}
     with store.writing():
         store.fail((p, error) for p, error in source.failures().items() if p not in done)

@@ -67,6 +67,10 @@ class PointTable:
         """The column with the names of the [[point]] tables, if any table has a name."""
         return [NAME] if any(name for name, _ in self.spec.parts.points) else []
 
+    def without_figures(self) -> int:
+        """Return the number of rows that lack the figures of the sweep's stalls."""
+        return self.columns(FIGURES[:1])[0].count(None) if self.added else 0
+
     def is_computed(self, name: str) -> bool:
         """Return whether a column is computed from the stored histograms when it is named."""
         metric = Metric.of(name)

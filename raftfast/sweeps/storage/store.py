@@ -46,7 +46,8 @@ _BLOCK = 256  # The number of rows that are read at once.
 _WRITTEN_BLOCK = 1024  # The number of rows that are written at once.
 _OBJECTS_MAX = 100  # The maximum number of schema objects to read. A results file has about ten.
 _META = ("spec", "fingerprint", "version")
-_STALLS, _FIGURES = "stalls", "figures of point "
+_STALLS, _FIGURES, _NO_FIGURES = "stalls", "figures of point ", "no figures of point "
+_SAMPLES = "keeps samples"
 _SUMS, _BEGUN = "sums of the columns", "begun trials of point "
 
 FIGURES = ("failover_ms", "failover_tail_ms", "failover_p99_ms", "needless_per_month")
@@ -342,8 +343,15 @@ class Store:
 
     def figures(self) -> dict[int, list[float]]:
         """Return each measured point's FIGURES, each followed by the ends of its interval."""
-        stored = self._json_rows(_FIGURES, _Figures)
-        return {int(point): values for point, values in stored.items() if point.isdecimal()}
+        return self._by_point(_FIGURES, _Figures)
+
+    def stall_problems(self) -> dict[int, str]:
+        """Return the reason for each point that cannot be simulated with the stalls."""
+        return self._by_point(_NO_FIGURES, str)
+
+    def _by_point(self, prefix: str, kind: Any) -> dict[int, Any]:
+        stored = self._json_rows(prefix, kind)
+        return {int(point): value for point, value in stored.items() if point.isdecimal()}
 
     def _json_rows(self, prefix: str, kind: Any) -> dict[str, Any]:
         """Return the values in `meta` whose keys have a prefix, by the rest of the key."""
@@ -513,7 +521,8 @@ class Store:
         return list(self._select(query, (_Count, _Count, bytes), point))
 
     def has_samples(self) -> bool:
-        return any(self._select("SELECT point FROM sample LIMIT 1", (_Count,)))
+        stored = self._select("SELECT point FROM sample LIMIT 1", (_Count,))
+        return any(stored) or bool(self._json_rows(_SAMPLES, bool))
 
     def sessions(self) -> list[dict[str, Any]]:
         query = f"SELECT {', '.join(sql_schema.SESSION)} FROM session ORDER BY id"
@@ -582,15 +591,15 @@ class Store:
 
     def begun_trials(self) -> dict[int, Begun]:
         """Return the trials that an interruption left in the middle of a block, by point."""
-        stored = self._json_rows(_BEGUN, Begun)
-        return {int(point): begun for point, begun in stored.items() if point.isdecimal()}
+        return self._by_point(_BEGUN, Begun)
 
     def keep_begun(self, trials: Mapping[int, Begun]) -> None:
         for point, begun in trials.items():
             self._set_meta(f"{_BEGUN}{point}", msgspec.json.encode(begun).decode())
 
     def drop_trials(self, point: int) -> None:
-        """Delete a point's parts and samples. Its row stays until the point is finished again."""
+        """Delete a point's parts, samples and figures. Its row stays until it is finished again."""
+        self._db.execute("DELETE FROM meta WHERE key = ?", (f"{_FIGURES}{point}",))
         for table in ("part", "sample"):
             self._db.execute(f"DELETE FROM {table} WHERE point = ?", (point,))
 
@@ -617,13 +626,16 @@ class Store:
             problem = "has figures for other stalls or crashes; give another file with -o"
             raise InputError(problem, source=self.path)
         with self.writing():
+            if self.stalls() != stalls:
+                self._db.execute("DELETE FROM meta WHERE key GLOB ?", (f"{_NO_FIGURES}*",))
             self._set_meta(_STALLS, json.dumps(stalls))
 
-    def keep_figures(self, figures: Mapping[int, Sequence[float]]) -> None:
-        """Store the FIGURES of some points, as `figures` returns them."""
+    def keep_figures(self, figures: Mapping[int, Sequence[float] | str]) -> None:
+        """Store the FIGURES of some points, or the reason why a point has none."""
         with self.writing():
             for point, values in figures.items():
-                self._set_meta(f"{_FIGURES}{point}", json.dumps(values))
+                prefix = _NO_FIGURES if isinstance(values, str) else _FIGURES
+                self._set_meta(f"{prefix}{point}", json.dumps(values))
 
     def _set_meta(self, key: str, value: str) -> None:
         row = (key, value, text_checksum(key, value))
@@ -705,6 +717,11 @@ class Store:
             raise database.to_raftfast_error(error, self.path) from None
         except UnicodeDecodeError as error:
             raise self._damaged(str(error)) from None
+
+
+def options_meta(stalls: Mapping[str, Any] | None, samples: bool) -> dict[str, str]:
+    """Return the rows of `meta` with which a new file remembers the options of its sweep."""
+    return {key: json.dumps(x) for key, x in ((_STALLS, stalls), (_SAMPLES, samples)) if x}
 
 
 def as_cell(value: Any) -> Any:

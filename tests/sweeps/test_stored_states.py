@@ -1,0 +1,139 @@
+"""A sweep finishes from every state that it can store, as if it had never been killed.
+
+The results file is copied after each commit, and each copy is resumed. Some resumed sweeps are
+copied in turn, because parts that two sessions have left can meet in ways that one session cannot
+produce. Seeds decide the sizes of tasks and the order in which they arrive, so no clock matters.
+"""
+
+import random
+import sqlite3
+from concurrent.futures import wait
+from contextlib import closing, contextmanager
+
+import pytest
+
+import raftfast
+from raftfast import RunError, SweepResult
+from raftfast.statistics.columns import BLOCK
+from raftfast.sweeps import executors, plan, runner
+from raftfast.sweeps.storage.store import Store
+
+from ..support.command import raftfast as command
+from ..support.examples import seeds
+
+pytestmark = pytest.mark.usefixtures("both", "rough_rates")
+
+LONG = {
+    "trials": 3 * BLOCK + 5,
+    "base": {"cluster": {"nodes": 3}},
+    "sweep": {"network.latency_ms": [1, 2]},
+}
+SHORT = {"trials": 20, "base": {"preset": "paper"}, "sweep": {"network.latency_ms": [1, 2, 3, 4]}}
+ADAPTIVE = {"metric": "election_ms.mean", "precision": 0.0001, "max_trials": 5 * BLOCK}
+SAMPLE = {"points": 7, "keys": {"network.latency_ms": {"low": 1, "high": 9}}}
+STALLS = {"stalls": (1.0, (50, 400))}
+KINDS = {
+    "long points": (LONG, {}),
+    "short points": (SHORT, {"samples": True}),
+    "sampled": ({"trials": 20, "sample": SAMPLE}, {}),
+    "adaptive": ({**LONG, "trials": BLOCK + 5, "adaptive": ADAPTIVE}, {}),
+    "samples": (LONG, {"samples": True, "shard": (1, 2)}),
+    "shard": (SHORT, {"shard": (2, 2)}),
+    "stalls": (SHORT, STALLS),
+}
+
+
+def stored_states(spec, path, options, rng):
+    """Run a sweep, and return the different files that its commits have left."""
+    states = {}
+    writing, take = Store.writing, plan.Plan.take
+
+    @contextmanager
+    def copying(store, *arguments):
+        with writing(store, *arguments):
+            yield
+        if (key := repr(contents(path))) not in states:
+            states[key] = path.with_stem(f"{path.stem}-{len(states)}")
+            with closing(sqlite3.connect(states[key])) as copy:
+                store._db.backup(copy)
+
+    def one_at_random(futures, **_):
+        wait(futures)
+        return [rng.choice([*futures])], []
+
+    def take_some(self, seconds, workers):
+        self.rate = BLOCK  # Each piece then has one block.
+        patch.setattr(plan, "PIECES_MAX", rng.choice([1, 1, 2]))
+        return take(self, seconds, workers)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Store, "writing", copying)
+        patch.setattr(runner, "wait", one_at_random)
+        patch.setattr(runner, "_COMMIT_S", -1)
+        patch.setattr(executors, "OVERDUE_S", float("inf"))
+        patch.setattr(plan.Plan, "take", take_some)
+        jobs = 1 if "stalls" in options else 2
+        raftfast.sweep(spec, path, executor="threads", jobs=jobs, **options).close()
+    return [*states.values()]
+
+
+def contents(path):
+    queries = (
+        "SELECT * FROM result",
+        "SELECT point, record, blocks FROM distribution",
+        "SELECT point, first, trials FROM part",
+        "SELECT * FROM sample",
+        "SELECT * FROM failure",
+        "SELECT * FROM meta",
+    )
+    with closing(sqlite3.connect(path)) as db:
+        return [sorted(db.execute(query)) for query in queries]
+
+
+@pytest.mark.parametrize(
+    "kind", [x if x == "short points" else pytest.param(x, marks=pytest.mark.slow) for x in KINDS]
+)
+@pytest.mark.parametrize("seed", seeds(2))
+def test_every_stored_state_is_resumed_to_the_same_results(tmp_path, kind, seed):
+    spec, options = KINDS[kind]
+    raftfast.sweep(spec, tmp_path / "undisturbed.db", jobs=1, **options).close()
+    expected = contents(tmp_path / "undisturbed.db")
+    rng, seen = random.Random(seed), set()
+    waiting = stored_states(spec, tmp_path / "state.db", options, rng)
+    assert len(waiting) > 1
+    for state in waiting:
+        if (key := repr(contents(state))) not in seen:
+            seen.add(key)
+            later = stored_states(spec, state, options, rng)
+            waiting += later if state.stem.count("-") == 1 else []
+            assert contents(state) == expected, state.name
+
+
+def test_a_file_alone_knows_what_is_left_to_do(tmp_path):
+    options = {**STALLS, "samples": True}
+    *states, whole = stored_states(SHORT, tmp_path / "state.db", options, random.Random(0))
+    for state in states:
+        with SweepResult.open(state) as result:
+            figures = [row["failover_ms"] for row in result.rows(["failover_ms"])]
+            assert result.status()["left"] == 4 - sum(x is not None for x in figures) > 0
+    for form in ("table", "json"):
+        top = command("top", str(states[-2]), "--by", "failover_ms", "--format", form)
+        assert "missing for 2 points" in top.stderr
+    assert command("top", str(whole)).stderr == ""
+    assert command("sweep", str(states[0])).returncode == 0
+    assert contents(states[0]) == contents(whole)
+
+
+def test_interrupted_stalls_say_how_to_resume(tmp_path):
+    def interrupt(progress):
+        if progress.stalled == (1, 4):
+            raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt, match=r"figures of 1 of 4 points .* to resume"):
+        raftfast.sweep(SHORT, tmp_path / "a.db", progress=interrupt, **STALLS)
+
+
+def test_a_sweep_that_leaves_points_undone_fails(monkeypatch):
+    monkeypatch.setattr(plan.Plan, "take", lambda *_: [])
+    with pytest.raises(RunError, match="4 of 4 points undone"):
+        raftfast.sweep(SHORT, executor="threads")

@@ -138,7 +138,7 @@ def sweep(
         spec = Spec.from_dict(spec) if isinstance(spec, Mapping) else Spec.load(spec)
     if strategy is not None:
         spec = spec.with_strategy(strategy)
-    spec.validate()
+    spec.validate_to_start()
     spec = with_stored_code(spec, path)
     check_code(spec, path)
     for point in spec.strategy_points():

@@ -9,6 +9,7 @@ import gzip
 import json
 import os
 import sqlite3
+import sys
 from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
@@ -138,7 +139,7 @@ def test_stalls_and_the_files_of_measure_open(here, release):
     }.items():
         done = run(*line.split(), cwd=here)
         assert done.returncode == 0 and expected in done.stdout, (line, done)
-    assert System.load("system.toml", {}).leads
+    assert System.load("system.toml", {"binary": sys.executable}).leads
 
 
 def known_rows(result: SweepResult) -> list[dict[str, Any]]:

@@ -23,6 +23,6 @@ jobs:
         with:
           python-version: "3.12"
       - run: pip install -e '.[test]'
-      - run: pytest
+      - run: pytest --slow
       - run: python -m tests.support.shortcuts election 100000 "$RAFTFAST_TEST_SEED"
       - run: python -m tests.support.shortcuts running_cluster 20000 "$RAFTFAST_TEST_SEED"

@@ -1,0 +1,19 @@
+"""Run the README's examples in an empty folder, with the raftfast that is on the PATH."""
+
+import re
+import subprocess
+import tempfile
+from pathlib import Path
+
+text = (Path(__file__).parents[1] / "README.md").read_text(encoding="utf-8").replace("\\\n", "")
+# An example is a line of a code block, or inline code.
+EXAMPLE = re.compile(r"^(?:\$ )?(raftfast \w+ .*?--.*)$|`(raftfast [^`\n]*--[^`\n]*)`", re.M)
+examples = [line or inline for line, inline in EXAMPLE.findall(text)]
+
+with tempfile.TemporaryDirectory() as folder:
+    for example in examples:
+        if "binary=./old,./new" not in example:  # The README says that it needs two builds.
+            print("$", example, flush=True)
+            subprocess.run(example, shell=True, check=True, cwd=folder, stdout=subprocess.DEVNULL)
+    for plot in re.findall(r"--plot (\S+)", text):
+        assert "<svg" in Path(folder, plot).read_text(encoding="utf-8"), plot

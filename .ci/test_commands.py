@@ -22,7 +22,7 @@ init --check
 check --save old.json
 check --against old.json --save new.json
 history old.json new.json
-trace --preset paper
+trace --preset paper --trial 3
 live --for 500ms
 tune --demo
 measure fake.toml -n 2

@@ -150,11 +150,13 @@ def rank(
     *,
     per: Sequence[str] = (),
     frontier: str | None = None,
+    groups_max: int | None = None,
 ) -> Ranking:
     """Rank the points of a sweep by a column, as `raftfast top` does with the same options.
 
     `count` applies to each group. By default, it is the whole frontier, one if only `per` is set,
-    and otherwise ten. `more` are further columns to display.
+    and otherwise ten. `more` are further columns to display. With `groups_max`, only the groups
+    that `spread` selects get their rows and rivals.
     """
     lasting = result.spec.scenario(0).stop.lasting_ms is not None
     by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
@@ -190,18 +192,19 @@ def rank(
                     if has_limits
                     else best_bins(bins, own, values, largest)
                 )
-        chosen = [group.points for group in groups]
+        filled = spread(groups, groups_max or len(groups))
+        chosen = [group.points for group in filled]
         if frontier is not None:
             chosen = _frontiers(result, chosen, (by, largest), frontier)
         elif per:
-            _count_rivals(result, groups, by)
+            _count_rivals(result, filled, by)
         count = count or (_ROWS_MAX if frontier else 1 if per else _COUNT)
         rows = {
             row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
             for row in result.rows_of([x for points in chosen for x in points[:count]], derived)
         }
         left_out = len(result.without_election(by))
-    for group, points in zip(groups, chosen, strict=True):
+    for group, points in zip(filled, chosen, strict=True):
         group.rows = [rows[point] for point in points[:count]]
     keys = [
         key
@@ -218,6 +221,13 @@ def rank(
     )  # fmt: skip
 
 
+def spread(groups: Sequence[Group], most: int) -> Sequence[Group]:
+    """Return at most `most` groups at equal distances, with the first and the last."""
+    if len(groups) <= most:
+        return groups
+    return [groups[i * (len(groups) - 1) // (most - 1)] for i in range(most)]
+
+
 def _trials_needed(result: SweepResult, where: Sequence[str]) -> int:
     """With fewer trials, even a point without any slow trial may be above a limit on their
     share."""
@@ -229,10 +239,11 @@ def _trials_needed(result: SweepResult, where: Sequence[str]) -> int:
 
 def _edges(result: SweepResult, groups: Sequence[Group], keys: Sequence[str]) -> dict[str, str]:
     edges = {}
+    places = result["point"].searchsorted([group.points[0] for group in groups if group.points])
     for key in keys:
-        best = [group.rows[0][key] for group in groups if group.rows]
+        (values,) = result.table.columns([key])
+        best = [values[place] for place in places]
         if all(type(x) in (int, float) for x in best):
-            (values,) = result.table.columns([key])
             tried = [] if result.table.numbers(key) is None else sorted({*values} - {None})
             if len(tried) > 2 and (tried[0] in best or tried[-1] in best):
                 edges[key] = "smallest" if tried[0] in best else "largest"

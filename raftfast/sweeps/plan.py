@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -11,9 +12,10 @@ from ..statistics.columns import BLOCK
 from ..statistics.histograms import rows
 from ..statistics.histograms.histograms import Histograms, merge
 from .part import DIGEST_BYTES, Part
-from .points import Piece
+from .points import Piece, Wholes, Work
 from .reproducer import Reproducer
 from .specs.spec import Spec, has_enough, needed_columns
+from .storage.batch import HAS_BATCHES
 from .storage.store import Store
 
 POINT_S = 1e-4
@@ -125,8 +127,10 @@ class Plan:
         self.rate = _FIRST_RATE
         self.open: dict[int, PointProgress] = {}
         self.already_done: list[int] = []
-        self._next = iter(points)
-        self._unopened = len(points)
+        self._unopened = points
+        # Use the file's key order, which may differ from the sweep's.
+        names = store.header()
+        self.keys = names[1 : names.index("trials")]
         self.done: set[int] = set()
         # The trial counts of finished points that need more trials.
         self._trials: dict[int, int] = {}
@@ -146,15 +150,22 @@ class Plan:
         self._unopened_trials = (len(points) - len(begun)) * spec.trials
         self._unopened_trials += sum(map(self._lacking, begun))
         self._waiting: deque[PointProgress] = deque()
+        touched = {*columns[0], *self._begun, *self._interrupted, *store.failures()}
+        self._touched = [*sorted(x for x in touched if x in points), spec.size]
 
-    def take(self, seconds: float, workers: int) -> list[Piece]:
+    def take(self, seconds: float, workers: int) -> Work:
         """Return pieces that keep a worker busy for about `seconds`, or [] if no work is left.
 
         Towards the end, tasks get smaller, so that all workers finish at about the same time.
         """
-        left = self._unopened * (POINT_S + self.spec.trials / self.rate)
+        point_s = POINT_S + self.spec.trials / self.rate
+        left = len(self._unopened) * point_s
         left += sum(point.target - point.issued for point in self._waiting) / self.rate
         seconds = max(_LEAST_S, min(seconds, left / (_ROUNDS * workers)))
+        points = self._unopened[: min(PIECES_MAX, int(seconds / point_s) + 1)]
+        if points and point_s < _WHOLE_S and self._can_batch(points):
+            self._unopened = self._unopened[len(points) :]
+            return Wholes(points, self.keys)
         pieces: list[Piece] = []
         while seconds > 0 and len(pieces) < PIECES_MAX:
             point = self._waiting.popleft() if self._waiting else self._open_next()
@@ -166,6 +177,23 @@ class Plan:
             if point.issued < point.target:
                 self._waiting.appendleft(point)
         return pieces
+
+    def _can_batch(self, points: Sequence[int]) -> bool:
+        """A worker can finish points if they have one stage, and nothing of them is stored."""
+        if not HAS_BATCHES or self._waiting or self.spec.adaptive is not None:
+            return False
+        return self._touched[bisect_left(self._touched, points[0])] > points[-1]
+
+    def as_pieces(self, points: Sequence[int]) -> list[Piece]:
+        """Follow some points of `Wholes` one by one, because their task did not finish them."""
+        trials = self.spec.trials
+        self.open |= {point: PointProgress(point, trials, issued=trials) for point in points}
+        self._unopened_trials -= len(points) * trials
+        return [Piece(point, 0, trials) for point in points]
+
+    def close_wholes(self, trials: int, elapsed_s: float) -> None:
+        self._unopened_trials -= trials
+        self.update_rate(trials, elapsed_s)
 
     def _cut(self, point: PointProgress, seconds: float) -> Piece:
         """Cut the next piece off a point. The piece ends at a block boundary or at the last trial.
@@ -181,8 +209,8 @@ class Plan:
         return Piece(point.point, first, point.issued - first, self._interrupted.get(point.point))
 
     def _open_next(self) -> PointProgress | None:
-        for index in self._next:
-            self._unopened -= 1
+        while self._unopened:
+            index, self._unopened = self._unopened[0], self._unopened[1:]
             if index in self.done:
                 self.already_done.append(index)
                 continue

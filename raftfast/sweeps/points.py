@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -29,6 +29,8 @@ from ..version import VERSION
 from .part import Begun, Part
 from .point_rows import Rows, rows_of
 from .specs.spec import Spec
+from .storage.batch import HAS_BATCHES, Batch, encode
+from .storage.store import as_cell
 
 OVERDUE_S = 2.0
 """The time in seconds after which a task returns early, so that its finished pieces can be
@@ -52,6 +54,17 @@ class Piece(NamedTuple):
     begun: Begun | None = None
 
 
+@dataclass(frozen=True)
+class Wholes:
+    """Points whose trials one worker runs and returns as a `Batch`, with columns for `keys`."""
+
+    points: Sequence[int]
+    keys: Sequence[str]
+
+
+Work = Sequence[Piece] | Wholes
+
+
 @dataclass
 class Outcome:
     """The results of a task's pieces, in any order.
@@ -65,6 +78,7 @@ class Outcome:
         samples: Tuples of (point, first, count, compressed samples), if the sweep keeps samples.
         failures: The pieces that failed, each with its error message.
         begun: For each point, the trials of a block that `Runner.stop` interrupted.
+        batch: The finished points of `Wholes`, which are then not among the parts and rows.
     """
 
     parts: list[Part] = field(default_factory=list)
@@ -72,19 +86,11 @@ class Outcome:
     samples: list[tuple[int, int, int, bytes]] = field(default_factory=list)
     failures: list[tuple[Piece, str]] = field(default_factory=list)
     begun: dict[int, Begun] = field(default_factory=dict)
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        # Plain tuples are pickled several times as fast as named tuples.
-        others = self.rows, self.samples, self.failures, self.begun
-        return _unpickled, ([*map(tuple, self.parts)], *others)
+    batch: Batch | None = None
 
     def fail(self, piece: Piece, error: Exception) -> None:
         problem = "out of memory" if isinstance(error, MemoryError) else str(error)
         self.failures.append((piece, problem))
-
-
-def _unpickled(parts: Sequence[Sequence[Any]], *others: Any) -> Outcome:
-    return Outcome([*map(Part._make, parts)], *others)
 
 
 class _Counted(NamedTuple):
@@ -121,12 +127,14 @@ class Runner:
         worker = self._worker
         return self._trials + (0.0 if worker is None else worker.trials_done())
 
-    def run(self, pieces: Sequence[Piece], overdue_s: float = math.inf) -> Outcome:
+    def run(self, pieces: Work, overdue_s: float = math.inf) -> Outcome:
         """Run the pieces of a task.
 
         The remaining pieces are left out of the outcome once `stop` is called or the task has run
         for `overdue_s` seconds.
         """
+        if isinstance(pieces, Wholes):
+            return self._run_wholes(pieces, overdue_s)
         outcome = Outcome()
         block: list[_Counted] = []
         collector = Collector(_BLOCK_BINS)
@@ -142,6 +150,23 @@ class Runner:
         if block:
             _summarise(block, collector.block(), outcome)
         self._worker, self._trials = None, 0
+        return outcome
+
+    def _run_wholes(self, work: Wholes, overdue_s: float) -> Outcome:
+        trials = self.spec.trials
+        outcome = self.run([Piece(point, 0, trials) for point in work.points], overdue_s)
+        # `stop` may have cut the last point short.
+        if HAS_BATCHES and outcome.parts and outcome.parts[-1].trials == trials:
+            order = np.argsort([part.point for part in outcome.parts]).tolist()
+            wholes = [outcome.parts[i] for i in order]
+            points = [whole.point for whole in wholes]
+            values = self.spec.swept_values(points, as_cell)
+            counts = [row for rows in outcome.rows for row in rows.counts]
+            swept = zip(points, *(values[key] for key in work.keys), strict=True)
+            heads = [cells + counts[i] for cells, i in zip(swept, order, strict=True)]
+            statistics = np.concatenate([rows.statistics for rows in outcome.rows])[order]
+            outcome.batch = encode(work.keys, heads, statistics, wholes)
+            outcome.parts, outcome.rows = [], []
         return outcome
 
     def _count_all(self, pieces: Sequence[Piece], outcome: Outcome) -> Iterator[_Counted]:

@@ -23,10 +23,11 @@ from .executors import Executor, SchedulerLostError, make
 from .part import Begun, Part
 from .plan import Plan, join
 from .point_rows import rows_of
-from .points import Outcome, Piece
+from .points import Outcome, Piece, Wholes, Work
 from .reproducer import with_stored_code
 from .results import SweepResult
 from .specs.spec import Spec
+from .storage.batch import Batch
 from .storage.database import MEMORY, BusyError
 from .storage.opening import open_locked
 from .storage.store import Finished, Store, as_cell, options_meta
@@ -116,7 +117,7 @@ def sweep(
         strategy: The strategy for all points, as for `run`. The results file records a hash of its
             source, and the sweep can only be resumed with the same source.
         stalls: Leader stalls, as for `compare`. Each point then also gets the columns failover_ms,
-            failover_tail_ms, failover_p99_ms and needless_per_month, which this machine computes
+            failover_tail_ms, failover_p99_ms and needless_per_month, which the workers compute
             after the trials. A resumed sweep keeps its stalls.
         crashes_per_month: The number of leader crashes per month, for `stalls`.
 
@@ -157,13 +158,13 @@ def sweep(
         with closing(workers):
             session = _Sweep(spec, store, workers, points, fail_fast, progress)
             session.run()
-        if (settings := store.stalls()) is not None:
-            from .stall_figures import complete
+            if (settings := store.stalls()) is not None:
+                from .stall_figures import complete
 
-            with _resumable(
-                store, lambda: f"the stall figures of {len(store.figures()):,}", points
-            ):
-                complete(store, spec, settings, jobs, session.report_stalls)
+                with _resumable(
+                    store, lambda: f"the stall figures of {len(store.figures()):,}", points
+                ):
+                    complete(store, settings, workers, session.report_stalls)
     # The lock is released by now, so another sweep may add trials while the results are open.
     return SweepResult(store)
 
@@ -210,7 +211,7 @@ _Whole = tuple[Part, Sequence[Any], Floats]
 
 @dataclass
 class _Task:
-    pieces: list[Piece]
+    pieces: Work
     attempts: int = 1
     alone: bool = False
 
@@ -239,9 +240,7 @@ class _Sweep:
 
     def __post_init__(self) -> None:
         self.plan = Plan(self.spec, self.points, self.store)
-        # Use the file's key order, which may differ from the sweep's.
-        names = self.store.header()
-        self.keys = names[1 : names.index("trials")]
+        self.batches: list[Batch] = []
         self.pending: dict[Future[Outcome], _Task] = {}
         self.suspects: list[_Task] = []
         self.unsaved = _Unsaved()
@@ -347,20 +346,36 @@ class _Sweep:
                 raise
             self._retry(task)
             return
+        pieces = self._take_batch(task.pieces, outcome)
         self._take(outcome)
         parts = outcome.parts
         trials = sum(x.trials for x in parts)
-        if trials < sum(x.trials for x in task.pieces):
-            self._submit_rest(task, outcome)
+        if trials < sum(x.trials for x in pieces):
+            self._submit_rest(task, pieces, outcome)
         self.plan.update_rate(trials, sum(x.elapsed_s for x in parts))
 
-    def _submit_rest(self, task: _Task, outcome: Outcome) -> None:
+    def _take_batch(self, work: Work, outcome: Outcome) -> Sequence[Piece]:
+        """Record the batch of a task, if it has one, and return the task's other pieces."""
+        if not isinstance(work, Wholes):
+            return work
+        finished: set[int] = set()
+        if (batch := outcome.batch) is not None:
+            finished, trials = {*batch.points}, len(batch.points) * self.spec.trials
+            self.unsaved.samples += [x for x in outcome.samples if x[0] in finished]
+            self.batches.append(batch)
+            self.done |= finished
+            self.finished += len(finished)
+            self.trials += trials
+            self.plan.close_wholes(trials, batch.elapsed_s)
+        return self.plan.as_pieces(sorted({*work.points} - finished))
+
+    def _submit_rest(self, task: _Task, pieces: Sequence[Piece], outcome: Outcome) -> None:
         """A worker returns only some pieces if it was asked to stop or its task is overdue."""
         received = {part[:2]: part.trials for part in outcome.parts}
         received |= {piece[:2]: piece.trials for piece, _ in outcome.failures}
         left = [
             piece._replace(first=piece.first + done, trials=piece.trials - done)
-            for piece in task.pieces
+            for piece in pieces
             if (done := received.get(piece[:2], 0)) < piece.trials
         ]
         for half in filter(None, (left[::2], left[1::2])):
@@ -368,6 +383,7 @@ class _Sweep:
 
     def _retry(self, task: _Task) -> None:
         """Resubmit a task whose worker died. After ATTEMPTS_MAX attempts, run each piece alone."""
+        task.pieces = self._take_batch(task.pieces, Outcome())
         if task.alone:
             if task.attempts < 2:
                 self.suspects.append(_Task(task.pieces, task.attempts + 1, alone=True))
@@ -425,7 +441,7 @@ class _Sweep:
     def _finish(self, points: Sequence[_Whole]) -> None:
         """Queue the points that have all their trials for the next commit."""
         values = self.spec.swept_values([whole.point for whole, *_ in points], as_cell)
-        swept = zip(*(values[key] for key in self.keys), strict=True)
+        swept = zip(*(values[key] for key in self.plan.keys), strict=True)
         for (whole, counts, statistics), cells in zip(points, swept, strict=True):
             index = whole.point
             self.unsaved.finished[index] = Finished([index, *cells, *counts], statistics, whole)
@@ -455,6 +471,9 @@ class _Sweep:
             self.store.record_session(elapsed, self.finished, self.trials, self.facts)
         self.unsaved = _Unsaved()
         self.plan.already_done.clear()
+        while self.batches:  # They come last, so that a finished point never lacks its samples.
+            self.store.add(self.batches[0], _LOCK_TIMEOUT_S)
+            del self.batches[0]
         self.saved = time.monotonic()
         if self.saved - self.folded > _CHECKPOINT_S:
             self.store.checkpoint()
@@ -468,7 +487,7 @@ class _Sweep:
                 return self._save()
             except BusyError as error:
                 if time.monotonic() > until:
-                    lost = len(self.unsaved.finished)
+                    lost = len(self.unsaved.finished) + sum(len(x.points) for x in self.batches)
                     problem = f"{error}, and {lost:,} finished points could not be stored"
                     raise RunError(f"{problem}; run the same command again") from None
 
@@ -478,6 +497,7 @@ class _Sweep:
         done, _ = wait(self.pending, timeout=_SHUTDOWN_S)
         for future in done:
             if not future.cancelled() and future.exception() is None:
+                self._take_batch(self.pending[future].pieces, future.result())
                 self._take(future.result())
 
 

@@ -8,10 +8,10 @@ from functools import partial
 from typing import Any, Literal
 
 from .._util.aliases import Progress
-from .._util.processes import each_result
 from ..errors import Notice, RaftfastError
 from ..runs.long_run.stalls import Stalls, of_scenario, stall_event, with_stalls
 from ..runs.long_run.trials import LongTrials, check_crashes
+from .executors import Executor
 from .specs.spec import Spec
 from .storage.store import FIGURES, Store
 
@@ -25,15 +25,13 @@ def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> 
     return {"per_day": lengths and stalls[0], "for_ms": lengths, "crashes": crashes}
 
 
-def complete(
-    store: Store, spec: Spec, settings: dict[str, Any], jobs: int | None, report: Progress
-) -> None:
+def complete(store: Store, settings: dict[str, Any], workers: Executor, report: Progress) -> None:
     """Measure the finished points that have no figures yet, with the stored `settings`."""
     known = store.figures()
     points = [point for point in store.columns(["point"])[0] if point not in known]
     problems = []
     report(0, len(points))
-    with closing(each_result(partial(_figures, spec, settings), points, jobs)) as results:
+    with closing(workers.each_point(partial(_figures, settings), points)) as results:
         for done, (point, figures) in enumerate(results, 1):
             if isinstance(figures, str):
                 problems.append((point, figures))
@@ -45,7 +43,7 @@ def complete(
         warnings.warn(f"{what}; point {point}: {problem}", Notice, stacklevel=2)
 
 
-def _figures(spec: Spec, settings: dict[str, Any], point: int) -> list[float] | str:
+def _figures(settings: dict[str, Any], spec: Spec, point: int) -> list[float] | str:
     """Return the values of FIGURES and the ends of their intervals, or an error message."""
     stalls = settings["for_ms"] and (settings["per_day"], settings["for_ms"])
     try:

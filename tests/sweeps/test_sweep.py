@@ -186,16 +186,16 @@ def test_samples_of_some_trials_do_not_pass_for_all(tmp_path):
 
 def test_what_was_interrupted_in_a_commit_is_committed_after_all(tmp_path, monkeypatch):
     path = tmp_path / "interrupted.db"
-    finish = Store.finish
+    add = Store.add
     calls = []
 
-    def interrupted(self, points):
-        if points and not calls:
-            calls.append(len(points))
+    def interrupted(self, batch, timeout_s):
+        if not calls:
+            calls.append(len(batch.points))
             raise KeyboardInterrupt
-        finish(self, points)
+        add(self, batch, timeout_s)
 
-    monkeypatch.setattr(Store, "finish", interrupted)
+    monkeypatch.setattr(Store, "add", interrupted)
     with pytest.raises(KeyboardInterrupt):
         sweep(SPEC, path, jobs=1, executor="threads")
     assert len(contents(path)) >= calls[0]
@@ -203,7 +203,12 @@ def test_what_was_interrupted_in_a_commit_is_committed_after_all(tmp_path, monke
 
 @pytest.mark.parametrize(
     "function",
-    [_Sweep._finish, _Sweep._save, pytest.param(Store.writing.__wrapped__, marks=pytest.mark.slow)],
+    [
+        _Sweep._take_batch,
+        Store.add,
+        _Sweep._save,
+        pytest.param(Store.writing.__wrapped__, marks=pytest.mark.slow),
+    ],
 )
 def test_an_interrupt_at_any_line_leaves_every_point_whole(tmp_path, monkeypatch, function):
     monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
@@ -237,6 +242,24 @@ def test_an_interrupt_at_any_line_leaves_every_point_whole(tmp_path, monkeypatch
         sweep(spec, path, jobs=1, executor="threads").close()
         assert sorted(contents(path)) == [0, 1]
     assert interrupted > 3
+
+
+@pytest.mark.parametrize("side", ["plan", "points"])
+def test_an_sqlite_without_batches_stores_the_same(tmp_path, monkeypatch, side):
+    sweep(SPEC, tmp_path / "batches.db", executor="threads").close()
+    monkeypatch.setattr(f"raftfast.sweeps.{side}.HAS_BATCHES", False)
+    monkeypatch.delattr(Store, "add")
+    sweep(SPEC, tmp_path / "rows.db", executor="threads").close()
+    assert contents(tmp_path / "rows.db") == contents(tmp_path / "batches.db")
+
+
+@pytest.mark.slow
+def test_dask_computes_the_figures_of_stalls(monkeypatch):
+    spec = {"trials": 20, "base": {"preset": "paper"}, "sweep": {"cluster.nodes": [3, 5]}}
+    with sweep(spec, stalls=(1.0, (50, 400))) as here:
+        monkeypatch.delattr("raftfast.sweeps.stall_figures.LongTrials")
+        with sweep(spec, stalls=(1.0, (50, 400)), executor="dask", jobs=1) as there:
+            assert [*there.rows()] == [*here.rows()]
 
 
 def test_the_keys_of_a_point_may_change_places(tmp_path):

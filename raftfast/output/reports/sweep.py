@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from ..._util.wording import amount
 from ...comparisons.bins import is_sampled
-from ...comparisons.ranking import ENVIRONMENT, Ranking, rank
+from ...comparisons.ranking import ENVIRONMENT, Ranking, rank, spread
 from ...errors import InputError
 from . import importance
 from .document import Document, Item, Lines, Topic
@@ -67,26 +67,37 @@ class SweepReport(RankingReport):
 
     @cached_property
     def _environments(self) -> Ranking | None:
-        """The best setting for each environment, if both vary independently."""
+        """The environments, with rows for as many as a terminal shows."""
+        return self._ranked_environments(_ENVIRONMENTS_MAX)
+
+    @cached_property
+    def _all_environments(self) -> Ranking | None:
+        return self._ranked_environments(None)
+
+    def _ranked_environments(self, most: int | None) -> Ranking | None:
+        """Return the best setting for each environment, if both vary independently."""
         axes = [x for x in self.result.spec.parts.axes if len(x) > 1]
         has_sample = any(is_sampled(values) for axis in axes for values in axis.columns)
         free = (x for x in axes if has_sample or {*x.keys}.isdisjoint(self._varied))
         if not self._varied or all(key in self._varied for x in free for key in x.keys):
             return None
         with suppress(InputError):  # There are too many environments.
-            ranking = rank(self.result, per=self._varied[: 1 if has_sample else None])
-            return ranking if ranking.rows else None
+            ranking = rank(
+                self.result, per=self._varied[: 1 if has_sample else None], groups_max=most
+            )
+            return ranking if ranking.total else None
         return None
 
     def _per_environment(self, width: float) -> list[Sequence[Item]]:
-        if (ranking := self._environments) is None:
+        ranking = self._all_environments if math.isinf(width) else self._environments
+        if ranking is None:
             return []
         if ranking.regions:
             return regions(ranking)
         groups, most = ranking.groups, _ON_PAGE if math.isinf(width) else _ENVIRONMENTS_MAX
         if len(groups) <= most:
             return sections(ranking, width)
-        some = [groups[i * (len(groups) - 1) // (most - 1)] for i in range(most)]
+        some = spread(groups, most)
         note = f"These are {most} of {len(groups):,} environments; `raftfast top --per` shows all."
         return [*sections(replace(ranking, groups=some), width), [note]]
 
@@ -94,7 +105,7 @@ class SweepReport(RankingReport):
         if not self._varied or not self.importance.effects:
             return super().headline()
         effect = importance.largest_effect(self.importance)
-        if (ranking := self._environments) is None:
+        if (ranking := self._all_environments) is None:
             return importance.sentences(self.importance, largest=self.ranking.largest)[0]
         if ranking.regions:
             return f"{effect} {regions_sentence(ranking)}"

@@ -8,12 +8,29 @@ from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
+from numpy.typing import ArrayLike
 
 from ..._util.array_types import Floats
-from .sql_schema import row_checksum
+from ..part import Part
+from . import column_sums
+from .sql_schema import as_stored, part_checksum, row_checksum
 
 # One statement inserts up to this many rows. Larger statements take too long to prepare.
 _ROWS_AT_ONCE = 8
+
+
+def insert_points(
+    db: sqlite3.Connection,
+    heads: Sequence[Sequence[Any]],
+    statistics: ArrayLike,
+    wholes: Sequence[Part],
+) -> column_sums.Sums:
+    """Insert or replace the rows and histograms of some points, and return their column sums."""
+    stored = as_stored(statistics)
+    insert_results(db, heads, stored)
+    rows = ((p.point, p.record, p.blocks, p.elapsed_s, p.events, part_checksum(p)) for p in wholes)
+    db.executemany("INSERT OR REPLACE INTO distribution VALUES (?, ?, ?, ?, ?, ?)", rows)
+    return column_sums.of_rows(heads, stored)
 
 
 def insert_results(db: sqlite3.Connection, heads: Sequence[Sequence[Any]], stored: Floats) -> None:

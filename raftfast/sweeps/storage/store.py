@@ -28,7 +28,8 @@ from ..part import Begun, Part
 from ..specs.spec import Spec
 from ..specs.stored import TEXT_MAX, has_recipe, parse
 from . import column_sums, database, sql_schema
-from .insertion import insert_results
+from .batch import Batch
+from .insertion import insert_points
 from .migration import OLDEST, migrate
 from .sql_schema import part_checksum, row_checksum, text_checksum
 
@@ -552,31 +553,42 @@ class Store:
                     self._db.execute("ROLLBACK")
                 raise
 
+    def add(self, batch: Batch, timeout_s: float) -> None:
+        """Commit points that have no stored trials. It is safe to repeat an interrupted call."""
+        db = self._db
+        with self._translate_errors():
+            db.rollback()
+            if all(name != "batch" for _, name, _ in db.execute("PRAGMA database_list").fetchall()):
+                db.execute("ATTACH ':memory:' AS batch")
+            db.deserialize(batch.image, name="batch")
+            with self.writing(timeout_s):
+                if self.whole(batch.points[0]) is None:
+                    # OR REPLACE, or a list of columns, would make SQLite decode each row.
+                    db.execute("INSERT INTO main.result SELECT * FROM batch.result")
+                    db.execute("INSERT INTO main.distribution SELECT * FROM batch.distribution")
+                    self._set_sums(self._sums() + batch.sums)
+            db.execute("DETACH batch")
+
+    def _set_sums(self, sums: column_sums.Sums) -> None:
+        self._set_meta(_SUMS, sums.astype("<u8").tobytes().hex())
+
     def finish(self, points: Sequence[Finished]) -> None:
         """Store finished points, and delete their parts and errors."""
         for start in range(0, len(points), _WRITTEN_BLOCK):
             self._finish_block(points[start : start + _WRITTEN_BLOCK])
 
     def _finish_block(self, points: Sequence[Finished]) -> None:
-        heads = [x.head for x in points]
-        statistics = sql_schema.as_stored([x.statistics for x in points])
-        sums = self._sums() + column_sums.of_rows(heads, statistics)
+        heads, statistics, wholes = zip(*points, strict=True)
+        sums = self._sums()
         numbers = [head[0] for head in heads]
         query = "SELECT 1 FROM result WHERE point BETWEEN ? AND ? LIMIT 1"
         may_replace = self._db.execute(query, (min(numbers), max(numbers))).fetchone()
         for replaced in self.blocks(numbers) if may_replace else ():
             sums -= column_sums.of_rows(replaced.heads, replaced.statistics)
-        self._set_meta(_SUMS, sums.astype("<u8").tobytes().hex())
-        insert_results(self._db, heads, statistics)
+        self._set_sums(sums + insert_points(self._db, heads, statistics, wholes))
         if begun := self.begun_trials():
             keys = ((f"{_BEGUN}{head[0]}",) for head in heads if head[0] in begun)
             self._db.executemany("DELETE FROM meta WHERE key = ?", keys)
-        wholes = (
-            (p.point, p.record, p.blocks, p.elapsed_s, p.events, part_checksum(p))
-            for _, _, p in points
-        )
-        insert = "INSERT OR REPLACE INTO distribution VALUES (?, ?, ?, ?, ?, ?)"
-        self._db.executemany(insert, wholes)
         for table in ("part", "failure"):
             if self._db.execute(f"SELECT 1 FROM {table} LIMIT 1").fetchone():
                 self._db.executemany(f"DELETE FROM {table} WHERE point = ?", zip(numbers))

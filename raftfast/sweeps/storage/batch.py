@@ -1,0 +1,45 @@
+"""Finished points in the form of a small results file, which a worker can write in memory.
+
+SQLite copies rows between tables with the same definition without decoding them. The process that
+owns the real file therefore does nothing for a single point.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+from contextlib import closing
+from typing import Any, NamedTuple
+
+from numpy.typing import ArrayLike
+
+from ...statistics.histograms import rows
+from ..part import Part
+from . import column_sums, sql_schema
+from .insertion import insert_points
+
+HAS_BATCHES = hasattr(sqlite3.Connection, "serialize")
+"""Most builds of SQLite before 3.36 cannot turn a database into bytes."""
+
+
+class Batch(NamedTuple):
+    """Some finished points, the database with their rows, and what they add to the column sums."""
+
+    points: Sequence[int]
+    image: bytes
+    sums: column_sums.Sums
+    elapsed_s: float
+
+
+def encode(
+    keys: Sequence[str], heads: Sequence[Sequence[Any]], statistics: ArrayLike, wholes: list[Part]
+) -> Batch:
+    """Return the batch for the rows of some points, which must be in ascending order."""
+    with closing(sqlite3.connect(":memory:")) as db:
+        db.execute("PRAGMA page_size = 65536")
+        for statement in sql_schema.statements(rows.header(keys)):
+            db.execute(statement)
+        with db:
+            sums = insert_points(db, heads, statistics, wholes)
+        elapsed_s = sum(whole.elapsed_s for whole in wholes)
+        return Batch([whole.point for whole in wholes], db.serialize(), sums, elapsed_s)

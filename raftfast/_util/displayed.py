@@ -23,7 +23,8 @@ class Displayed:
     """A function that imports and returns the module `output.pages.notebook`.
 
     That module imports every result class. The package's `__init__` sets this attribute, so that no
-    result class has to import from a higher layer.
+    result class has to import from a higher layer. Call it on the class, because Python 3.14 would
+    pass an instance as an argument.
     """
 
     def __str__(self) -> str:
@@ -31,11 +32,11 @@ class Displayed:
 
         If there is no such text (for a closed sweep, for example), return the `repr`.
         """
-        text: str | None = self.viewer().text(self)
+        text: str | None = Displayed.viewer().text(self)
         return text or repr(self)
 
     def _repr_html_(self) -> str | None:
-        html: str | None = self.viewer().html(self)
+        html: str | None = Displayed.viewer().html(self)
         return html
 
     def plot(self) -> Axes | NDArray[np.object_]:
@@ -48,7 +49,7 @@ class Displayed:
             InputError: matplotlib is not installed.
         """
         extras.load("matplotlib.pyplot")
-        axes: Axes | NDArray[np.object_] = self.viewer().plot(self)
+        axes: Axes | NDArray[np.object_] = Displayed.viewer().plot(self)
         return axes
 
     def to_pandas(self, *, drop_constant: bool = False) -> pd.DataFrame:

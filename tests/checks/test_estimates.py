@@ -143,8 +143,9 @@ def test_check_and_compare_print_the_same_interval(tmp_path):
     for seed in (1, 2):
         times_ms = run("etcd-3.5", 300, seed=seed).samples["election_ms"] * seed**0.1
         np.savetxt(tmp_path / f"{seed}.txt", times_ms)
-    compared = command("compare", "1.txt", "2.txt", cwd=tmp_path).stdout
+    metrics = "--metrics=election_ms.mean,election_ms.p50,election_ms.p95"
+    compared = command("compare", "1.txt", "2.txt", metrics, cwd=tmp_path).stdout
     command("check", "--measured", "1.txt", "--save", "b.json", cwd=tmp_path)
     checked = command("check", "--measured", "2.txt", "--against", "b.json", cwd=tmp_path).stdout
     intervals = re.findall(r"% \((\S+ to \S+ %)\)", checked)
-    assert len(intervals) == 2 and all(interval in compared for interval in intervals)
+    assert len(intervals) == 3 and all(interval in compared for interval in intervals)

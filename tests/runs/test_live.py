@@ -196,7 +196,7 @@ def test_every_key_is_followed_or_refused() -> None:
     dependent = {
         "timeouts.backoff_factor", "timeouts.backoff_ms", "timeouts.backoff_max_ms",
         "timeouts.tick_phase", "protocol.check_quorum_ms", "protocol.check_quorum_factor",
-        "protocol.recheck_ms",
+        "protocol.recheck_ms", "network.connection_timeout_ms",
         "protocol.priorities", "node.writes_block", "timeouts.parameters", "timeouts.code",
     }  # fmt: skip
     refused = {*live_cluster._SUPPORTED, *(f"node.{name}" for name in live_cluster._COSTS)}

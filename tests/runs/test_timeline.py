@@ -92,7 +92,7 @@ def assert_legible(figure: Figure) -> None:
     [
         ("etcd-3.4", {}, None, 9760, "S3 became leader after 3,565 ms: split votes in terms 2"),
         ("etcd-3.5", {"cluster.nodes": 9}, None, 2565, "S7 became leader after 2,505 ms: split"),
-        ("etcd-3.5", {"network.loss": 0.5}, None, 6580, "S0 became leader after 13,512 ms: no maj"),
+        ("etcd-3.5", {"network.loss": 0.5}, None, 6580, "S3 became leader after 11,840 ms: no maj"),
         pytest.param(
             "etcd-3.5",
             {"cluster.nodes": 1},

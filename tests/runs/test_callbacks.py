@@ -345,7 +345,9 @@ def test_a_class_with_random_numbers_of_its_own_gets_a_warning():
     for simulate in (
         lambda: raftfast.run(CLOSE, trials=5, strategy=Unseeded),
         lambda: raftfast.sweep({"trials": 5, "sweep": {"seed": [1]}}, strategy=Unseeded, jobs=1),
-        lambda: raftfast.rank("paper", [Unseeded], fixed_parameters=True, trials=1, jobs=1),
+        lambda: raftfast.rank(
+            "paper", [Unseeded], fixed_parameters=True, verify=False, trials=1, jobs=1
+        ),
     ):
         with pytest.warns(raftfast.Notice, match="cannot be repeated; take random numbers from"):
             simulate()

@@ -114,7 +114,8 @@ RUN = "raftfast.run(paper, 2000, jobs=jobs, strategy=Steps).digest"
 SWEEP = "raftfast.sweep(spec, jobs=jobs, {})['election_ms.mean']"
 COMPARE = "raftfast.compare(paper, {}, stalls=stalls, trials=50, jobs=jobs).prices"
 RANK = (
-    "raftfast.rank(paper, ['uniform', {}], trials=50, fixed_parameters=True, jobs=jobs).standings"
+    "raftfast.rank(paper, ['uniform', {}], trials=50, fixed_parameters=True, verify=False, "
+    "jobs=jobs).standings"
 )
 OF_CLASS = [
     RUN,

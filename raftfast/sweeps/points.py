@@ -29,7 +29,7 @@ from ..version import VERSION
 from .part import Begun, Part
 from .point_rows import Rows, rows_of
 from .specs.spec import Spec
-from .storage.batch import HAS_BATCHES, Batch, encode
+from .storage.batch import HAS_BATCHES, RowBatch, encode
 from .storage.store import as_cell
 
 OVERDUE_S = 2.0
@@ -56,7 +56,7 @@ class Piece(NamedTuple):
 
 @dataclass(frozen=True)
 class Wholes:
-    """Points whose trials one worker runs and returns as a `Batch`, with columns for `keys`."""
+    """Points whose trials one worker runs and returns as a `RowBatch`, with the columns `keys`."""
 
     points: Sequence[int]
     keys: Sequence[str]
@@ -86,7 +86,7 @@ class Outcome:
     samples: list[tuple[int, int, int, bytes]] = field(default_factory=list)
     failures: list[tuple[Piece, str]] = field(default_factory=list)
     begun: dict[int, Begun] = field(default_factory=dict)
-    batch: Batch | None = None
+    batch: RowBatch | None = None
 
     def fail(self, piece: Piece, error: Exception) -> None:
         problem = "out of memory" if isinstance(error, MemoryError) else str(error)

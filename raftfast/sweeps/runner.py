@@ -27,7 +27,7 @@ from .points import Outcome, Piece, Wholes, Work
 from .reproducer import with_stored_code
 from .results import SweepResult
 from .specs.spec import Spec
-from .storage.batch import Batch
+from .storage.batch import RowBatch
 from .storage.database import MEMORY, BusyError
 from .storage.opening import open_locked
 from .storage.store import Finished, Store, as_cell, options_meta
@@ -240,7 +240,7 @@ class _Sweep:
 
     def __post_init__(self) -> None:
         self.plan = Plan(self.spec, self.points, self.store)
-        self.batches: list[Batch] = []
+        self.batches: list[RowBatch] = []
         self.pending: dict[Future[Outcome], _Task] = {}
         self.suspects: list[_Task] = []
         self.unsaved = _Unsaved()

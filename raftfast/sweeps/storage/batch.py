@@ -22,7 +22,7 @@ HAS_BATCHES = hasattr(sqlite3.Connection, "serialize")
 """Most builds of SQLite before 3.36 cannot turn a database into bytes."""
 
 
-class Batch(NamedTuple):
+class RowBatch(NamedTuple):
     """Some finished points, the database with their rows, and what they add to the column sums."""
 
     points: Sequence[int]
@@ -33,7 +33,7 @@ class Batch(NamedTuple):
 
 def encode(
     keys: Sequence[str], heads: Sequence[Sequence[Any]], statistics: ArrayLike, wholes: list[Part]
-) -> Batch:
+) -> RowBatch:
     """Return the batch for the rows of some points, which must be in ascending order."""
     with closing(sqlite3.connect(":memory:")) as db:
         db.execute("PRAGMA page_size = 65536")
@@ -42,4 +42,4 @@ def encode(
         with db:
             sums = insert_points(db, heads, statistics, wholes)
         elapsed_s = sum(whole.elapsed_s for whole in wholes)
-        return Batch([whole.point for whole in wholes], db.serialize(), sums, elapsed_s)
+        return RowBatch([whole.point for whole in wholes], db.serialize(), sums, elapsed_s)

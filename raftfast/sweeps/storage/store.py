@@ -28,7 +28,7 @@ from ..part import Begun, Part
 from ..specs.spec import Spec
 from ..specs.stored import TEXT_MAX, has_recipe, parse
 from . import column_sums, database, sql_schema
-from .batch import Batch
+from .batch import RowBatch
 from .insertion import insert_points
 from .migration import OLDEST, migrate
 from .sql_schema import part_checksum, row_checksum, text_checksum
@@ -553,7 +553,7 @@ class Store:
                     self._db.execute("ROLLBACK")
                 raise
 
-    def add(self, batch: Batch, timeout_s: float) -> None:
+    def add(self, batch: RowBatch, timeout_s: float) -> None:
         """Commit points that have no stored trials. It is safe to repeat an interrupted call."""
         db = self._db
         with self._translate_errors():

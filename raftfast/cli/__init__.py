@@ -17,7 +17,9 @@ from .._util.printable import in_line, without_commands
 from ..errors import InputError, Notice, RaftfastError
 from ..readers.reading import collecting
 from ..version import VERSION
-from . import options
+from .invocation import TYPED
+from .messages import advise, advise_readings
+from .options import accept_quiet
 
 _GROUPS = {
     "Sweep parameters": ("run", "sweep", "status", "top", "export", "merge"),
@@ -53,7 +55,7 @@ class _Group(click.Group):
             return None
         in_results = cmd_name in ("status", "top", "export", "merge")
         module = importlib.import_module(f".{'results' if in_results else cmd_name}", __name__)
-        return options.accept_quiet(getattr(module, cmd_name if in_results else "command"))
+        return accept_quiet(getattr(module, cmd_name if in_results else "command"))
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         if not args and not ctx.resilient_parsing:
@@ -76,7 +78,7 @@ class _Group(click.Group):
             if problem := usage.long_dash(args):
                 raise click.UsageError(problem, ctx)
         args = ["--format=json" if word == "--json" else word for word in args]
-        ctx.meta[options.TYPED] = args[1:]
+        ctx.meta[TYPED] = args[1:]
         return super().resolve_command(ctx, args)
 
     # By default, click prints an empty line on Ctrl-C, and exits with code 1 on a closed pipe.
@@ -87,7 +89,7 @@ class _Group(click.Group):
     def invoke(self, ctx: click.Context) -> Any:
         with _exit_codes():
             result = super().invoke(ctx)
-            options.advise_readings()
+            advise_readings()
             return result
 
 
@@ -163,7 +165,7 @@ def _shown_notices() -> Iterator[None]:
                 show(message, category, *where, **more)
             elif str(message) not in shown:
                 shown.add(str(message))
-                options.advise(str(message))
+                advise(str(message))
 
         warnings.showwarning = show_notice
         yield

@@ -12,22 +12,12 @@ import click
 
 from .._util.files import whole_file
 from ..errors import InputError, RaftfastError
+from .invocation import asked, is_given
+from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
-from .options import (
-    FILE,
-    RunOptions,
-    advise,
-    advise_once,
-    asked,
-    column_options,
-    examples,
-    is_given,
-    refuse_column_options,
-    run_options,
-    strategy_option,
-    tell,
-)
+from .options import FILE, RunOptions, column_options, examples, refuse_column_options, run_options
 from .output import picture_options, show
+from .scenario_options import strategy_option
 
 if TYPE_CHECKING:
     from ..checks.baseline import Baseline

@@ -11,32 +11,33 @@ from click.shell_completion import CompletionItem
 from .._util import cores
 from .._util.limits import INT64_MAX
 from ..errors import InputError
+from .invocation import asked, is_given
+from .messages import advise
+from .option_types import whole
 from .options import (
     COLUMN_OPTIONS,
     FILE,
     RunOptions,
-    ScenarioSource,
-    advise,
-    asked,
     band_option,
-    builtin_option,
     column_options,
-    complete_preset,
     examples,
     given_stalls,
-    is_given,
-    keys_option,
-    parse_axes,
     per_month,
-    preset_option,
     refuse_column_options,
     run_options,
     stall_options,
-    strategy_option,
     where_option,
-    whole,
 )
 from .output import check_safety, picture_options, show
+from .scenario_options import (
+    ScenarioSource,
+    builtin_option,
+    complete_preset,
+    keys_option,
+    parse_axes,
+    preset_option,
+    strategy_option,
+)
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario

@@ -6,7 +6,8 @@ import click
 
 from .._util.units import time_symbol
 from ..output import formats
-from .options import asked, column_options, examples, format_option
+from .invocation import asked
+from .options import column_options, examples, format_option
 from .output import picture_options, show
 
 _CHECKS = "raftfast.toml"

@@ -8,16 +8,14 @@ import click
 
 from .._util.wording import joined
 from ..errors import RunError
-from .options import (
+from .option_types import seconds
+from .options import combined, examples, seed_option
+from .scenario_options import (
     ScenarioSource,
     builtin_option,
-    combined,
-    examples,
     keys_option,
     point_option,
     preset_option,
-    seconds,
-    seed_option,
     strategy_option,
 )
 

@@ -9,17 +9,10 @@ import click
 from .._util.units import SHARES, TIMES_MS
 from ..errors import InputError
 from ..output.formats import FORMATS
-from .option_types import OUTPUT, lengths_ms, quantity
-from .options import (
-    band_option,
-    examples,
-    format_option,
-    is_given,
-    progress_option,
-    quiet_option,
-    tell,
-    whole,
-)
+from .invocation import is_given
+from .messages import tell
+from .option_types import OUTPUT, lengths_ms, quantity, whole
+from .options import band_option, examples, format_option, progress_option, quiet_option
 from .output import picture_options, show
 
 

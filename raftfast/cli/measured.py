@@ -34,11 +34,14 @@ from ..readers.method import Method
 from ..runs.result import need_samples
 from ..scenarios.preset import names
 from ..sweeps.storage.database import is_database
+from .invocation import asked
+from .messages import advise
 from .option_types import quantity
-from .options import RunOptions, ScenarioSource, advise, asked
+from .options import RunOptions
 from .output import show
 from .progress import reporting
 from .run import report_violations, simulate
+from .scenario_options import ScenarioSource
 from .variants import Variant, sides_of, variants
 
 if TYPE_CHECKING:

@@ -3,16 +3,26 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
 import click
 
 from .._util.outputs import declared_output
-from .._util.units import DAY_MS, TIMES_MS, ambiguous, parse, split, split_rate
+from .._util.units import (
+    COUNTS,
+    DAY_MS,
+    TIMES_MS,
+    ambiguous,
+    parse,
+    split,
+    split_rate,
+    whole as as_whole,
+)
 from ..errors import InputError
 
+_DURATION_S_MAX = 1e9
 _RANGE = re.compile(r"(.+?)(?:\.\.|\s*-\s*)(.+)")
 _LIKE_A_STALL = "node.process_ms"
 """A key whose value is a distribution of times, so that -p's notation for units can be used."""
@@ -36,6 +46,39 @@ def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) ->
         return parse(text, units, bare)
     except InputError as error:
         raise click.BadParameter(error.problem) from None
+
+
+def whole(low: int, high: int) -> Callable[[str], int]:
+    """Return a parser for an integer from `low` to `high`, which may also be written as 1e6 or
+    10k."""
+
+    def convert(text: str) -> int:
+        from decimal import Decimal, InvalidOperation
+
+        text = str(text)  # Defaults are numbers.
+        if problem := ambiguous(text):
+            raise click.BadParameter(f"{text!r} {problem}")
+        try:
+            with_unit = as_whole(quantity(text, COUNTS, bare=None))
+            number = Decimal(text) if with_unit is None else Decimal(with_unit)
+            # The range is checked first: int() of 1e999999999 would exhaust the memory.
+            if low <= number <= high and number == number.to_integral_value():
+                return int(number)
+        except InvalidOperation:
+            pass
+        wanted = f"a whole number from {low} to {high}, such as 100, 1_000 or 1e6"
+        raise click.BadParameter(f"{text!r} must be {wanted}")
+
+    return convert
+
+
+def seconds(text: str) -> float:
+    """Parse a duration such as 500ms, 30s, 2m or 1h into seconds. A bare number means seconds."""
+    value = (quantity(text, TIMES_MS, bare=1000.0) or 0.0) / 1000
+    if not 0 < value <= _DURATION_S_MAX:
+        wanted = "above 0 and at most 1e9 seconds, such as 500ms, 30s, 2m or 30"
+        raise click.BadParameter(f"{text!r} must be {wanted}")
+    return value
 
 
 def rate(text: str) -> float:

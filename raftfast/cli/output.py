@@ -11,8 +11,10 @@ from .._util import extras
 from .._util.files import check_name
 from ..errors import InputError, RunError
 from ..output import formats
+from .invocation import asked, keep, repeat
+from .messages import advise_readings
 from .option_types import OUTPUT
-from .options import advise_readings, asked, keep, kept_option, repeat, together
+from .options import kept_option, together
 
 if TYPE_CHECKING:
     from ..output.plots.heat_map import Layout

@@ -10,8 +10,9 @@ import click
 
 from ..output import formats
 from ..output.reports.document import Aside, CodeText, Heading, Item, Lines, Listing, Table
-from .options import complete_preset, format_option
+from .options import format_option
 from .output import show
+from .scenario_options import complete_preset
 
 if TYPE_CHECKING:
     from ..scenarios.preset import About

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 import click
 
 from .._util.wording import amount, duration
-from .options import advise_readings, asked, tell
+from .invocation import asked
+from .messages import advise_readings, tell
 
 if TYPE_CHECKING:
     from rich.progress import Progress

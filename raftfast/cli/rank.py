@@ -11,24 +11,19 @@ import click
 from .._util.files import check_name, whole_file
 from .._util.wording import duration
 from ..errors import InputError
+from .invocation import asked, divert_prints
+from .messages import advise
 from .option_types import OUTPUT, percentage, rate
-from .options import (
-    RunOptions,
+from .options import RunOptions, examples, per_month, run_options, stall_options
+from .output import picture_options, show
+from .scenario_options import (
     ScenarioSource,
-    advise,
-    asked,
     complete_preset,
-    divert_prints,
-    examples,
     keys_option,
     parse_axes,
-    per_month,
     preset_option,
-    run_options,
-    stall_options,
     strategy_option,
 )
-from .output import picture_options, show
 
 if TYPE_CHECKING:
     from ..ranking.result import Leaderboard

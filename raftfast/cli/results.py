@@ -14,8 +14,10 @@ from ..output import formats
 from ..output.reports.document import Item, Lines, Listing, Table
 from ..output.reports.words import shell
 from ..sweeps.export import FORMATS as EXPORT_FORMATS, export as write_rows
-from .option_types import OUTPUT
-from .options import advise, as_argument, examples, format_option, is_given, where_option, whole
+from .invocation import as_argument, is_given
+from .messages import advise
+from .option_types import OUTPUT, whole
+from .options import examples, format_option, where_option
 from .output import axes_options, layout, picture_options, show
 
 _FAILURES_SHOWN = 5

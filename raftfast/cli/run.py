@@ -12,19 +12,11 @@ import click
 from .._util import extras
 from .._util.files import check_name
 from ..scenarios import builtin
+from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
-from .options import (
-    RunOptions,
-    ScenarioSource,
-    advise,
-    advise_once,
-    clients_option,
-    examples,
-    run_options,
-    scenario_options,
-    tell,
-)
+from .options import RunOptions, clients_option, examples, run_options
 from .output import picture_options, show
+from .scenario_options import ScenarioSource, scenario_options
 
 if TYPE_CHECKING:
     from ..runs.result import Result

@@ -21,27 +21,18 @@ from .._util.wording import counted, duration
 from ..errors import InputError
 from ..output import formats
 from ..sweeps.export import FORMATS as EXPORT_FORMATS, export
-from .options import (
-    RunOptions,
-    advise,
-    advise_once,
-    asked,
+from .invocation import asked, divert_prints, repeat
+from .messages import advise, advise_once, tell
+from .options import RunOptions, examples, given_stalls, per_month, run_options, stall_options
+from .output import axes_options, check_safety, draw, layout, picture_options
+from .scenario_options import (
     builtin_option,
-    divert_prints,
-    examples,
-    given_stalls,
     is_preset_name,
     keys_option,
     parse_axes,
-    per_month,
     preset_option,
-    repeat,
-    run_options,
-    stall_options,
     strategy_option,
-    tell,
 )
-from .output import axes_options, check_safety, draw, layout, picture_options
 
 if TYPE_CHECKING:
     from ..output.reports.sweep import SweepReport

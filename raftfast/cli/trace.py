@@ -10,17 +10,12 @@ import click
 from .._util.limits import INT64_MAX
 from ..errors import RunError
 from ..output import formats
-from .options import (
-    RunOptions,
-    ScenarioSource,
-    advise,
-    examples,
-    run_options,
-    scenario_options,
-    whole,
-)
+from .messages import advise
+from .option_types import whole
+from .options import RunOptions, examples, run_options
 from .output import picture_options, show
 from .run import simulate
+from .scenario_options import ScenarioSource, scenario_options
 
 _WORST = "worst"
 

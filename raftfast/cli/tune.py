@@ -12,25 +12,19 @@ from .._util.printable import in_line
 from .._util.units import DAY_S, MONTH_DAYS
 from ..output import formats
 from ..tuning.places import PLACES
-from .option_types import OUTPUT, rate, rate_or_zero
+from .invocation import as_argument, divert_prints, repeat
+from .option_types import OUTPUT, rate, rate_or_zero, seconds
 from .options import (
-    as_argument,
     clients_option,
-    divert_prints,
     examples,
     format_option,
-    is_preset_name,
     jobs_option,
-    keys_option,
-    preset_option,
     quiet_option,
-    repeat,
-    seconds,
     seed_option,
     stall_ms_option,
-    strategy_option,
 )
 from .output import picture_options, show
+from .scenario_options import is_preset_name, keys_option, preset_option, strategy_option
 
 
 @click.command(

@@ -18,7 +18,8 @@ from ..scenarios.named_strategies import NAMED_FORMULA, is_parameter, named as n
 from ..scenarios.preset import is_file
 from ..scenarios.range_parts import short_name
 from ..sweeps.storage.database import is_database
-from .options import ScenarioSource, advise, advise_once
+from .messages import advise, advise_once
+from .scenario_options import ScenarioSource
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario

@@ -19,8 +19,9 @@ from hypothesis import given, strategies as st
 
 import raftfast as package
 from raftfast import InputError, RunError, Scenario, cli
-from raftfast.cli import main, options
-from raftfast.cli.options import ScenarioSource
+from raftfast.cli import main
+from raftfast.cli.option_types import seconds, whole
+from raftfast.cli.scenario_options import ScenarioSource, scenario_options
 
 from ..support.command import COMMAND, ROOT, environment, raftfast, without_advice
 from ..support.time_limits import PATIENCE_S
@@ -162,19 +163,19 @@ def test_a_defect_is_not_reported_as_invalid_input(monkeypatch: pytest.MonkeyPat
 
 @given(st.integers(0, 2**64 - 1))
 def test_whole_numbers_are_read_exactly(number: int) -> None:
-    read = options.whole(0, 2**64 - 1)
+    read = whole(0, 2**64 - 1)
     assert read(str(number)) == read(f"{number:_}") == read(f"{number}e0") == number
 
 
 @pytest.mark.parametrize("text", ["1e6", "1E6", "1_000_000", "1000000.0", "0.001e9"])
 def test_notations_of_whole_numbers(text: str) -> None:
-    assert options.whole(1, 10**9)(text) == 10**6
+    assert whole(1, 10**9)(text) == 10**6
 
 
 @pytest.mark.parametrize("text", ["", "x", "nan", "inf", "-1", "1.5", "1e10", "0x10", "1e-3"])
 def test_invalid_whole_numbers(text: str) -> None:
     with pytest.raises(click.BadParameter):
-        options.whole(0, 10**9)(text)
+        whole(0, 10**9)(text)
 
 
 @pytest.mark.parametrize(
@@ -182,13 +183,13 @@ def test_invalid_whole_numbers(text: str) -> None:
     [("500ms", 0.5), ("30s", 30), ("30", 30), ("1.5", 1.5), (".5m", 30), ("2 H", 7200)],
 )
 def test_notations_of_durations(text: str, wanted_s: float) -> None:
-    assert options.seconds(text) == pytest.approx(wanted_s)
+    assert seconds(text) == pytest.approx(wanted_s)
 
 
 @pytest.mark.parametrize("text", ["", "0", "-1s", "ms", "1x", "nan", "inf", "1e400", "1s1s"])
 def test_invalid_durations(text: str) -> None:
     with pytest.raises(click.BadParameter):
-        options.seconds(text)
+        seconds(text)
 
 
 @pytest.mark.parametrize(
@@ -203,7 +204,7 @@ def test_the_words_of_a_source_give_the_same_source(source: ScenarioSource) -> N
     seen = []
 
     @click.command()
-    @options.scenario_options
+    @scenario_options
     def probe(source: ScenarioSource) -> None:
         seen.append(source)
 

@@ -10,8 +10,7 @@ import pytest
 from raftfast import InputError, Scenario
 from raftfast._util import limits, units
 from raftfast.checks import thresholds
-from raftfast.cli.option_types import lengths_ms, rate
-from raftfast.cli.options import seconds, whole
+from raftfast.cli.option_types import lengths_ms, rate, seconds, whole
 from raftfast.errors import Notice
 from raftfast.sweeps.conditions import parse_conditions
 from raftfast.sweeps.specs.axes import parse_list, parse_range

@@ -1,0 +1,75 @@
+"""The options that the current command was given, and the command line that repeats it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from .._util import prints
+from .._util.printable import without_login
+
+if TYPE_CHECKING:
+    pass
+
+_WITHOUT_EFFECT = (
+    "trials", "seed", "jobs", "form", "samples", "plot", "report", "save", "output", "quiet",
+    "mode",
+)  # fmt: skip
+"""The parameters that `repeat` skips, because they do not affect the result or are always added."""
+TYPED = "raftfast.typed"
+"""The key in click's context that holds the arguments exactly as the user typed them."""
+
+
+def as_argument(path: str) -> str:
+    """Return a path in a form that cannot be mistaken for an option."""
+    return f"./{path}" if path.startswith("-") else path
+
+
+def repeat(trials: int | None = None, seed: int | None = None) -> list[str]:
+    """Return a command line that reproduces the result of the current command.
+
+    `trials` and `seed` are the values that were used. They are added as options unless they are
+    None.
+    """
+    ctx = click.get_current_context()
+    words = ctx.command_path.split()
+    typed, _, _ = ctx.command.make_parser(ctx).parse_args([*ctx.meta[TYPED]])
+    for param in ctx.command.params:
+        name = param.name or ""
+        if name in _WITHOUT_EFFECT or not is_given(name):
+            continue
+        value = typed[name]
+        for text in [value] if isinstance(value, str | bool) else value:
+            if isinstance(text, bool):
+                words.append((param.opts if text else param.secondary_opts)[0])
+            elif isinstance(param, click.Argument):
+                words.append(as_argument(text))
+            else:
+                words += [param.opts[0], without_login(text)]
+    words += [] if trials is None else ["-n", str(trials)]
+    return words + ([] if seed is None else ["-s", str(seed)])
+
+
+def keep(ctx: click.Context, param: click.Parameter, value: Any) -> None:
+    """Store the value of an option so that `asked` can return it."""
+    ctx.meta[f"raftfast.{param.name}"] = value
+
+
+def asked(name: str) -> Any:
+    """Return the value of a `kept_option`, or None if the current command has no such option."""
+    context = click.get_current_context(silent=True)
+    return None if context is None else context.meta.get(f"raftfast.{name}")
+
+
+def divert_prints() -> None:
+    """Make a strategy print to stderr if the current command writes data to stdout."""
+    if asked("form") in ("json", "csv"):
+        prints.divert()
+        click.get_current_context().call_on_close(prints.restore)
+
+
+def is_given(name: str) -> bool:
+    """Return whether the user gave this parameter on the command line."""
+    source = click.get_current_context().get_parameter_source(name)
+    return source is not click.core.ParameterSource.DEFAULT

@@ -1,0 +1,216 @@
+"""The options that select a scenario, and the scenario that they describe."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from .._util.error_messages import suggestions
+from .._util.limits import INT64_MAX
+from .._util.wording import joined
+from ..errors import InputError
+from ..scenarios import builtin
+from .invocation import (
+    as_argument,
+    asked,
+    divert_prints,
+)
+from .messages import advise_once, tell
+from .option_types import (
+    whole,
+)
+from .options import Decorator, combined
+
+if TYPE_CHECKING:
+    from ..scenarios.scenario import Scenario
+    from ..sweeps.specs.axes import Axis
+
+
+@dataclass(frozen=True)
+class ScenarioSource:
+    """The command-line arguments that describe a scenario. If `point` is set, `path` is a results
+    file."""
+
+    path: str | None = None
+    preset: str | None = None
+    overrides: tuple[str, ...] = ()
+    builtin: str | None = None
+    point: int | None = None
+    strategy: str | None = None
+
+    def load(self, defaults: Mapping[str, Any] | None = None, *, warns: bool = True) -> Scenario:
+        """Load the scenario, or use the tables in `defaults` if there is no file and no preset."""
+        from .strategy_options import Loader
+
+        loader = Loader(self.strategy, divert_prints)
+        with loader.blaming_option():
+            source = replace(self, overrides=tuple(loader.overrides(self.overrides)))
+            scenario = source._scenario(defaults).with_code(loader.codes)
+        # A key with no effect causes only a warning, as scripts may pass the same keys for every
+        # system. Built-in scenarios cause none, as they may override the file's stop condition.
+        if warns and self.builtin is None and not asked("quiet"):
+            for error in scenario.without_effect():
+                tell(str(error))
+        if warns:
+            advise_once(scenario.late_events)
+        return scenario
+
+    def _scenario(self, defaults: Mapping[str, Any] | None) -> Scenario:
+        from ..scenarios.scenario import Scenario
+
+        if self.point is not None:
+            scenario = self._point_of_sweep(self.point)
+        elif self.preset is None and is_preset_name(self.path):
+            scenario = Scenario.preset(str(self.path), self.overrides)
+        elif self.path is not None:
+            _check_path(self.path)
+            scenario = Scenario.load(self.path, self.overrides, self.preset)
+        elif self.preset is not None:
+            scenario = Scenario.preset(self.preset, self.overrides)
+        else:
+            scenario = Scenario.from_dict(defaults or {}, overrides=self.overrides)
+        # A built-in scenario is adapted to the cluster, and -p takes precedence over both.
+        return scenario if self.builtin is None else scenario.under(self.builtin, self.overrides)
+
+    def _point_of_sweep(self, point: int) -> Scenario:
+        """Return the scenario of a point in a results file, with that point's number of trials."""
+        from ..sweeps.results import SweepResult
+
+        if self.path is None:
+            raise InputError("needs the results file of a sweep, such as results.db", key="--point")
+        if self.preset is not None:
+            raise InputError("cannot be combined with --point", key="--preset")
+        with SweepResult.open(self.path) as result:
+            scenario = result.scenario(point)
+            trials = [f"trials={row['trials']}" for row in result.rows_of([point])]
+        return scenario.overridden([*trials, *self.overrides])
+
+    def words(self) -> list[str]:
+        """Return the command-line arguments that select this scenario from the current
+        directory."""
+        words = [] if self.path is None else [as_argument(self.path)]
+        words += [] if self.point is None else ["--point", str(self.point)]
+        words += [] if self.preset is None else ["--preset", self.preset]
+        words += [] if self.builtin is None else ["--scenario", self.builtin]
+        words += [] if self.strategy is None else ["--strategy", self.strategy]
+        return words + [word for text in self.overrides for word in ("-p", text)]
+
+
+def parse_axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) -> list[Axis]:
+    """Return the axes defined by -P and -L. These options may name the preset's settings."""
+    if not ranges and not lists:
+        return []
+    from ..scenarios.settings import of_preset
+    from ..sweeps.specs.axes import parse_list, parse_range
+
+    with of_preset(preset):
+        return [*map(parse_range, ranges), *map(parse_list, lists)]
+
+
+def is_preset_name(argument: str | None) -> bool:
+    """Return whether an argument names a preset. A file of the same name takes precedence."""
+    if argument is None or os.path.isfile(argument):  # Listing the presets would slow startup.
+        return False
+    from ..scenarios import preset
+
+    return argument in preset.names()
+
+
+def _check_path(path: str) -> None:
+    """Raise InputError if the path is a results file, or looks like a misspelt preset."""
+    from ..scenarios import preset
+    from ..sweeps.storage.database import is_database
+
+    if is_database(path):
+        raise InputError("is a results file; choose one of its points with --point N", source=path)
+    if os.path.exists(path) or path.endswith(".toml"):
+        return
+    if near := suggestions(path, preset.names()):
+        meant = f"did you mean --preset {joined(near[:1] if path in near else near, 'or')}?"
+        raise InputError(f"no such file; {meant}", source=path)
+
+
+def _with_values(ctx: click.Context, param: click.Parameter, texts: tuple[str, ...]) -> Any:
+    """Reject `-p KEY VALUE` early, before VALUE is mistaken for the scenario file."""
+    if texts:
+        from ..scenarios.layers import split_override
+
+        for text in texts:
+            split_override(text)
+    return texts
+
+
+def complete_preset(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    from ..scenarios import preset
+
+    return [name for name in preset.names() if name.startswith(incomplete)]
+
+
+def complete_builtin(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    return [name for name in builtin.names() if name.startswith(incomplete)]
+
+
+def complete_strategy(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    from ..scenarios.named_strategies import named
+
+    return [name for name in named() if name.startswith(incomplete)]
+
+
+def complete_key(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    from ..scenarios.schema import KEYS
+    from ..scenarios.settings import known
+
+    return [f"{key}=" for key in (*KEYS, *known()) if key.startswith(incomplete)]
+
+
+def preset_option(help_text: str) -> Decorator:
+    """Declare --preset NAME, which is passed to the command as `preset`."""
+    return click.option("--preset", metavar="NAME", shell_complete=complete_preset, help=help_text)
+
+
+def builtin_option(help_text: str) -> Decorator:
+    """Declare --scenario NAME, which is passed to the command as `builtin`."""
+    return click.option(
+        "--scenario", "builtin", metavar="NAME", shell_complete=complete_builtin, help=help_text,
+    )  # fmt: skip
+
+
+def strategy_option(help_text: str = "", **how: Any) -> Decorator:
+    """Declare --strategy NAME, which is passed to the command as `strategy`."""
+    kinds = (
+        "a name from `raftfast strategies`, a formula such as 'low_ms + 20*server + k*u' with "
+        "-p timeouts.parameters.k=5, NAME=FORMULA, or FILE.py:Class."
+    )
+    text = f"The timeout strategy: {kinds} {help_text}".strip()
+    return click.option(
+        "--strategy", metavar="NAME", shell_complete=complete_strategy, help=text, **how,
+    )  # fmt: skip
+
+
+def keys_option(help_text: str) -> Decorator:
+    """Declare the repeatable option -p KEY=VALUE, which is passed to the command as `overrides`."""
+    return click.option(
+        "-p", "overrides", metavar="KEY=VALUE", multiple=True, shell_complete=complete_key,
+        callback=_with_values, help=help_text,
+    )  # fmt: skip
+
+
+point_option = click.option(
+    "--point", type=whole(0, INT64_MAX), metavar="N",
+    help="Replay this point of a sweep. Give the sweep's results file instead of a scenario.",
+)  # fmt: skip
+scenario_options = combined(
+    "source",
+    ScenarioSource,
+    click.argument("path", required=False, metavar="[SCENARIO.toml|PRESET]"),
+    preset_option("Start from this preset, instead of the one that the file names."),
+    builtin_option(f"Fault or event to simulate: {joined(builtin.names(), 'or')}."),
+    strategy_option(),
+    keys_option("Set a scenario key, such as cluster.nodes=7. Repeatable."),
+    point_option,
+)
+"""The argument and options that select a scenario. The command receives them as `source`."""

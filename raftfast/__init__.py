@@ -14,9 +14,9 @@ from .version import VERSION as __version__
 if TYPE_CHECKING:
     from .callbacks import Draw as Draw, Strategy as Strategy
     from .checks.api import Verdict as Verdict, check as check
-    from .checks.evaluate import CheckResult as CheckResult
     from .checks.history import History as History
     from .checks.history_api import history as history
+    from .checks.result import CheckResult as CheckResult
     from .clusters.cluster_data import ClusterData as ClusterData
     from .comparisons.api import ComparisonInterrupted as ComparisonInterrupted, compare as compare
     from .comparisons.failovers import Failovers as Failovers
@@ -81,7 +81,7 @@ if TYPE_CHECKING:
 _NAMES = {
     "callbacks": "Draw Strategy",
     "checks.api": "Verdict check",
-    "checks.evaluate": "CheckResult",
+    "checks.result": "CheckResult",
     "checks.history": "History",
     "checks.history_api": "history",
     "runs.traces.api": "trace",

@@ -16,7 +16,7 @@ from ..errors import InputError, Notice
 from . import runner
 from .baseline import Baseline
 from .checklist import Checklist
-from .evaluate import CHANGED, CheckResult
+from .result import CHANGED, CheckResult
 from .thresholds import read_measured
 
 

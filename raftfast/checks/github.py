@@ -10,7 +10,7 @@ from ..comparisons.elections import CHANGES, election_estimate
 from ..readers.reading import readings
 from ..statistics.metric import Metric
 from ..statistics.summary import RATES
-from .evaluate import unit_of
+from .result import unit_of
 from .runner import CheckedElections, CheckedScenario, CheckRun
 
 _STATISTICS = ("mean", "p50", "p99", "p99.9")

@@ -6,7 +6,7 @@ import re
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element
 
-from .evaluate import CHANGED, CheckResult
+from .result import CHANGED, CheckResult
 from .runner import CheckedScenario, CheckRun
 from .thresholds import BREACHED, UNCHECKED
 

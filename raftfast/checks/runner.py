@@ -21,10 +21,11 @@ from ..runs.result import need_samples, run
 from ..scenarios.corrections import corrected_rules
 from ..statistics.quantiles import Sample
 from ..sweeps.specs.identity import KeyChange
-from . import evaluate
+from . import power
 from .baseline import Baseline, Record, Reference, main_name, save
 from .checklist import Checklist, ChecklistEntry
-from .evaluate import CheckResult, Evaluation, MeasuredEvaluation
+from .evaluate import Evaluation, MeasuredEvaluation
+from .result import CheckResult
 from .thresholds import (
     BREACHED,
     MEASURED,
@@ -34,7 +35,7 @@ from .thresholds import (
     interval_factor,
     part_name,
 )
-from .throughput import Meter
+from .throughput import Meter, throughput_result
 
 SPEED_ATTEMPTS = 3
 """The number of consecutive times a throughput threshold must be breached to fail the check."""
@@ -116,7 +117,7 @@ class CheckedScenario(CheckedPart):
     def _throughput(self, threshold: Threshold | None) -> CheckResult:
         """Evaluate the latest throughput measurement against a threshold."""
         before = None if self.reference is None else self.reference.throughput
-        return evaluate.throughput_result(self.name, threshold, self.record.throughput, before)
+        return throughput_result(self.name, threshold, self.record.throughput, before)
 
 
 @dataclass
@@ -336,14 +337,14 @@ def check(
     report = CheckRun(checklist, baseline, engines.name(), runs, measured, missing, allow_missing)
     speeds = sum(len(checked.limits) for checked in runs)
     looks = max((part.method.looks for part in elections.values()), default=1)
-    factor = interval_factor(looks * (evaluate.comparisons(report.results) + speeds))
-    level = evaluate.rank_level(report.results) / looks
+    factor = interval_factor(looks * (power.comparisons(report.results) + speeds))
+    level = power.rank_level(report.results) / looks
     for part in report.parts:
         part.results = [result.settled(factor, level) for result in part.results]
     for checked in runs:
         checked.check_throughput(factor)
     changed: list[CheckedPart] = [*(x for x in runs if not x.same), *measured]
-    too_small = [x.name for x in changed if evaluate.is_too_small(x.results, factor, level)]
+    too_small = [x.name for x in changed if power.is_too_small(x.results, factor, level)]
     return replace(report, is_strict=strict, too_small=too_small)
 
 

@@ -9,11 +9,12 @@ measured in CPU time, unless the system's CPU clock is too coarse.
 from __future__ import annotations
 
 import hashlib
+import math
 import statistics
 import time
 import zlib
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from typing import Annotated
 
@@ -25,6 +26,8 @@ from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
 from ..scenarios.scenario import Scenario
 from ..statistics.intervals import quantile_ranks
+from .result import ADVICE, CheckResult
+from .thresholds import THROUGHPUT, UNCHECKED, Threshold, ThresholdEvidence
 
 ROUNDS = 11
 """The number of timed turns per measurement, unless a single trial takes longer than TURN_MAX_S."""
@@ -124,3 +127,38 @@ def _reference_work() -> Callable[[], object]:
     """Return the yardstick, a function that compresses 64 KiB of hexadecimal digits."""
     text = b"".join(hashlib.sha256(b"%d" % i).hexdigest().encode() for i in range(1024))
     return lambda: zlib.compress(text, 6)
+
+
+def throughput_result(
+    scenario: str, threshold: Threshold | None, now: Throughput, before: Throughput | None
+) -> CheckResult:
+    """Evaluate a throughput threshold. If there is none, return an informational result.
+
+    `before` is the throughput in the baseline, or None if there is no baseline.
+    """
+    is_relative = before is not None if threshold is None else threshold.is_relative
+    if not is_relative:
+        reference, estimated, ends = None, now.value, (now.low, now.high)
+    elif before is None:
+        return CheckResult(scenario, THROUGHPUT, threshold, UNCHECKED, words="there is no baseline")
+    else:
+        reference, estimated = before.value, now.value - before.value
+        ends = _throughput_change(before, now)
+    result = CheckResult(scenario, THROUGHPUT, threshold, ADVICE, reference, now.value, ends)
+    if threshold is None:
+        return result
+    evidence = ThresholdEvidence(estimated, ends, *threshold.bounds(reference))
+    return replace(result, status="", evidence=evidence, words="another run may settle it")
+
+
+def _throughput_change(before: Throughput, now: Throughput) -> tuple[float, float]:
+    """Return the 95 % interval of the difference between two throughputs.
+
+    Machine speed has a multiplicative effect on throughput, so the calculation uses logarithms. The
+    two intervals are combined with the MOVER method (Zou and Donner, Statist. Med. 27 (2008)
+    1693-1702).
+    """
+    middle = math.log(now.value / before.value)
+    low = math.hypot(math.log(now.value / now.low), math.log(before.high / before.value))
+    high = math.hypot(math.log(now.high / now.value), math.log(before.value / before.low))
+    return before.value * math.expm1(middle - low), before.value * math.expm1(middle + high)

@@ -331,7 +331,8 @@ def test_other_seeds_raise_few_false_alarms() -> None:
     metric, is breached at most 7 times: 5 % are 2.5, and 3 standard errors are 4.6."""
     from raftfast.checks.baseline import Record
     from raftfast.checks.checklist import ChecklistEntry
-    from raftfast.checks.evaluate import Evaluation, comparisons
+    from raftfast.checks.evaluate import Evaluation
+    from raftfast.checks.power import comparisons
     from raftfast.checks.thresholds import interval_factor, read
     from raftfast.checks.throughput import Throughput
 

@@ -12,7 +12,8 @@ import raftfast
 from raftfast.checks import junit, runner
 from raftfast.checks.baseline import Baseline, Record
 from raftfast.checks.checklist import Checklist, ChecklistEntry
-from raftfast.checks.evaluate import CheckResult, Evaluation
+from raftfast.checks.evaluate import Evaluation
+from raftfast.checks.result import CheckResult
 from raftfast.checks.thresholds import ThresholdEvidence, interval_factor, read
 from raftfast.checks.throughput import Throughput
 from raftfast.comparisons.elections import Elections, elections

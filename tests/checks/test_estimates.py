@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 
 from raftfast import Result, Scenario, run
-from raftfast.checks.evaluate import MetricEstimate, estimate, throughput_result
-from raftfast.checks.throughput import Meter, Throughput
+from raftfast.checks.estimates import MetricEstimate, estimate
+from raftfast.checks.throughput import Meter, Throughput, throughput_result
 from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
 from raftfast.statistics.columns import TIMES

@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-    from ...checks.evaluate import CheckResult
     from ...checks.history import History
+    from ...checks.result import CheckResult
     from ...comparisons.metric_rows import Comparison
 
 _PANELS_MAX, _TICKS_MAX, _ROWS_MAX = 6, 8, 24

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from ..._util.units import DAY_MS
 from ...checks import key_lines
 from ...checks.baseline import NoBaselineYetError, StaleError
-from ...checks.evaluate import CHANGED, unit_of
 from ...checks.key_lines import Place
+from ...checks.result import CHANGED, unit_of
 from ...checks.thresholds import DIGEST, THROUGHPUT, UNDECIDED
 from ...comparisons.metrics import is_rate
 from ...errors import InputError, RaftfastError
@@ -25,7 +25,7 @@ from .rates import DAYS, often
 
 if TYPE_CHECKING:
     from ...checks.baseline import Baseline, Record
-    from ...checks.evaluate import CheckResult
+    from ...checks.result import CheckResult
     from ...checks.runner import CheckedScenario, CheckRun
     from ...scenarios.scenario import Scenario
 

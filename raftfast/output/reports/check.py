@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..._util.wording import counted, joined
-from ...checks.evaluate import ADVICE, CHANGED, CheckResult
 from ...checks.github import benchmarks
+from ...checks.result import ADVICE, CHANGED, CheckResult
 from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
 from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
 from ...errors import BaselineError

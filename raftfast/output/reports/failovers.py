@@ -17,7 +17,7 @@ from .document import Chart, Document, Figure, Item, Report, Strong, Table
 from .run import quantile_table, statistic_rows
 
 if TYPE_CHECKING:
-    from ...checks.evaluate import CheckResult
+    from ...checks.result import CheckResult
 
 _BARS = 10
 INCIDENT_NAMES = {

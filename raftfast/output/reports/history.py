@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..._util.wording import counted, number_text
-from ...checks.evaluate import change_text, unit_of
 from ...checks.history import History, HistoryStep, Trend
+from ...checks.result import change_text, unit_of
 from ...statistics.differences import UNKNOWN
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table
 

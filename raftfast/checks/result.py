@@ -1,0 +1,206 @@
+"""The result of checking one metric against one threshold."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from .._util.wording import number, number_text, signed
+from ..comparisons.metrics import AGAINST, is_rate
+from ..comparisons.verdicts import detectable, rounded
+from ..statistics.differences import UNKNOWN, Ends
+from ..statistics.metric import Metric
+from .thresholds import (
+    BREACHED,
+    DIGEST,
+    OK,
+    THROUGHPUT,
+    UNDECIDED,
+    Threshold,
+    ThresholdEvidence,
+    more_trials,
+    status_of,
+)
+
+CHANGED = "changed"
+"""The status of a metric that has no threshold, but differs from its value in the baseline."""
+
+ADVICE = "advice"
+"""The status of a throughput result that has no threshold and is purely informational."""
+
+NO_EVIDENCE = ThresholdEvidence(None, UNKNOWN, None, None, exact=True)
+
+_TRIALS_MAX = 10**10
+"""The largest number of additional trials that a result may suggest."""
+
+
+@dataclass(frozen=True, slots=True)
+class CheckResult:
+    """The result of checking one metric of one scenario against a threshold.
+
+    Attributes:
+        scenario: The name of the scenario or of the measured elections.
+        metric: The name of the metric, such as "election_ms.p99".
+        threshold: The threshold, or None if the metric has no threshold.
+        status: "ok", "breached", "undecided" or "unchecked". A metric without a threshold has the
+            status "changed" or "advice". If the status depends on the total number of intervals in
+            the check, it stays empty until `settled` is called.
+        reference: The value in the baseline, or None.
+        value: The value in this run, or None.
+        ends: The 95 % interval of the change (value - reference). If there is no reference, this is
+            the interval of the value itself.
+        words: An explanation, such as why the result is undecided. Before `settled` is called, this
+            is the reason to show if the result turns out to be undecided.
+        more_trials: The number of additional trials that would settle an undecided result, or None.
+        evidence: The estimate, interval and bounds from which `settled` derives the status.
+        trials: The number of trials on which the evidence is based.
+        counted: What messages call the trials, either "trials" or "elections".
+        ratio_ends: The 95 % interval of value / reference, from which percentages are taken.
+        rank_p: For a small sample, the p-value of the exact rank test against the upper bound.
+        doubled_p: The value of `rank_p` if the metric had doubled.
+    """
+
+    scenario: str
+    metric: str
+    threshold: Threshold | None
+    status: str = ""
+    reference: float | None = None
+    value: float | None = None
+    ends: Ends = UNKNOWN
+    words: str = ""
+    more_trials: int | None = None
+    evidence: ThresholdEvidence = NO_EVIDENCE
+    trials: int = 0
+    counted: str = "trials"
+    ratio_ends: Ends = UNKNOWN
+    rank_p: float | None = None
+    doubled_p: float = 1.0
+
+    def settled(self, factor: float, level: float = 0.0) -> CheckResult:
+        """Return the result with its status, given the `interval_factor` and the `rank_level`."""
+        if self.status:
+            return self
+        status = status_of(self.evidence, factor)
+        if status == UNDECIDED and self.rank_p is not None and self.rank_p < level:
+            words = f"p = {self.rank_p:.2g} in an exact rank test"
+            return replace(self, status=BREACHED, words=words)
+        if status != UNDECIDED or self.words:
+            words = self.words if status == UNDECIDED else ""
+            return replace(self, status=status, words=words)
+        more = more_trials(self.evidence, self.trials, factor)
+        if more is None or more > _TRIALS_MAX:
+            return replace(self, status=status, words=self._sensitivity(factor))
+        also = ", in the baseline too," if self.reference is not None else ""
+        words = f"about {rounded(more):,} more {self.counted}{also} would settle it"
+        return replace(self, status=status, words=words, more_trials=more)
+
+    def could_show_doubling(self, factor: float, level: float) -> bool:
+        """Return whether a sample of this size and spread would show twice the baseline's value."""
+        estimate, low = self.evidence.estimate, self.evidence.ends[0]
+        if self.doubled_p < level:
+            return True
+        if estimate is None or low is None or self.reference is None or self.trials < 2:
+            return False
+        reach = factor * (estimate - low)
+        if is_rate(self.metric):  # A rate of 0 cannot double, so ask for half of all rows.
+            return reach < (self.reference or 0.5)
+        if not self.reference or not self.value:
+            return True
+        margin = (self.evidence.high or 0.0) / self.reference
+        return 2 * (1 - reach / self.value) > 1 + (margin if margin < 1 else 0)
+
+    def _sensitivity(self, factor: float) -> str:
+        """Say how large a regression this sample would have found."""
+        estimate, (low, high), evidence = self.evidence.estimate, self.evidence.ends, self.evidence
+        if self.reference is None or estimate is None or self.metric in AGAINST:
+            return ""
+        way, bound, end = "rise", evidence.high, low
+        if bound is None:
+            way, bound = "fall", -(evidence.low or 0.0)
+            end = None if high is None else 2 * estimate - high
+        if (least := detectable(estimate, (end, None), factor)) is None:
+            return f"these {self.counted} are too few to show a {way}" if end is None else ""
+        if is_rate(self.metric):
+            size = f"{number(100 * (bound + least), 2)} points"
+        elif self.reference:
+            size = f"{number(100 * (bound + least) / abs(self.reference), 2)} %"
+        else:
+            size = number(bound + least, 2) + unit_of(self.metric)
+        return f"these {self.counted} would probably have shown a {way} of {size}"
+
+    @property
+    def has_own_threshold(self) -> bool:
+        """Whether the threshold names this metric, rather than covering it through "*"."""
+        return self.threshold is not None and self.threshold.metric == self.metric
+
+    @property
+    def change(self) -> str:
+        """The change and its interval, in per cent if possible, such as "+5.2 % (+4 to +6 %)"."""
+        if self.reference is None:
+            return ""
+        ends = as_changes(self.reference, self.ratio_ends) or self.ends
+        return change_text(self.metric, self.reference, self.value, ends)
+
+    @property
+    def values(self) -> str:
+        """The baseline's value and the new value, such as "246.9 -> 301.2 ms".
+
+        Without a baseline, the string shows the new value and its interval. If neither value is
+        known, the string is empty.
+        """
+        if self.value is self.reference is None:
+            return ""
+        unit = unit_of(self.metric)
+        if self.reference is not None:
+            return f"{number_text(self.reference)} -> {number_text(self.value)}{unit}"
+        low, high = self.ends
+        interval = "" if low == high else f" ({number_text(low)} to {number_text(high)})"
+        return f"{number_text(self.value)}{unit}{interval}"
+
+    def __str__(self) -> str:
+        """Return one line with the metric, its values and the status of its threshold."""
+        if self.metric == DIGEST:
+            return f"{self.metric}: {self.words}"
+        verbs = {OK: "holds", BREACHED: "breaches", UNDECIDED: "may breach"}
+        verb = verbs.get(self.status, "was not checked against")
+        standing = "has no threshold" if self.threshold is None else f"{verb} {self.threshold.text}"
+        change, why = self.change and f"[{self.change}]", self.words and f"({self.words})"
+        return " ".join(filter(None, [f"{self.metric}:", self.values, change, standing, why]))
+
+
+def as_changes(reference: float | None, ratio_ends: Ends) -> Ends | None:
+    """Return the interval of a ratio as changes of the reference, or None if it is unknown."""
+    low, high = ratio_ends
+    if not reference or low is None or high is None:
+        return None
+    return reference * (low - 1), reference * (high - 1)
+
+
+def change_text(metric: str, reference: float, value: float | None, interval: Ends) -> str:
+    """Format the change in a metric and its interval, as percentages if possible."""
+    scale, unit = (100 / abs(reference), " %") if reference else (1.0, unit_of(metric))
+    ends = [None if end is None else scale * end for end in interval]
+    middle = None if value is None else scale * (value - reference)
+    if interval == (0, 0) and middle == 0:
+        return "unchanged"
+    places = _change_decimals([x for x in (*ends, middle) if x is not None], ends)
+    low, high = (signed(end, places) for end in ends)
+    shown = "?" if middle is None else signed(middle, places) + unit
+    return f"{shown} ({low} to {high}{unit})"
+
+
+def unit_of(metric: str) -> str:
+    """Return a metric's unit with a leading space, or an empty string for counts and rates."""
+    if Metric.of(metric).is_time:
+        return " ms"
+    return " trials per zlib run" if metric == THROUGHPUT else ""
+
+
+def _change_decimals(numbers: list[float], ends: list[float | None]) -> int:
+    """Return how many decimals (1 to 6) show the first digit of an interval's width."""
+    low, high = ends
+    width = abs(high - low) if low is not None and high is not None else 0.0
+    width = width or max((abs(x) for x in numbers), default=0.0)
+    places = 1
+    while width and width * 10**places < 2 and places < 6:
+        places += 1
+    return places

@@ -14,15 +14,21 @@ MODULES = {
     "checks.checking": "checks.runner",
     "checks.verdict": "checks.api",
     "clusters.reading": "clusters.cluster_files",
+    "comparisons.bins": "sweeps.analysis.bins",
     "comparisons.compared": "comparisons.result",
     "comparisons.comparing": "comparisons.api",
     "comparisons.comparison": "comparisons.metric_rows",
+    "comparisons.effect_grid": "sweeps.analysis.effect_grid",
+    "comparisons.importance": "sweeps.analysis.importance",
     "comparisons.leaderboard": "ranking",
     "comparisons.leaderboard.api": "ranking.api",
     "comparisons.leaderboard.entrants": "ranking.entrants",
     "comparisons.leaderboard.fit": "ranking.fit",
     "comparisons.leaderboard.result": "ranking.result",
     "comparisons.leaderboard.search": "ranking.search",
+    "comparisons.ranking": "sweeps.analysis.best_points",
+    "comparisons.regions": "sweeps.analysis.regions",
+    "comparisons.selection": "sweeps.analysis.selection",
     "histograms": "statistics.histograms",
     "histograms.histograms": "statistics.histograms.histograms",
     "live": "runs.live",
@@ -30,6 +36,7 @@ MODULES = {
     "live.machine": "runs.live.machine",
     "live.messages": "runs.live.messages",
     "notebook": "_util.displayed",
+    "output.reports.ranking": "output.reports.best_points",
     "specs": "sweeps.specs",
     "specs.adaptive": "sweeps.specs.adaptive",
     "specs.axes": "sweeps.specs.axes",
@@ -49,10 +56,13 @@ The table lists the old paths that appeared in documentation, in pickles or in p
 
 _NAMES = {
     ("comparisons.comparing", "Interrupted"): "ComparisonInterrupted",
+    ("comparisons.ranking", "Ranking"): "BestPoints",
+    ("comparisons.ranking", "rank"): "best_points",
+    ("output.reports.ranking", "RankingReport"): "BestPointsReport",
     ("sweeps.sweeping", "Progress"): "SweepProgress",
     ("sweeps.sweeping", "Report"): "OnProgress",
 }
-"""The current names of classes that were renamed when their module moved."""
+"""The current names of classes and functions that were renamed when their module moved."""
 
 
 class _Importer:

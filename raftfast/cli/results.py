@@ -126,9 +126,9 @@ def top(
     difference may be due to chance. To test such a difference, use `raftfast compare RESULTS.db
     --by KEY`.
     """
-    from ..comparisons.ranking import rank
+    from ..output.reports.best_points import BestPointsReport
     from ..output.reports.importance import ImportanceReport
-    from ..output.reports.ranking import RankingReport
+    from ..sweeps.analysis.best_points import best_points
     from ..sweeps.results import SweepResult
 
     more = None if columns is None else [name.strip() for name in columns.split(",")]
@@ -138,7 +138,7 @@ def top(
             if is_given(name):
                 raise InputError("cannot be combined with --per or --frontier", key=f"--{name}")
     with SweepResult.open(results) as result, result.unchanging():
-        ranking = rank(result, by, count, largest, more, where, per=keys, frontier=frontier)
+        ranking = best_points(result, by, count, largest, more, where, per=keys, frontier=frontier)
         status = result.status()
         unfinished: list[Item] = []
         if status["left"] or status["failed"]:
@@ -150,7 +150,7 @@ def top(
                 f"failover and needless elections are missing for {counted(lacking, 'point')}, "
                 "so a ranking or a condition on these figures considers only the other points"
             )
-        report = RankingReport(result, ranking, layout(result.spec), unfinished)
+        report = BestPointsReport(result, ranking, layout(result.spec), unfinished)
         if importance:
             show(ImportanceReport(report.importance, ranking.largest, unfinished), page=report)
         else:

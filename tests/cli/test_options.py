@@ -18,7 +18,7 @@ DAYS = 365.25 / 12
 STALLS = "--stalls 2/hour --stall-ms 0.2s..3s --crashes 14/week"
 TUNE, SWEEP = "tuning.api.tune", "sweeps.runner.sweep"
 COMPARE, RANK = "comparisons.api.compare", "ranking.api.rank"
-POINTS, TOP = "comparisons.sweep_points.compare_points", "comparisons.ranking.rank"
+POINTS, TOP = "comparisons.sweep_points.compare_points", "sweeps.analysis.best_points.best_points"
 READ, CHECK = "cli.measured.read_files", "checks.runner.check"
 MEASURE = "harness.api.measure"
 

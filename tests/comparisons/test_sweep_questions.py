@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from raftfast import SweepResult, compare, sweep
-from raftfast.comparisons.importance import importance
-from raftfast.comparisons.ranking import rank
 from raftfast.output.plots.sweep import draw_sweep
-from raftfast.output.reports.ranking import RankingReport
+from raftfast.output.reports.best_points import BestPointsReport
+from raftfast.sweeps.analysis.best_points import best_points
+from raftfast.sweeps.analysis.importance import importance
 
 from ..output.test_plots import written
 from ..support.command import raftfast
@@ -69,14 +69,14 @@ def test_the_frontier_is_all_points_that_are_not_beaten(result, per, largest):
 
     rows = [*result.rows()]
     unbeaten = {row["point"] for row in rows if not any(beats(other, row) for other in rows)}
-    ranking = rank(result, P99, largest=largest, per=per, frontier=SPLIT)
+    ranking = best_points(result, P99, largest=largest, per=per, frontier=SPLIT)
     assert {row["point"] for row in ranking.rows} == unbeaten
 
 
 @pytest.mark.parametrize("largest", [False, True])
 def test_rivals_are_the_points_whose_intervals_overlap_the_best_one(result, largest):
     rows = {row["point"]: row for row in result.rows()}
-    ranking = rank(result, SPLIT, largest=largest, per=[LATENCY])
+    ranking = best_points(result, SPLIT, largest=largest, per=[LATENCY])
     for group in ranking.groups:
         (low, high), *others = ([rows[x][end] for end in ranking.ends] for x in group.points)
         assert group.rivals == sum(a <= high and low <= b for a, b in others)
@@ -84,16 +84,16 @@ def test_rivals_are_the_points_whose_intervals_overlap_the_best_one(result, larg
 
 
 def test_a_ranking_knows_its_edges_and_what_its_conditions_need(result):
-    plain = rank(result)
+    plain = best_points(result)
     assert (len(plain.rows), plain.total, plain.by, plain.has_limits) == (10, 18, P99, False)
     assert plain.settings == [LATENCY, "timeouts.election_ms"]
     # Of only two values, each is at an edge, so LOW is not named.
     assert plain.edges == {RATIO: "smallest"}
-    assert rank(result, largest=True).edges == {RATIO: "largest"}
-    assert not rank(result, where=[f"{LATENCY}<20"]).has_limits
+    assert best_points(result, largest=True).edges == {RATIO: "largest"}
+    assert not best_points(result, where=[f"{LATENCY}<20"]).has_limits
     # No hit in n trials excludes a share s if (1 - s) ** n is at most 2.5 %.
     for where, trials in ((["<1%"], 0), (["<5%", "<=0.1%"], 3688), ([">0.1%"], 0)):
-        limited = rank(result, where=[SPLIT + x for x in where])
+        limited = best_points(result, where=[SPLIT + x for x in where])
         assert (limited.trials_needed, limited.has_limits, limited.more[0]) == (trials, True, SPLIT)
 
 
@@ -106,11 +106,11 @@ def test_points_of_a_sweep_are_compared_with_the_given_options(result):
 
 def test_plots_name_the_best_settings(result):
     where = [f"{SPLIT}<0.5% and {P99}<450"]
-    per = RankingReport(result, rank(result, where=where, per=[LATENCY])).figure()
+    per = BestPointsReport(result, best_points(result, where=where, per=[LATENCY])).figure()
     per.draw_without_rendering()
     assert {"150\N{EN DASH}225", "no point qualifies"} <= {*written(per)}
-    ranking = rank(result, frontier=SPLIT, where=[f"{LATENCY}=10"])
-    (line,) = RankingReport(result, ranking).figure().axes[0].lines
+    ranking = best_points(result, frontier=SPLIT, where=[f"{LATENCY}=10"])
+    (line,) = BestPointsReport(result, ranking).figure().axes[0].lines
     assert line.get_xydata().tolist() == [[row[P99], 100 * row[SPLIT]] for row in ranking.rows]
 
 
@@ -208,10 +208,10 @@ def test_points_without_an_election_are_never_best():
     with sweep(spec, jobs=1, executor="threads") as result:
         for column in ("election_ms", P99, "election_ms.min"):
             assert result.ranked(column) == result.ranked(column, largest=True) == [1, 0]
-            ranking = rank(result, column)
+            ranking = best_points(result, column)
             assert ([row["point"] for row in ranking.rows], ranking.without_election) == ([1], 1)
-        assert [x["point"] for x in rank(result, "messages", frontier=P99).rows] == [1]
-        assert rank(result, "leader_changes").total == 2
+        assert [x["point"] for x in best_points(result, "messages", frontier=P99).rows] == [1]
+        assert best_points(result, "leader_changes").total == 2
 
 
 # Effects.

@@ -5,11 +5,11 @@ import shutil
 import numpy as np
 import pytest
 
-from raftfast.comparisons.selection import GridColumn
 from raftfast.output.plots import style
 from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.sampled import draw_sampled
 from raftfast.output.plots.sweep_columns import PlottedColumn
+from raftfast.sweeps.analysis.selection import GridColumn
 from raftfast.sweeps.specs.axes import Axis
 
 from ..support.command import raftfast

@@ -7,11 +7,11 @@ import pytest
 
 import raftfast
 from raftfast.comparisons.prices import Price
-from raftfast.comparisons.ranking import Group, Ranking
 from raftfast.output.plots import best_points, checks, comparison, style, trade_off
 from raftfast.output.plots.cumulative import draw_run
 from raftfast.output.plots.sweep_columns import PlottedColumn
 from raftfast.runs.long_run.expectation import Expectation
+from raftfast.sweeps.analysis.best_points import BestPoints, Group
 
 from .test_compare_cells import row
 from .test_compare_reports import points
@@ -65,7 +65,7 @@ def test_the_best_point_of_each_group_is_beside_its_settings():
     by, ends = "rate.censored", {"rate.censored.low": 0.1, "rate.censored.high": 0.5}
     rows = [{"n": 5, "t": t, by: t / 100, **ends} for t in (20, 30)]
     groups = [Group({"n": 3}), Group({"n": 5}, [0, 1], rows)]
-    found = Ranking(by, False, (), ["n"], None, groups, 0, ["n", "t"], (), [*ends], ())
+    found = BestPoints(by, False, (), ["n"], None, groups, 0, ["n", "t"], (), [*ends], ())
     (axes,) = best_points.draw_best_per(found, "", "").axes
     intervals, dots = axes.collections
     assert intervals.get_segments()[1].tolist() == [[10, 1], [50, 1]]

@@ -4,16 +4,16 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 from raftfast import Scenario
-from raftfast.comparisons.bins import Span
-from raftfast.comparisons.effect_grid import Effect, Interaction, Ratio
-from raftfast.comparisons.importance import Importance
-from raftfast.comparisons.ranking import Group, Ranking
-from raftfast.comparisons.regions import Region
-from raftfast.output.reports import ranking
+from raftfast.output.reports import best_points
 from raftfast.output.reports.importance import ImportanceReport
 from raftfast.output.reports.leaderboard import LeaderboardReport
 from raftfast.ranking.result import Fitted, Leaderboard, Standing
 from raftfast.runs.long_run.expectation import Expectation
+from raftfast.sweeps.analysis.best_points import BestPoints, Group
+from raftfast.sweeps.analysis.bins import Span
+from raftfast.sweeps.analysis.effect_grid import Effect, Interaction, Ratio
+from raftfast.sweeps.analysis.importance import Importance
+from raftfast.sweeps.analysis.regions import Region
 
 from .content import assert_says
 
@@ -54,7 +54,7 @@ def test_effects_on_a_time_are_ratios():
 
 
 def best_for_each(groups, **more):
-    found = Ranking(P99, False, ["x<1"], ["n"], None, groups, 0, ["n", "t"], (), (), ())
+    found = BestPoints(P99, False, ["x<1"], ["n"], None, groups, 0, ["n", "t"], (), (), ())
     return replace(found, **more)
 
 
@@ -65,7 +65,7 @@ def test_the_notes_on_the_best_points_count_what_is_left_out():
     expected = """The point with the smallest election_ms.p99 for each n ... / 5 | 7 | 30 | 3 | - /
         ... at least 900 trials ... with n = 0; ... n = 4; and 2 more. ... the largest t that was
         tried ... "-" means unknown ... omits 6 points"""
-    assert_says(ranking.sections(found), expected, ["mildest", "n = 5"])
+    assert_says(best_points.sections(found), expected, ["mildest", "n = 5"])
 
 
 def test_only_reliable_ranges_are_advised():
@@ -76,9 +76,11 @@ def test_only_reliable_ranges_are_advised():
     ]
     expected = """For x<1, the best t is 20 to 30 for n = 2, and 40 to 60 for n = 4. No range is
         reliable for n = 1, or in 1 more row. ... 1 | 10 to 15 | 41 | 29 % / ... 45 | 29 % /"""
-    assert_says(ranking.regions(best_for_each(groups, regions=["t"], has_limits=True)), expected)
+    assert_says(
+        best_points.regions(best_for_each(groups, regions=["t"], has_limits=True)), expected
+    )
     found = best_for_each(groups[:1], regions=["t"], has_limits=True)
-    assert_says(ranking.regions(found), "No range of t reliably gives x<1.")
+    assert_says(best_points.regions(found), "No range of t reliably gives x<1.")
 
 
 def standing(name, place, *means_ms, problem=None):

@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.comparisons.bins import Bins, is_sampled
-from raftfast.comparisons.regions import safest
 from raftfast.runs.worker import Worker
 from raftfast.sweeps import estimate
+from raftfast.sweeps.analysis.bins import Bins, is_sampled
+from raftfast.sweeps.analysis.regions import safest
 from raftfast.sweeps.specs.spec import Spec
 
 from ..conftest import HAS_COMPILED

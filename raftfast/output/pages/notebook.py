@@ -12,20 +12,20 @@ import numpy as np
 
 from ...checks.history import History
 from ...comparisons.failovers import Failovers
-from ...comparisons.ranking import rank
 from ...comparisons.result import Compared
 from ...errors import RaftfastError
 from ...ranking.result import Leaderboard
 from ...runs.result import Result
 from ...runs.traces.trace import Transcript
+from ...sweeps.analysis.best_points import best_points
 from ...sweeps.results import SweepResult
 from ..formats import table
+from ..reports.best_points import BestPointsReport
 from ..reports.comparison import ComparisonReport
 from ..reports.failovers import FailoversReport
 from ..reports.history import HistoryReport
 from ..reports.leaderboard import LeaderboardReport
 from ..reports.measured import FilesReport
-from ..reports.ranking import RankingReport
 from ..reports.run import RunReport
 from ..reports.trace import TraceReport
 from ..reports.tuning import TuningReport
@@ -51,7 +51,7 @@ def report(result: Any) -> Report:
     if isinstance(result, Compared):
         return ComparisonReport(result) if result.sides[0].times is None else FilesReport(result)
     if isinstance(result, SweepResult):
-        return RankingReport(result, rank(result))
+        return BestPointsReport(result, best_points(result))
     return next((x for kind, x in _REPORTS.items() if isinstance(result, kind)), TuningReport)(
         result
     )

@@ -12,11 +12,11 @@ from matplotlib.figure import Figure
 
 from ..._util.array_types import Floats
 from ..._util.wording import number, shorten
-from ...comparisons.bins import is_logarithmic
 from ...comparisons.metrics import is_rate
-from ...comparisons.ranking import Group, PointRow, Ranking
-from ...comparisons.regions import Region
 from ...scenarios.range_parts import short_name
+from ...sweeps.analysis.best_points import BestPoints, Group, PointRow
+from ...sweeps.analysis.bins import is_logarithmic
+from ...sweeps.analysis.regions import Region
 from ...sweeps.results import SweepResult
 from .readouts import explain
 from .style import COLOURS, FAINT, GRID, metric_name, new_figure, plain_log_axis, style, with_unit
@@ -29,7 +29,7 @@ _LOG_RATIO = 20
 
 
 @style()
-def draw_best_per(ranking: Ranking, title: str, facts: str) -> Figure:
+def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
     """Draw the best point of each group with its interval, and write its settings beside it.
 
     `title` and `facts` are passed to `new_figure`.
@@ -72,7 +72,7 @@ def draw_best_per(ranking: Ranking, title: str, facts: str) -> Figure:
     return figure
 
 
-def _draw_regions(ranking: Ranking, groups: Sequence[Group], title: str, facts: str) -> Figure:
+def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, facts: str) -> Figure:
     """Draw the range of the first sampled setting as a bar for each group."""
     key = ranking.regions[0]
     spans = {y: x.region.values[key] for y, x in enumerate(groups) if x.region}
@@ -97,7 +97,7 @@ def _draw_regions(ranking: Ranking, groups: Sequence[Group], title: str, facts: 
     return figure
 
 
-def _region_label(region: Region | None, ranking: Ranking) -> str:
+def _region_label(region: Region | None, ranking: BestPoints) -> str:
     if region is None:
         return "none"
     values = _label({x: region.values.get(x, "any") for x in ranking.regions}, ranking.regions)
@@ -106,7 +106,7 @@ def _region_label(region: Region | None, ranking: Ranking) -> str:
 
 
 @style()
-def draw_frontier(result: SweepResult, ranking: Ranking, title: str, facts: str) -> Figure:
+def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: str) -> Figure:
     """Draw all ranked points as a scatter plot, and connect the unbeaten points of each group.
 
     `title` and `facts` are passed to `new_figure`.
@@ -181,7 +181,7 @@ def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
     return shorten(" / ".join(label_of(values[key]) for key in keys), _LABEL_MAX)
 
 
-def _words(row: PointRow, ranking: Ranking, columns: Sequence[str]) -> str:
+def _words(row: PointRow, ranking: BestPoints, columns: Sequence[str]) -> str:
     """Return the text that an HTML report shows when the reader hovers over a point."""
     keys = [f"{key} = {label_of(row[key])}" for key in (*ranking.per, *ranking.settings)]
     values = [f"{metric_name(x)}: {number(_factor(x) * row[x], 4)}" for x in columns]

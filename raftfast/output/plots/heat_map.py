@@ -19,10 +19,10 @@ from numpy.typing import NDArray
 
 from ..._util.error_messages import show, suggestion
 from ..._util.wording import number, shorten
-from ...comparisons.bins import Bins, is_sampled
 from ...errors import InputError
 from ...scenarios.range_parts import short_name
 from ...statistics.metric import Metric
+from ...sweeps.analysis.bins import Bins, is_sampled
 from ...sweeps.specs.axes import Axis
 from .legibility import plain_log_ticks
 from .style import COLOURS, MISSING, WIDTH_IN, new_figure

@@ -14,8 +14,8 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ..._util.wording import number, shorten
-from ...comparisons.bins import Bins, Span, is_logarithmic
-from ...comparisons.selection import FILTERED
+from ...sweeps.analysis.bins import Bins, Span, is_logarithmic
+from ...sweeps.analysis.selection import FILTERED
 from ...sweeps.specs.axes import Axis
 from .heat_map import Layout, draw_heat_maps
 from .readouts import explain

@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ..._util.wording import number, shorten
-from ...comparisons.selection import FILTERED
+from ...sweeps.analysis.selection import FILTERED
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.axes import Axis
 from .heat_map import Layout, draw_heat_maps, is_scattered

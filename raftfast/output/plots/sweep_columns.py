@@ -15,10 +15,10 @@ from numpy.typing import NDArray
 from ..._util.array_types import Floats
 from ..._util.toml import inline
 from ..._util.wording import number, shorten, typed
-from ...comparisons.bins import is_logarithmic
 from ...comparisons.metrics import is_rate
-from ...comparisons.selection import MISSING, GridColumn
 from ...scenarios.range_parts import short_name
+from ...sweeps.analysis.bins import is_logarithmic
+from ...sweeps.analysis.selection import MISSING, GridColumn
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.spec import Spec
 from .readouts import explain

@@ -17,8 +17,8 @@ from .document import Document, Item, Report, Strong, Table
 from .words import WIDTH
 
 if TYPE_CHECKING:
-    from ...comparisons.effect_grid import Effect, Interaction, Ratio
-    from ...comparisons.importance import Importance
+    from ...sweeps.analysis.effect_grid import Effect, Interaction, Ratio
+    from ...sweeps.analysis.importance import Importance
 
 _UNSURE = "~"
 _MOST = "up to"

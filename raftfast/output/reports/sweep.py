@@ -12,12 +12,12 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from ..._util.wording import amount
-from ...comparisons.bins import is_sampled
-from ...comparisons.ranking import ENVIRONMENT, Ranking, rank, spread
 from ...errors import InputError
+from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points, spread
+from ...sweeps.analysis.bins import is_sampled
 from . import importance
+from .best_points import BestPointsReport, regions, regions_sentence, sections, text, values_of
 from .document import Document, Item, Lines, Topic
-from .ranking import RankingReport, regions, regions_sentence, sections, text, values_of
 
 if TYPE_CHECKING:
     from ...sweeps.results import SweepResult
@@ -29,7 +29,7 @@ _ON_PAGE = 100
 
 
 @dataclass
-class SweepReport(RankingReport):
+class SweepReport(BestPointsReport):
     """The report of `raftfast sweep`; `path` is the file with the results, if there is one."""
 
     path: str | None = None
@@ -37,7 +37,7 @@ class SweepReport(RankingReport):
     @classmethod
     def of(cls, result: SweepResult, path: str | None, layout: Layout | None) -> SweepReport:
         count = _BEST if layout is None else _ON_PAGE
-        return cls(result, rank(result, count=count), layout, path=path)
+        return cls(result, best_points(result, count=count), layout, path=path)
 
     def document(self, width: int | None = None) -> Document:
         if width is None:
@@ -53,7 +53,7 @@ class SweepReport(RankingReport):
         if self._environments:
             parts += self._per_environment(width)
         else:
-            best = sections(rank(self.result, count=_BEST), width)
+            best = sections(best_points(self.result, count=_BEST), width)
             parts = [*parts, *best] if self._varied else [*best, *parts]
         return Document([*parts, self._next()], [f"{self.path}: {done}" if self.path else done])
 
@@ -66,15 +66,15 @@ class SweepReport(RankingReport):
         return [key for key in dict.fromkeys((*keys, *varied)) if key in varied]
 
     @cached_property
-    def _environments(self) -> Ranking | None:
+    def _environments(self) -> BestPoints | None:
         """The environments, with rows for as many as a terminal shows."""
         return self._ranked_environments(_ENVIRONMENTS_MAX)
 
     @cached_property
-    def _all_environments(self) -> Ranking | None:
+    def _all_environments(self) -> BestPoints | None:
         return self._ranked_environments(None)
 
-    def _ranked_environments(self, most: int | None) -> Ranking | None:
+    def _ranked_environments(self, most: int | None) -> BestPoints | None:
         """Return the best setting for each environment, if both vary independently."""
         axes = [x for x in self.result.spec.parts.axes if len(x) > 1]
         has_sample = any(is_sampled(values) for axis in axes for values in axis.columns)
@@ -82,7 +82,7 @@ class SweepReport(RankingReport):
         if not self._varied or all(key in self._varied for x in free for key in x.keys):
             return None
         with suppress(InputError):  # There are too many environments.
-            ranking = rank(
+            ranking = best_points(
                 self.result, per=self._varied[: 1 if has_sample else None], groups_max=most
             )
             return ranking if ranking.total else None

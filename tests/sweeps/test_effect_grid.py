@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 from scipy.stats import norm
 
-from raftfast.comparisons.effect_grid import EffectGrid
 from raftfast.statistics.effects import Levels, levels_in_grid
+from raftfast.sweeps.analysis.effect_grid import EffectGrid
 from raftfast.sweeps.specs.axes import Axis
 
 

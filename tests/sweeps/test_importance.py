@@ -15,8 +15,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from raftfast.comparisons.importance import Effect, Importance, importance
 from raftfast.statistics.effects import levels_in_grid, levels_of_scattered
+from raftfast.sweeps.analysis.importance import Effect, Importance, importance
 from raftfast.sweeps.runner import sweep
 
 from ..support.published_rows import no_leader

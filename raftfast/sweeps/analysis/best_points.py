@@ -10,13 +10,13 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from .._util.error_messages import Origin, hint
-from ..scenarios.range_parts import PART_KEYS
-from ..statistics.intervals import trials_for
-from ..statistics.metric import Metric
-from ..sweeps.conditions import Condition
-from ..sweeps.results import SweepResult
-from ..sweeps.storage.point_table import DERIVED, NAME
+from ..._util.error_messages import Origin, hint
+from ...scenarios.range_parts import PART_KEYS
+from ...statistics.intervals import trials_for
+from ...statistics.metric import Metric
+from ..conditions import Condition
+from ..results import SweepResult
+from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
 from .selection import numbers_of, ranked
@@ -47,14 +47,14 @@ PointRow = Mapping[str, Any]
 
 @dataclass
 class Group:
-    """The points that have the same values for the keys in `Ranking.per`.
+    """The points that have the same values for the keys in `BestPoints.per`.
 
     Attributes:
         values: The shared value of each key, or its bin if the key is sampled.
         points: The points that meet the conditions, best first.
         rows: The result rows of the points that were chosen for display.
         rivals: The number of other points whose interval overlaps the interval of the best point.
-        region: The best ranges of the keys in `Ranking.regions`.
+        region: The best ranges of the keys in `BestPoints.regions`.
     """
 
     values: Mapping[str, Any]
@@ -65,7 +65,7 @@ class Group:
 
 
 @dataclass(frozen=True)
-class Ranking:
+class BestPoints:
     """The points of a sweep, sorted by one column with the best point first.
 
     Attributes:
@@ -140,7 +140,7 @@ class Ranking:
         return list(dict.fromkeys(names))
 
 
-def rank(
+def best_points(
     result: SweepResult,
     by: str | None = None,
     count: int | None = None,
@@ -151,7 +151,7 @@ def rank(
     per: Sequence[str] = (),
     frontier: str | None = None,
     groups_max: int | None = None,
-) -> Ranking:
+) -> BestPoints:
     """Rank the points of a sweep by a column, as `raftfast top` does with the same options.
 
     `count` applies to each group. By default, it is the whole frontier, one if only `per` is set,
@@ -211,7 +211,7 @@ def rank(
         for key in dict.fromkeys((*per, NAME, *swept))
         if key in per or (key != by and any(row[key] is not None for row in rows.values()))
     ]
-    return Ranking(
+    return BestPoints(
         by, largest, where, per, frontier, groups, left_out, keys,
         [key for key in ranges if key not in swept], result.interval_of(by), others,
         needed=more is not None, has_limits=has_limits,

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from raftfast.comparisons.bins import Bins, is_sampled
-from raftfast.comparisons.regions import best_bins, safest
+from raftfast.sweeps.analysis.bins import Bins, is_sampled
+from raftfast.sweeps.analysis.regions import best_bins, safest
 
 
 def test_a_bin_includes_its_lower_edge_and_points_without_the_key_come_last():

@@ -12,9 +12,9 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from .._util.array_types import Floats
-from ..statistics.differences import ALPHA, UNKNOWN, Ends, z_of
-from ..statistics.effects import (
+from ..._util.array_types import Floats
+from ...statistics.differences import ALPHA, UNKNOWN, Ends, z_of
+from ...statistics.effects import (
     VALUES_MAX,
     Levels,
     are_linked,
@@ -23,7 +23,7 @@ from ..statistics.effects import (
     levels_of_scattered,
     product_of_scattered,
 )
-from ..sweeps.specs.axes import Axis
+from ..specs.axes import Axis
 
 _INTERACTING_MAX = 12
 """The maximum number of axes to search for interactions. Axes with larger effects come first."""

@@ -8,10 +8,10 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from .._util.array_types import Floats
-from ..statistics.intervals import Z
-from ..statistics.metric import Metric
-from ..sweeps.results import SweepResult
+from ..._util.array_types import Floats
+from ...statistics.intervals import Z
+from ...statistics.metric import Metric
+from ..results import SweepResult
 from .effect_grid import ONE_VALUE, Effect, EffectGrid, Interaction, Ratio, unknown_effect
 from .selection import GridColumn
 

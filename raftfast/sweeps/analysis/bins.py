@@ -11,9 +11,9 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .._util.array_types import Floats
-from ..sweeps.conditions import order
-from ..sweeps.specs.axes import comparable
+from ..._util.array_types import Floats
+from ..conditions import order
+from ..specs.axes import comparable
 
 _DISTINCT_MAX = 20
 _LOG_RATIO = 5

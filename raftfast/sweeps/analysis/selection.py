@@ -8,10 +8,10 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from .._util.array_types import Floats
-from ..errors import InputError
-from ..sweeps.results import SweepResult
-from ..sweeps.specs.grid import Grid
+from ..._util.array_types import Floats
+from ...errors import InputError
+from ..results import SweepResult
+from ..specs.grid import Grid
 
 MISSING, FILTERED = -1, -2
 """Placeholder point numbers for a point with no result and a point that was filtered out."""

@@ -10,12 +10,12 @@ from itertools import accumulate, chain
 from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import between, counted, decimals, joined, plural, typed
-from ...comparisons.bins import Span
 from ...comparisons.metrics import is_rate
-from ...comparisons.ranking import ENVIRONMENT, Group, PointRow, Ranking
-from ...comparisons.regions import Region
 from ...statistics.columns import TIMES
 from ...statistics.metric import Metric
+from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow
+from ...sweeps.analysis.bins import Span
+from ...sweeps.analysis.regions import Region
 from ...sweeps.export import as_text
 from . import importance
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table, Topic
@@ -23,7 +23,7 @@ from .metrics import listed, value as metric_value
 from .words import describe
 
 if TYPE_CHECKING:
-    from ...comparisons.importance import Importance
+    from ...sweeps.analysis.importance import Importance
     from ...sweeps.results import SweepResult
     from ...sweeps.specs.spec import Spec
     from ..plots.heat_map import Layout
@@ -45,7 +45,7 @@ _EMPTY_SHOWN = 5
 _POINTS_ADVICE = "To see the best single point of each row, add --format md, csv or json."
 
 
-def headline(ranking: Ranking) -> str:
+def headline(ranking: BestPoints) -> str:
     """Return a sentence that names the best point, or describes the chosen points."""
     if not ranking.rows:
         return _nothing(ranking)
@@ -69,7 +69,7 @@ def headline(ranking: Ranking) -> str:
     return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}."
 
 
-def _title(ranking: Ranking) -> str:
+def _title(ranking: BestPoints) -> str:
     count, order = len(ranking.rows), "largest" if ranking.largest else "smallest"
     each = f" for each {joined(ranking.per)}" if ranking.per else ""
     if ranking.frontier:
@@ -82,7 +82,7 @@ def _title(ranking: Ranking) -> str:
     return f"The {some} with the {order} {ranking.by}{each}"
 
 
-def _nothing(ranking: Ranking) -> str:
+def _nothing(ranking: BestPoints) -> str:
     if ranking.total:
         return f"No point has values of both {ranking.by} and {ranking.frontier}."
     if ranking.where:
@@ -114,7 +114,7 @@ def _common(spec: Spec) -> list[str]:
     return [fact for fact in first if fact and all(fact in other for other in others)]
 
 
-def _notes(ranking: Ranking) -> list[str]:
+def _notes(ranking: BestPoints) -> list[str]:
     """Return notes on the marks in the table, and on the points that it leaves out."""
     notes: list[str] = _few_trials(ranking)
     if empty := [values_of(group) for group in ranking.groups if not group.rows]:
@@ -153,7 +153,7 @@ def _notes(ranking: Ranking) -> list[str]:
     return notes
 
 
-def _few_trials(ranking: Ranking) -> list[str]:
+def _few_trials(ranking: BestPoints) -> list[str]:
     text = (
         f"A share that small needs at least {ranking.trials_needed:,} trials per point, so points "
         "may qualify by chance. To add trials, repeat the sweep with a larger -n."
@@ -165,13 +165,13 @@ def values_of(group: Group) -> str:
     return ", ".join(f"{key} = {text(value)}" for key, value in group.values.items())
 
 
-def _has_rivals(ranking: Ranking) -> bool:
+def _has_rivals(ranking: BestPoints) -> bool:
     """Return whether the table should count the other points of each group that may be as good."""
     groups = ranking.groups
     return any(group.rivals for group in groups) and all(len(group.rows) < 2 for group in groups)
 
 
-def _columns(ranking: Ranking) -> list[tuple[str, list[str]]]:
+def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     rows = ranking.rows
     marks = zip(_unsure_rows(ranking), rows, strict=True)
     points = [f"{_UNSURE if is_unsure else ''}{row['point']}" for is_unsure, row in marks]
@@ -210,12 +210,12 @@ def text(value: Any, column: str = "") -> str:
     return f"{value:.5g}" if isinstance(value, float) else str(as_text(value))
 
 
-def _unsure_rows(ranking: Ranking) -> list[bool]:
+def _unsure_rows(ranking: BestPoints) -> list[bool]:
     """Return a flag for each row that says whether it may be as good as its group's first row."""
     return [_is_unsure(ranking, row, x.rows[0]) for x in ranking.groups for row in x.rows]
 
 
-def _is_unsure(ranking: Ranking, row: PointRow, best: PointRow) -> bool:
+def _is_unsure(ranking: BestPoints, row: PointRow, best: PointRow) -> bool:
     """Return whether a point's interval overlaps the best point's interval. An unknown end counts
     as infinite."""
     if row is best or len(ranking.ends) < 2 or row[ranking.by] is None or ranking.frontier:
@@ -228,7 +228,7 @@ def _is_unsure(ranking: Ranking, row: PointRow, best: PointRow) -> bool:
 
 
 @dataclass
-class RankingReport(Report):
+class BestPointsReport(Report):
     """The report of `raftfast top`. It shows the best points and, in HTML, the effect of each key.
 
     Attributes:
@@ -237,7 +237,7 @@ class RankingReport(Report):
     """
 
     result: SweepResult
-    ranking: Ranking
+    ranking: BestPoints
     layout: Layout | None = None
     unfinished: Sequence[Item] = ()
 
@@ -245,7 +245,7 @@ class RankingReport(Report):
     def importance(self) -> Importance:
         """The effect of each key on the ranked column, among the points that meet the
         conditions."""
-        from ...comparisons.importance import importance as find
+        from ...sweeps.analysis.importance import importance as find
 
         ranking = self.ranking
         return find(self.result, ranking.by, largest=ranking.largest, where=ranking.where)
@@ -301,7 +301,7 @@ class RankingReport(Report):
         ]
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        rows: Any = RankingReport.json(self)
+        rows: Any = BestPointsReport.json(self)
         cells = [
             [as_text([*x] if isinstance(x, Span) else x) for x in row.values()] for row in rows
         ]
@@ -337,7 +337,7 @@ class RankingReport(Report):
         return {f"Scenario of point {x}, the best": scenario(x).to_toml() for x in best}
 
 
-def regions_sentence(ranking: Ranking) -> str:
+def regions_sentence(ranking: BestPoints) -> str:
     """Return a sentence on the range of the first sampled setting, in the first and last group."""
     key = ranking.regions[0]
     found = [(x, x.region) for x in ranking.groups if x.region]
@@ -364,7 +364,7 @@ def _share(region: Region) -> str:
     return f"{math.floor(100 * region.outcome + 1e-9)} %"
 
 
-def regions(ranking: Ranking) -> list[Sequence[Item]]:
+def regions(ranking: BestPoints) -> list[Sequence[Item]]:
     """Return a headline, a table of each group's ranges, and how to read the table."""
     used = {key for x in ranking.groups if x.region for key in x.region.values}
     keys = [key for key in ranking.regions if key in used]
@@ -393,7 +393,9 @@ def regions(ranking: Ranking) -> list[Sequence[Item]]:
     return [[Strong(regions_sentence(ranking))], [table], [*_few_trials(ranking), note]]
 
 
-def sections(ranking: Ranking, width: float = math.inf, advice: str = "") -> list[Sequence[Item]]:
+def sections(
+    ranking: BestPoints, width: float = math.inf, advice: str = ""
+) -> list[Sequence[Item]]:
     """Return the values that all shown points share, and a table of the points.
 
     The table is transposed if its rows would not fit. If columns are left out, `advice` is appended

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .._util.array_types import Bools, Floats
+from ..._util.array_types import Bools, Floats
 from .bins import Bins, Span
 
 _NEARLY_ALL, _RELIABLE, _GAIN_MIN = 0.95, 0.9, 0.05

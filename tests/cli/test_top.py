@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from raftfast.comparisons.ranking import Group, Ranking, rank
 from raftfast.output.formats.table import text
+from raftfast.output.reports.best_points import facts, headline, sections
 from raftfast.output.reports.document import Document, Report
-from raftfast.output.reports.ranking import facts, headline, sections
 from raftfast.output.reports.words import WIDTH
+from raftfast.sweeps.analysis.best_points import BestPoints, Group, best_points
 from raftfast.sweeps.runner import sweep
 
 from ..support.command import raftfast
@@ -25,7 +25,7 @@ VARIED = ("-L", "timeouts.election_ms=[150,300],[300,600]", "-n", "200", "-q")
 
 def ranking(
     *values: float, by: str = P99, keys: int = 1, half: float = 5.0, total: int | None = None
-) -> Ranking:
+) -> BestPoints:
     """Points with these values, the best of `total`; `half` is half the width of each interval."""
     names = [f"protocol.key_{k}" for k in range(keys)]
     rows = [
@@ -35,10 +35,10 @@ def ranking(
     ]  # fmt: skip
     ends = [f"{by}.low", f"{by}.high"]
     group = Group({}, [*range(total or len(rows))], rows)
-    return Ranking(by, False, (), (), None, [group], 0, names, (), ends, ["messages.mean"])
+    return BestPoints(by, False, (), (), None, [group], 0, names, (), ends, ["messages.mean"])
 
 
-def table(found: Ranking) -> list[str]:
+def table(found: BestPoints) -> list[str]:
     """The lines on a terminal."""
     report = Report()
     report.document = lambda width=None: Document(sections(found, WIDTH))  # type: ignore[method-assign]
@@ -96,7 +96,7 @@ def test_default_columns_and_order(stop: dict[str, Any], by: str, largest: bool)
     with sweep(
         {**SPEC, "trials": 20, "base": {"stop": stop}}, jobs=1, executor="threads"
     ) as result:
-        found = rank(result, "rate.availability" if largest else None, count=4)
+        found = best_points(result, "rate.availability" if largest else None, count=4)
     assert (found.by, found.largest) == (by, largest)
     values = [row[by] for row in found.rows]
     assert values == sorted(values, reverse=largest)
@@ -105,8 +105,8 @@ def test_default_columns_and_order(stop: dict[str, Any], by: str, largest: bool)
 def test_points_with_names():
     point = {"name": "as ever", "cluster": {"nodes": 7}}
     with sweep({**SPEC, "trials": 20, "point": [point]}, jobs=1, executor="threads") as result:
-        rows = {row["point"]: row["name"] for row in rank(result, count=20).rows}
-        assert rank(result, count=20).keys[0] == "name"
+        rows = {row["point"]: row["name"] for row in best_points(result, count=20).rows}
+        assert best_points(result, count=20).keys[0] == "name"
     assert rows == {**dict.fromkeys(range(12)), 12: "as ever"}
 
 

@@ -19,7 +19,7 @@ import numpy as np
 
 import raftfast
 from raftfast.cli.option_types import lengths_ms
-from raftfast.comparisons.measured import compare_measured
+from raftfast.comparisons.fit import compare_measured
 from raftfast.harness import system
 
 if __package__ in (None, ""):

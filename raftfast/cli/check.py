@@ -218,7 +218,7 @@ def _elections(
 ) -> dict[str, Elections]:
     """Read the measured elections from all files, and pool them by benchmark."""
     from ..comparisons.elections import joined_elections
-    from .measured import read_series
+    from .compare_measured import read_series
 
     files = read_series(paths, key, baseline.methods if baseline else ())
     return joined_elections(files.values())

@@ -171,7 +171,12 @@ def command(
     elif where:
         raise InputError("needs --by and the results file of a sweep", key="--where")
     else:
-        from .measured import compare_files, compare_with_measured, has_variants, is_measured
+        from .compare_measured import (
+            compare_files,
+            compare_with_measured,
+            has_variants,
+            is_measured,
+        )
 
         files = tuple(word for word in words if is_measured(word))
         words = tuple(word for word in words if word not in files)

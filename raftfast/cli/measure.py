@@ -159,8 +159,8 @@ def command(
     from ..checks.thresholds import table_of
     from ..comparisons.api import compare
     from ..harness.api import MeasurementInterrupted, measure
+    from ..output.reports.elections import VariantsReport
     from ..output.reports.failovers import FailoversReport
-    from ..output.reports.measured import VariantsReport
     from .progress import reporting
 
     if (is_gate or is_given("band")) and len(systems) == 1 and not vary:

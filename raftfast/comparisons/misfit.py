@@ -14,7 +14,7 @@ from .._util.aliases import Progress
 from .._util.array_types import Floats
 from ..errors import InputError
 from ..runs.result import run
-from .measured import compare_measured, delayed
+from .fit import compare_measured, delayed
 
 if TYPE_CHECKING:
     from ..runs.result import Result

@@ -18,7 +18,7 @@ from raftfast.comparisons.elections import (
     joined_elections,
 )
 from raftfast.comparisons.failovers import Failover, Failovers
-from raftfast.comparisons.measured import compare_measured
+from raftfast.comparisons.fit import compare_measured
 from raftfast.readers.elections import ElectionTimes
 from raftfast.readers.method import UNSTATED, Method
 

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.comparisons.measured import compare_measured
+from raftfast.comparisons.fit import compare_measured
 from raftfast.comparisons.misfit import explain
 
 from ..support.command import raftfast as command

@@ -10,7 +10,7 @@ import pytest
 import raftfast
 from raftfast.comparisons.metric_rows import Comparison
 from raftfast.output.reports.benchmarks import BenchmarksReport
-from raftfast.output.reports.measured import FilesReport
+from raftfast.output.reports.elections import FilesReport
 
 
 def row(metric, reference, value, low, high, verdict, more=None):

@@ -13,7 +13,7 @@ import pytest
 
 from raftfast import InputError
 from raftfast._util.error_messages import Origin
-from raftfast.comparisons.measured import read_measured
+from raftfast.comparisons.fit import read_measured
 from raftfast.readers.latencies import read_latencies
 
 from ..support.examples import examples, seeds

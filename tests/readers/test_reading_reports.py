@@ -12,7 +12,7 @@ import pytest
 
 from raftfast import InputError, Scenario
 from raftfast._util.error_messages import Origin
-from raftfast.comparisons.measured import read_measured
+from raftfast.comparisons.fit import read_measured
 from raftfast.readers.latencies import read_latencies
 from raftfast.readers.pings import is_ping, read_links
 from raftfast.readers.reading import Reading, collecting, readings

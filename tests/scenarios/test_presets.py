@@ -13,7 +13,7 @@ import raftfast
 from raftfast import InputError, Scenario
 from raftfast.checks.baseline import identity
 from raftfast.cli import live
-from raftfast.comparisons.measured import read_measured
+from raftfast.comparisons.fit import read_measured
 from raftfast.scenarios import caveats, preset, settings
 from validation.figure16 import published_ms, simulated_ms
 

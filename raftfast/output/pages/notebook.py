@@ -22,10 +22,10 @@ from ...sweeps.results import SweepResult
 from ..formats import table
 from ..reports.best_points import BestPointsReport
 from ..reports.comparison import ComparisonReport
+from ..reports.elections import FilesReport
 from ..reports.failovers import FailoversReport
 from ..reports.history import HistoryReport
 from ..reports.leaderboard import LeaderboardReport
-from ..reports.measured import FilesReport
 from ..reports.run import RunReport
 from ..reports.trace import TraceReport
 from ..reports.tuning import TuningReport

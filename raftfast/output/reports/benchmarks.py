@@ -12,7 +12,7 @@ from ...comparisons.elections import CENSORED, CHANGES, OF_INCIDENTS
 from ...comparisons.metric_rows import Comparison
 from ...readers.elections import default_name
 from .document import Document, Figure, Item, Report, Strong, Table
-from .measured import FilesReport, Measured, change_cells
+from .elections import FilesReport, Measured, change_cells
 
 _WORDS = {"higher": "slower", "lower": "faster", "same": "same", "undecided": "undecided"}
 _OF_FAILURES = {"higher": "more failures", "lower": "fewer failures"}

@@ -152,7 +152,7 @@ class FailoversReport(Report):
         return header, rows
 
     def figure(self) -> Figure:
-        from ..plots.measured import draw_measured
+        from ..plots.elections import draw_measured
 
         sides = {self.measured.name: self.measured.elections}
         return draw_measured(sides, self._headline(), self._about(), made="Measured")

@@ -15,7 +15,7 @@ from .document import CodeText, Document, Item, Report, Strong, Table
 from .words import describe
 
 if TYPE_CHECKING:
-    from ...comparisons.measured import MeasuredComparison, MeasuredQuantile
+    from ...comparisons.fit import MeasuredComparison, MeasuredQuantile
     from ...comparisons.misfit import Explanation
     from ...runs.result import Result
     from ...statistics.differences import Difference

@@ -13,7 +13,7 @@ import scipy.stats
 import raftfast
 from raftfast import InputError
 from raftfast.comparisons.elections import elections
-from raftfast.comparisons.measured import QUANTILES, compare_measured, read_measured
+from raftfast.comparisons.fit import QUANTILES, compare_measured, read_measured
 from raftfast.output.reports.fit import findings
 from raftfast.statistics.quantiles import quantile_difference
 from raftfast.statistics.summary import PERCENTILES, summarise

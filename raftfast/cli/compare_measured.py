@@ -16,7 +16,7 @@ from .._util.files import is_special
 from .._util.toml import inline
 from .._util.units import MS_MAX, TIMES_MS
 from ..comparisons.elections import Elections, compare_benchmarks, joined_elections, read_files
-from ..comparisons.measured import (
+from ..comparisons.fit import (
     compare_changes,
     compare_measured,
     experiment_keys,
@@ -27,8 +27,8 @@ from ..comparisons.misfit import DELAY, explain
 from ..comparisons.verdicts import SIGNIFICANT
 from ..errors import InputError
 from ..output.reports.benchmarks import BenchmarksReport
+from ..output.reports.elections import FilesReport
 from ..output.reports.fit import ChangesReport, Fit, FitReport
-from ..output.reports.measured import FilesReport
 from ..readers.elections import ElectionTimes, default_name
 from ..readers.method import Method
 from ..runs.result import need_samples

@@ -125,7 +125,7 @@ class FilesReport(Report):
         return ["file", *self.others[0].rows[0].cells()], rows
 
     def figure(self) -> Figure:
-        from ..plots.measured import draw_measured
+        from ..plots.elections import draw_measured
 
         title = " ".join(map(self._finding, self.others))
         sides = {side.name: side.measured for side in self.compared.sides}

@@ -38,7 +38,7 @@ def test_a_rate_of_what_never_occurs_does_not_take_all_trials():
 
 
 def test_points_that_want_more_trials_are_not_done(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
+    monkeypatch.setattr("raftfast.sweeps.session.TASK_S", 1e-9)
     adaptive = {"metric": "election_ms.mean", "precision": 0.002, "max_trials": 10**6}
     path = tmp_path / "adaptive.db"
     seen = []

@@ -204,7 +204,7 @@ def test_many_pairs_are_compared_in_processes_with_the_same_values(tmp_path, mon
 
 @pytest.mark.parametrize("executor", ["threads", "processes"])
 def test_progress_counts_parts_of_long_trials(executor, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0.05)  # the time between reports
+    monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0.05)  # the time between reports
     reports = []
 
     def look(progress):

@@ -97,8 +97,8 @@ def refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_pa
 
 def test_a_cluster_that_loses_its_processes_one_by_one(cluster, tmp_path, monkeypatch):
     """The steps share one cluster, because starting a cluster takes seconds."""
-    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0.05)
-    monkeypatch.setattr("raftfast.sweeps.runner._ALONE_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0.05)
+    monkeypatch.setattr("raftfast.sweeps.session._ALONE_S", 0)
     monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 5)
     address, (first, second, scheduler) = cluster
     gives_the_same_results_also_when_a_worker_is_killed(address, first, tmp_path)

@@ -61,7 +61,7 @@ def test_the_last_point_is_not_cut_into_crumbs():
 
 
 def test_a_point_in_parts_goes_on_from_what_it_had(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
+    monkeypatch.setattr("raftfast.sweeps.session.TASK_S", 1e-9)
     monkeypatch.setattr("raftfast.sweeps.plan._LEAST_S", 1e-9)
     monkeypatch.setattr("raftfast.sweeps.plan._WHOLE_S", 0.0)
     path, trials = tmp_path / "parts.db", 20 * BLOCK

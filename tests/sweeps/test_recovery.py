@@ -92,7 +92,7 @@ def is_running(process: int) -> bool:
 @pytest.mark.slow
 def test_killed_at_random_moments(spec, undisturbed, tmp_path, monkeypatch):
     """The sweep is a forked process that commits after every task, so it takes little time."""
-    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0)
     monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 2)
     loaded = Spec.load(spec).replace(trials=int(TRIALS))
     out = tmp_path / "killed.db"
@@ -190,7 +190,7 @@ def test_workers_do_not_outlive_a_killed_parent(endless, tmp_path, command):
 @pytest.mark.parametrize("how", ["deleted", "replaced", "deleted with its folder"])
 def test_a_lost_results_file_ends_the_sweep_soon(endless, tmp_path, monkeypatch, how):
     monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 1)  # Every point is saved by itself.
-    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0.05)
+    monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0.05)
     folder = tmp_path / "results"
     folder.mkdir()
     path, other = folder / "out.db", tmp_path / "other.db"

@@ -22,8 +22,8 @@ LOOK = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT * FROM
 @pytest.fixture
 def small(monkeypatch):
     """A sweep whose points are saved one by one: it runs them with `progress`."""
-    monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
-    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.session.TASK_S", 1e-9)
+    monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0)
 
     def begin(path, progress=None):
         sweep(SPEC, path, jobs=1, executor="threads", progress=progress).close()
@@ -79,7 +79,7 @@ def test_readers_do_not_take_the_log_from_a_running_sweep(tmp_path, small):
 
 
 def test_a_program_that_writes_to_the_file_only_delays_what_is_saved(tmp_path, small, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.runner._LOCK_TIMEOUT_S", 0.01)
+    monkeypatch.setattr("raftfast.sweeps.session._LOCK_TIMEOUT_S", 0.01)
     monkeypatch.setattr("raftfast.sweeps.storage.database.BUSY_S", 0.01)
     path = tmp_path / "busy.db"
     other = sqlite3.connect(path, isolation_level=None)
@@ -101,8 +101,8 @@ def test_a_program_that_writes_to_the_file_only_delays_what_is_saved(tmp_path, s
 
 
 def test_results_that_cannot_be_saved_at_the_end_are_reported(tmp_path, small, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.runner._LOCK_TIMEOUT_S", 0.01)
-    monkeypatch.setattr("raftfast.sweeps.runner._LAST_S", 0.05)
+    monkeypatch.setattr("raftfast.sweeps.session._LOCK_TIMEOUT_S", 0.01)
+    monkeypatch.setattr("raftfast.sweeps.session._LAST_S", 0.05)
     path = tmp_path / "locked.db"
     other = []
 
@@ -120,7 +120,7 @@ def test_results_that_cannot_be_saved_at_the_end_are_reported(tmp_path, small, m
 
 
 def test_a_copy_of_the_file_alone_has_what_was_folded_into_it(tmp_path, small, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.runner._CHECKPOINT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.session._CHECKPOINT_S", 0)
     path, copy = tmp_path / "whole.db", tmp_path / "copy.db"
     found = []
 

@@ -15,7 +15,7 @@ import pytest
 import raftfast
 from raftfast import RunError, SweepResult
 from raftfast.statistics.columns import BLOCK
-from raftfast.sweeps import executors, plan, runner
+from raftfast.sweeps import executors, plan, session
 from raftfast.sweeps.storage.store import Store
 
 from ..support.command import raftfast as command
@@ -68,8 +68,8 @@ def stored_states(spec, path, options, rng):
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Store, "writing", copying)
-        patch.setattr(runner, "wait", one_at_random)
-        patch.setattr(runner, "_COMMIT_S", -1)
+        patch.setattr(session, "wait", one_at_random)
+        patch.setattr(session, "_COMMIT_S", -1)
         patch.setattr(executors, "OVERDUE_S", float("inf"))
         patch.setattr(plan.Plan, "take", take_some)
         jobs = 1 if "stalls" in options else 2

@@ -14,7 +14,8 @@ from raftfast import InputError, RunError
 from raftfast.statistics.histograms.rows import METRICS
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.results import SweepResult
-from raftfast.sweeps.runner import _Sweep, sweep
+from raftfast.sweeps.runner import sweep
+from raftfast.sweeps.session import SweepSession
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.opening import merge, open_for
 from raftfast.sweeps.storage.store import Store
@@ -119,7 +120,7 @@ def test_a_point_in_pieces_is_the_same_point(tmp_path, trials, monkeypatch):
     spec = {**SPEC, "trials": trials, "sweep": {"cluster.nodes": [3, 5]}}
     with sweep(spec, jobs=2) as whole:
         rows = list(whole.rows())
-    monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
+    monkeypatch.setattr("raftfast.sweeps.session.TASK_S", 1e-9)
     with sweep(spec, jobs=2, executor="threads") as pieces:
         assert list(pieces.rows()) == rows
     for row in rows:
@@ -204,15 +205,15 @@ def test_what_was_interrupted_in_a_commit_is_committed_after_all(tmp_path, monke
 @pytest.mark.parametrize(
     "function",
     [
-        _Sweep._take_batch,
+        SweepSession._take_batch,
         Store.add,
-        _Sweep._save,
+        SweepSession._save,
         pytest.param(Store.writing.__wrapped__, marks=pytest.mark.slow),
     ],
 )
 def test_an_interrupt_at_any_line_leaves_every_point_whole(tmp_path, monkeypatch, function):
-    monkeypatch.setattr("raftfast.sweeps.runner.TASK_S", 1e-9)
-    monkeypatch.setattr("raftfast.sweeps.runner._COMMIT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.session.TASK_S", 1e-9)
+    monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0)
     spec = {**SPEC, "trials": 5, "sweep": {"cluster.nodes": [3, 5]}}
     interrupted = 0
     for line in sorted({line for *_, line in function.__code__.co_lines() if line}):

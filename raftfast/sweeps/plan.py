@@ -145,7 +145,7 @@ class Plan:
         if self.done and any(point not in self.done for point in points):
             self.done -= {*self._reproducer.outdated([x for x in self.done if x in points])}
         self._begun = store.trials_begun()
-        self._interrupted = store.begun_trials()
+        self._interrupted = store.meta.begun_trials()
         begun = [point for point in {*self.done, *self._trials, *self._begun} if point in points]
         self._unopened_trials = (len(points) - len(begun)) * spec.trials
         self._unopened_trials += sum(map(self._lacking, begun))

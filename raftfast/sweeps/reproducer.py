@@ -36,7 +36,7 @@ def with_stored_code(spec: Spec, path: FilePath | None) -> Spec:
     if not (renamed and path and os.path.isfile(path) and os.path.getsize(path)):
         return spec
     with closing(Store.open(path)) as store:
-        stored, text = store.meta()["spec"], json.dumps(spec.to_dict())
+        stored, text = store.meta.definition()["spec"], json.dumps(spec.to_dict())
         earlier = {x.reference: x for x in codes}
         for code in renamed.values():
             now, then = (json.dumps(reference) for reference in code.references)
@@ -65,7 +65,7 @@ class Reproducer:
     def __init__(self, spec: Spec, store: Store) -> None:
         self._spec = spec
         self._store = store
-        self._version = store.meta()["version"]
+        self._version = store.meta.definition()["version"]
         self._has_warned = False
 
     def usable(self, index: int, whole: Part | None, parts: Sequence[Part]) -> list[Part]:
@@ -108,7 +108,7 @@ class Reproducer:
         return all(self._is_same(self._store.whole(x) or self._store.parts(x)[0]) for x in sample)
 
     def _start_again(self, points: Sequence[int]) -> None:
-        with self._store.writing():
+        with self._store.file.writing():
             for index in points:
                 self._store.drop_trials(index)
         if not self._has_warned:

@@ -28,8 +28,9 @@ from .conditions import Condition, order, parse_conditions
 from .part import Part
 from .point_rows import summary_of
 from .specs.spec import Spec, has_enough, needed_columns
+from .storage.meta_table import FIGURES
 from .storage.point_table import DERIVED, PointTable
-from .storage.store import FIGURES, RowBlock, Store
+from .storage.store import RowBlock, Store
 
 _SHORT_S = 1e-9  # A shorter session occurs only in a file that has been tampered with.
 
@@ -97,7 +98,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     @cached_property
     def _meta(self) -> dict[str, str]:
-        return self._store.meta()
+        return self._store.meta.definition()
 
     @property
     def keys_swept(self) -> list[str]:
@@ -306,7 +307,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     def unchanging(self) -> AbstractContextManager[None]:
         """Return a context in which reads do not see the points that a running sweep adds."""
-        return self._store.reading()
+        return self._store.file.reading()
 
     def without_election(self, column: str) -> set[int]:
         """Return the points at which a column is 0 only because they began with a leader."""
@@ -428,7 +429,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         is_done = map(partial(has_enough, self.spec), *needed)
         finished = {*compress(points, is_done)} - {*failures}
         if self.table.added:
-            finished &= {*self._store.figures(), *self._store.stall_problems()}
+            finished &= {*self._store.meta.figures(), *self._store.meta.stall_problems()}
         done, violations = len(finished), sum(broken)
         trials = sum(needed[0]) + sum(self._store.trials_begun().values())
         sessions = self._store.sessions()

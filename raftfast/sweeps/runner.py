@@ -15,8 +15,8 @@ from .reproducer import with_stored_code
 from .results import SweepResult
 from .session import OnProgress as OnProgress, SweepProgress as SweepProgress, SweepSession
 from .specs.spec import Spec
+from .storage.meta_table import options_meta
 from .storage.opening import open_locked
-from .storage.store import options_meta
 
 if TYPE_CHECKING:
     from ..runs.long_run.stalls import Stalls
@@ -93,7 +93,7 @@ def sweep(
     options = options_meta(settings, samples)
     with open_locked(spec, path, options=options) as (store, spec, in_child):
         if settings is not None:
-            store.set_stalls(settings)
+            store.meta.set_stalls(settings)
         workers = make(executor, spec, jobs, samples, scheduler, in_child)
         with closing(workers):
             SweepSession(spec, store, workers, points, fail_fast, progress).run()

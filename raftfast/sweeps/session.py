@@ -123,14 +123,14 @@ class SweepSession:
     def run(self) -> None:
         """Compute what is missing. After Ctrl-C, the error message reports how much was stored."""
         self._run_trials()
-        if (settings := self.store.stalls()) is not None:
+        if (settings := self.store.meta.stalls()) is not None:
             from .stall_figures import complete
 
             with _resumable(self.store, self._stored_figures, self.points):
                 complete(self.store, settings, self.workers, self._report_stalls)
 
     def _stored_figures(self) -> str:
-        return f"the stall figures of {sum(x in self.points for x in self.store.figures()):,}"
+        return f"the stall figures of {sum(x in self.points for x in self.store.meta.figures()):,}"
 
     def _run_trials(self) -> None:
         with _resumable(self.store, lambda: f"{len(self.done):,}", self.points):
@@ -161,7 +161,7 @@ class SweepSession:
                 # If another program has locked the file, keep the results for the next commit.
                 with suppress(BusyError):
                     self._save()
-                if self.store.lost():
+                if self.store.file.lost():
                     break
             self._report_progress()
 
@@ -184,8 +184,8 @@ class SweepSession:
             self._save_last()
             raise
         finally:
-            if lost := self.store.lost():
-                copy = self.store.rescue()
+            if lost := self.store.file.lost():
+                copy = self.store.file.rescue()
                 kept = f"finished points are in {copy}" if copy else "its results are lost"
                 raise RunError(f"{self.store.path}: was {lost} while the sweep ran; {kept}")
         self._report_progress()
@@ -340,8 +340,8 @@ class SweepSession:
             for part in unsaved.parts
             if part.point not in finished or part.first >= finished[part.point].whole.trials
         ]
-        with self.store.writing(_LOCK_TIMEOUT_S):
-            self.store.keep_begun(unsaved.begun)
+        with self.store.file.writing(_LOCK_TIMEOUT_S):
+            self.store.meta.keep_begun(unsaved.begun)
             self.store.finish([finished[point] for point in sorted(finished)])
             self.store.keep_parts(parts)
             self.store.keep_samples(unsaved.samples)
@@ -356,7 +356,7 @@ class SweepSession:
             del self.batches[0]
         self.saved = time.monotonic()
         if self.saved - self.folded > _CHECKPOINT_S:
-            self.store.checkpoint()
+            self.store.file.checkpoint()
             self.folded = self.saved
 
     def _save_last(self) -> None:

@@ -13,7 +13,8 @@ from ..runs.long_run.stalls import Stalls, of_scenario, stall_event, with_stalls
 from ..runs.long_run.trials import LongTrials, check_crashes
 from .executors import Executor
 from .specs.spec import Spec
-from .storage.store import FIGURES, Store
+from .storage.meta_table import FIGURES
+from .storage.store import Store
 
 
 def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> dict[str, Any]:
@@ -27,7 +28,7 @@ def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> 
 
 def complete(store: Store, settings: dict[str, Any], workers: Executor, report: Progress) -> None:
     """Measure the finished points that have no figures yet, with the stored `settings`."""
-    known = store.figures()
+    known = store.meta.figures()
     points = [point for point in store.columns(["point"])[0] if point not in known]
     problems = []
     report(0, len(points))
@@ -35,7 +36,7 @@ def complete(store: Store, settings: dict[str, Any], workers: Executor, report: 
         for done, (point, figures) in enumerate(results, 1):
             if isinstance(figures, str):
                 problems.append((point, figures))
-            store.keep_figures({point: figures})
+            store.meta.keep_figures({point: figures})
             report(done, len(points))
     if problems:
         point, problem = min(problems)

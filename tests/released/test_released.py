@@ -22,7 +22,7 @@ from raftfast.checks.baseline import identity
 from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.errors import Notice
 from raftfast.harness.system import System
-from raftfast.sweeps.storage import store
+from raftfast.sweeps.storage import results_file
 
 from ..conftest import HAS_COMPILED
 from ..support.checks import shorten_turns
@@ -186,7 +186,7 @@ def test_a_migration_that_is_killed_leaves_the_old_file_whole(
         os._exit(9)
 
     if not (child := os.fork()):
-        monkeypatch.setattr(store, "migrate", migrate)
+        monkeypatch.setattr(results_file, "migrate", migrate)
         raftfast.sweep("sweep.toml", "complete.db", executor="threads", jobs=1)
         os._exit(0)
     assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 9

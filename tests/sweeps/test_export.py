@@ -32,7 +32,7 @@ def swept():
 
 
 def test_cells_are_the_same_in_many_row_groups(swept, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.storage.store._BLOCK", 2)
+    monkeypatch.setattr("raftfast.sweeps.storage.results_file.READ_BLOCK", 2)
     monkeypatch.setattr(exporting, "_BLOCKS_IN_GROUP", 2)
     file = parquet(swept)
     assert file.num_row_groups == 3

@@ -118,7 +118,7 @@ def test_joined_parts_add_their_times_and_events():
 def test_a_plan_counts_stored_parts_as_done():
     spec = Spec.from_dict({"trials": 9, "sweep": {"cluster.nodes": [3, 5, 7]}})
     store, _ = open_for(spec, None)
-    with store.writing():
+    with store.file.writing():
         store.keep_parts(Runner(spec).run([Piece(0, 0, 4), Piece(1, 0, 2)]).parts)
     plan = Plan(spec, [0, 2], store)
     assert plan.trials_left() == 5 + 9

@@ -109,7 +109,7 @@ def test_the_status_adds_up_sessions_and_takes_the_speed_from_the_last(tmp_path)
     spec, path = Spec.from_dict(TABLES), tmp_path / "a.db"
     for elapsed_s, trials, failure in ((2.0, 100, 3), (0.5, 400, 4)):
         store, _ = open_for(spec, path)
-        with store.writing():
+        with store.file.writing():
             store.record_session(elapsed_s, 0, trials, (1, "version", "python", "machine"))
             store.fail([(failure, "broken")])
         store.close()

@@ -80,7 +80,7 @@ def test_a_file_of_another_format_is_refused(file, version, problem):
 
 def test_nothing_is_kept_of_what_was_not_committed(file):
     store, _ = open_for(Spec.from_dict(TINY), file)
-    with pytest.raises(ZeroDivisionError), store.writing():
+    with pytest.raises(ZeroDivisionError), store.file.writing():
         store.fail([(1, "a trial failed")])
         raise ZeroDivisionError
     assert store.failures() == {}
@@ -90,7 +90,7 @@ def test_nothing_is_kept_of_what_was_not_committed(file):
 def test_a_part_takes_the_place_of_those_within_it(file):
     store, _ = open_for(Spec.from_dict(TINY), file)
     spans = [(0, 10), (10, 10), (20, 10), (0, 20)]
-    with store.writing():
+    with store.file.writing():
         store.keep_parts(Part(1, first, trials, b"", b"", 0.0, 0) for first, trials in spans)
     assert [(part.first, part.trials) for part in store.parts(1)] == [(0, 20), (20, 10)]
     store.close()
@@ -183,7 +183,7 @@ def test_a_sweep_killed_while_it_made_its_file_is_begun_again(tmp_path):
     script = (
         "import os, sys\n"
         "from raftfast.sweeps import store, sweeping\n"
-        "store.Store._set_meta = lambda *of: os._exit(9)\n"
+        "store.ResultsFile.set_meta = lambda *of: os._exit(9)\n"
         "sweeping.sweep({'sweep': {'cluster.nodes': [3, 5]}}, sys.argv[1])\n"
     )
     killed = subprocess.run([sys.executable, "-c", script, str(path)], check=False)

@@ -16,7 +16,7 @@ import raftfast
 from raftfast import RunError, SweepResult
 from raftfast.statistics.columns import BLOCK
 from raftfast.sweeps import executors, plan, session
-from raftfast.sweeps.storage.store import Store
+from raftfast.sweeps.storage.results_file import ResultsFile
 
 from ..support.command import raftfast as command
 from ..support.examples import seeds
@@ -46,7 +46,7 @@ KINDS = {
 def stored_states(spec, path, options, rng):
     """Run a sweep, and return the different files that its commits have left."""
     states = {}
-    writing, take = Store.writing, plan.Plan.take
+    writing, take = ResultsFile.writing, plan.Plan.take
 
     @contextmanager
     def copying(store, *arguments):
@@ -55,7 +55,7 @@ def stored_states(spec, path, options, rng):
         if (key := repr(contents(path))) not in states:
             states[key] = path.with_stem(f"{path.stem}-{len(states)}")
             with closing(sqlite3.connect(states[key])) as copy:
-                store._db.backup(copy)
+                store.db.backup(copy)
 
     def one_at_random(futures, **_):
         wait(futures)
@@ -67,7 +67,7 @@ def stored_states(spec, path, options, rng):
         return take(self, seconds, workers)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Store, "writing", copying)
+        patch.setattr(ResultsFile, "writing", copying)
         patch.setattr(session, "wait", one_at_random)
         patch.setattr(session, "_COMMIT_S", -1)
         patch.setattr(executors, "OVERDUE_S", float("inf"))

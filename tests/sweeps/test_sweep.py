@@ -142,7 +142,7 @@ def test_parts_that_overlap_or_leave_a_gap_are_run_again(tmp_path):
     spec = Spec.from_dict({**SPEC, "trials": 20_000, "sweep": {"cluster.nodes": [3, 5]}})
     pieces = [Piece(0, 0, 5000), Piece(0, 10_000, 5000), Piece(0, 5000, 15_000), Piece(1, 5000, 9)]
     store, _ = open_for(spec, path)
-    with store.writing():
+    with store.file.writing():
         store.keep_parts(Runner(spec).run(pieces).parts)
     store.close()
     with sweep(spec, path, jobs=2) as result:

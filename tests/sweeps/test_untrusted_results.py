@@ -18,7 +18,7 @@ from raftfast import InputError, Spec, SweepResult
 from raftfast.statistics.histograms.histograms import Histograms
 from raftfast.statistics.histograms.packing import unpack_samples
 from raftfast.sweeps.runner import sweep
-from raftfast.sweeps.storage import store
+from raftfast.sweeps.storage import results_file, store
 from raftfast.sweeps.storage.sql_schema import text_checksum
 
 from ..support.fuzzing import Ended, raftfast
@@ -108,11 +108,11 @@ def test_a_table_whose_pages_refer_to_the_same_page_is_damage(
     file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """SQLite's check would find it, but takes too long for a large file."""
-    monkeypatch.setattr(store, "_CHECKED_MAX", 0)
-    monkeypatch.setattr(store, "_CHECKED_TO_READ_MAX", 0)
+    monkeypatch.setattr(results_file, "_CHECKED_MAX", 0)
+    monkeypatch.setattr(results_file, "_CHECKED_TO_READ_MAX", 0)
     monkeypatch.setattr(store, "_READ_MAX", 0)
-    monkeypatch.setattr(store, "_STEPS", 100_000)
-    monkeypatch.setattr(store, "_STEPS_A_BYTE", 0.5)
+    monkeypatch.setattr(results_file, "_STEPS", 100_000)
+    monkeypatch.setattr(results_file, "_STEPS_A_BYTE", 0.5)
     with closing(sqlite3.connect(file)) as db, db:
         db.executemany("INSERT INTO failure VALUES (?, ?)", [(i, "x" * 99) for i in range(2000)])
         ((root,),) = db.execute("SELECT rootpage FROM sqlite_master WHERE name = 'failure'")

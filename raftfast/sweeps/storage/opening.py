@@ -47,7 +47,7 @@ def open_locked(
     lock = Lock(path)
     try:
         store, spec = open_for(spec, path, place, options)
-        with store.closed_on_error():
+        with store.file.closed_on_error():
             yield store, spec, lock.release
     finally:
         lock.release()
@@ -72,12 +72,12 @@ def open_for(
     meta = {"spec": spec_json, "fingerprint": spec.fingerprint(), "version": VERSION}
     meta.update(options or {})
     store = Store.create(path or MEMORY, meta, rows.header(spec.keys), spec.size)
-    with store.closed_on_error():
-        if store.meta()["fingerprint"] != meta["fingerprint"]:
+    with store.file.closed_on_error():
+        if store.meta.definition()["fingerprint"] != meta["fingerprint"]:
             spec = _as_begun(store, spec, place)
             spec_json = json.dumps(spec.to_dict(), allow_nan=False)
         # The same sweep may now ask for a different number of trials.
-        store.set_spec(spec_json)
+        store.meta.set_spec(spec_json)
     return store, spec
 
 
@@ -211,14 +211,14 @@ def _copy(source: Store, store: Store) -> None:
                 raise RunError(problem)
             if row[trials] > count and (whole := source.whole(row[0])) is not None:
                 wanted.append(Finished(head(row), statistics, whole))
-        with store.writing():
+        with store.file.writing():
             store.finish(wanted)
             for point in wanted:
                 number = point.whole.point
                 store.keep_samples((number, *kept) for kept in source.samples(number))
-    if (stalls := source.stalls()) is not None:
-        store.set_stalls(stalls)
-        store.keep_figures({**source.stall_problems(), **source.figures()})
+    if (stalls := source.meta.stalls()) is not None:
+        store.meta.set_stalls(stalls)
+        store.meta.keep_figures({**source.meta.stall_problems(), **source.meta.figures()})
     done = {*store.columns(["point"])[0]}
-    with store.writing():
+    with store.file.writing():
         store.fail((p, error) for p, error in source.failures().items() if p not in done)

@@ -25,7 +25,8 @@ from ...statistics.metric import Metric
 from ..conditions import Condition
 from ..specs.spec import Spec
 from ..specs.stored import parse
-from .store import FIGURES, RowBlock, Store
+from .meta_table import FIGURES
+from .store import RowBlock, Store
 
 DERIVED = (*RANGES, *PART_KEYS)
 """The columns that are available for every sweep, even if its results file does not store them."""
@@ -47,7 +48,7 @@ class PointTable:
         """The names of the stored columns."""
         self.head_size = self.header.index(COUNTS[-1]) + 1
         """The number of stored columns before the statistics."""
-        self.added = _ADDED if store.stalls() else []
+        self.added = _ADDED if store.meta.stalls() else []
         """The names of the columns that stalls add."""
         self._figures: tuple[object, dict[int, list[float]]] = None, {}
         self._places = {name: place for place, name in enumerate(self.header)}
@@ -82,8 +83,8 @@ class PointTable:
         Reading one column takes almost as long as reading several. Columns are therefore cached
         until the file changes, and the columns in `also` are read at the same time for later use.
         """
-        with self._store.reading():
-            revision = self._store.revision()
+        with self._store.file.reading():
+            revision = self._store.file.revision()
             if revision != self._revision or len(self._kept) > _KEPT_MAX:
                 self._revision, self._kept, self._arrays = revision, {}, {}
             needed = [name if name in self.header else "point" for name in names]
@@ -155,8 +156,8 @@ class PointTable:
             estimates = self._estimated(Metric.of(name.removesuffix(f".{end}")), points)
             return [getattr(estimates[point], end or "value") for point in points]
         if name in self.added:
-            if (revision := self._store.revision()) != self._figures[0]:
-                self._figures = revision, self._store.figures()
+            if (revision := self._store.file.revision()) != self._figures[0]:
+                self._figures = revision, self._store.meta.figures()
             figures, place = self._figures[1], _ADDED.index(name)
             return [figures[point][place] if point in figures else None for point in points]
         key, part = PART_KEYS.get(name, (name, ""))
@@ -168,7 +169,7 @@ class PointTable:
         return [value(range_of(self.spec.table("timeouts", point), key)) for point in points]
 
     def _estimated(self, metric: Metric, points: Sequence[int]) -> dict[int, Estimate]:
-        revision = self._store.revision()
+        revision = self._store.file.revision()
         if self._estimates.get(metric.name, (None,))[0] != revision:
             self._estimates[metric.name] = revision, {}
         known = self._estimates[metric.name][1]

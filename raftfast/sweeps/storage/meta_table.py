@@ -1,0 +1,146 @@
+"""The `meta` table of a results file, which holds strings by key."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Annotated, Any, TypedDict
+
+import msgspec
+import numpy as np
+
+from ...errors import InputError
+from ..part import Begun
+from . import column_sums
+from .results_file import Count, Duration, ResultsFile
+from .sql_schema import text_checksum
+
+_META = ("spec", "fingerprint", "version")
+_STALLS, _FIGURES, _NO_FIGURES = "stalls", "figures of point ", "no figures of point "
+_SAMPLES = "keeps samples"
+_SUMS, _BEGUN = "sums of the columns", "begun trials of point "
+
+FIGURES = ("failover_ms", "failover_tail_ms", "failover_p99_ms", "needless_per_month")
+"""The figures that a sweep with stalls stores for each point, each with its interval."""
+
+_Figures = Annotated[
+    list[Duration], msgspec.Meta(min_length=3 * len(FIGURES), max_length=3 * len(FIGURES))
+]
+
+
+class _Stalls(TypedDict):
+    """The stalls and crashes of a sweep. None stands for each point's own stalls."""
+
+    per_day: float | None
+    for_ms: dict[str, Any] | None
+    crashes: float
+
+
+class MetaTable:
+    """The definition and the options of a sweep, and the data that has no table of its own.
+
+    That data is each point's FIGURES, the `column_sums` and the trials of interrupted blocks.
+    Earlier releases ignore the rows that they do not know.
+    """
+
+    def __init__(self, file: ResultsFile) -> None:
+        self.file = file
+
+    def definition(self) -> dict[str, str]:
+        """Return the sweep's definition, fingerprint and original raftfast version."""
+        query = "SELECT key, value, checksum FROM meta WHERE key IN (?, ?, ?)"
+        rows = list(self.file.select(query, (str, str, Count), *_META))
+        for key, value, checksum in rows:
+            name = "definition" if key == "spec" else key
+            self.file.compare(f"the {name} of the sweep", checksum, text_checksum(key, value))
+        if len(rows) < len(_META):
+            raise self.file.damaged(f"it lacks one of {', '.join(_META)}")
+        return {key: value for key, value, _ in rows}
+
+    def set_spec(self, spec: str) -> None:
+        """Store the sweep's definition, whose number of trials may have changed."""
+        if self.definition()["spec"] != spec:
+            with self.file.writing():
+                self.file.set_meta("spec", spec)
+
+    def keeps_samples(self) -> bool:
+        return bool(self._json_rows(_SAMPLES, bool))
+
+    def stalls(self) -> dict[str, Any] | None:
+        """Return the stalls and crashes for which points have FIGURES, or None."""
+        return self._json_rows(_STALLS, _Stalls).get("")
+
+    def set_stalls(self, stalls: Mapping[str, Any]) -> None:
+        """Store the stalls and crashes. Raises InputError if the file has figures for others."""
+        if self.stalls() not in (None, stalls) and self.figures():
+            problem = "has figures for other stalls or crashes; give another file with -o"
+            raise InputError(problem, source=self.file.path)
+        with self.file.writing():
+            if self.stalls() != stalls:
+                self.file.db.execute("DELETE FROM meta WHERE key GLOB ?", (f"{_NO_FIGURES}*",))
+            self.file.set_meta(_STALLS, json.dumps(stalls))
+
+    def figures(self) -> dict[int, list[float]]:
+        """Return each measured point's FIGURES, each followed by the ends of its interval."""
+        return self._by_point(_FIGURES, _Figures)
+
+    def stall_problems(self) -> dict[int, str]:
+        """Return the reason for each point that cannot be simulated with the stalls."""
+        return self._by_point(_NO_FIGURES, str)
+
+    def keep_figures(self, figures: Mapping[int, Sequence[float] | str]) -> None:
+        """Store the FIGURES of some points, or the reason why a point has none."""
+        with self.file.writing():
+            for point, values in figures.items():
+                prefix = _NO_FIGURES if isinstance(values, str) else _FIGURES
+                self.file.set_meta(f"{prefix}{point}", json.dumps(values))
+
+    def drop_figures(self, point: int) -> None:
+        self.file.db.execute("DELETE FROM meta WHERE key = ?", (f"{_FIGURES}{point}",))
+
+    def begun_trials(self) -> dict[int, Begun]:
+        """Return the trials that an interruption left in the middle of a block, by point."""
+        return self._by_point(_BEGUN, Begun)
+
+    def keep_begun(self, trials: Mapping[int, Begun]) -> None:
+        for point, begun in trials.items():
+            self.file.set_meta(f"{_BEGUN}{point}", msgspec.json.encode(begun).decode())
+
+    def drop_begun(self, points: Iterable[int]) -> None:
+        for point in self.begun_trials().keys() & points:
+            self.file.db.execute("DELETE FROM meta WHERE key = ?", (f"{_BEGUN}{point}",))
+
+    def sums(self) -> column_sums.Sums:
+        """Return the stored `column_sums`, or zeros if they are missing or unusable."""
+        sums = np.zeros(len(self.file.header), dtype=np.uint64)
+        for (text,) in self.file.db.execute("SELECT value FROM meta WHERE key = ?", (_SUMS,)):
+            with suppress(ValueError, TypeError):
+                sums += np.frombuffer(bytes.fromhex(text), "<u8")
+        return sums
+
+    def set_sums(self, sums: column_sums.Sums) -> None:
+        self.file.set_meta(_SUMS, sums.astype("<u8").tobytes().hex())
+
+    def _by_point(self, prefix: str, kind: Any) -> dict[int, Any]:
+        stored = self._json_rows(prefix, kind)
+        return {int(point): value for point, value in stored.items() if point.isdecimal()}
+
+    def _json_rows(self, prefix: str, kind: Any) -> dict[str, Any]:
+        """Return the values in `meta` whose keys have a prefix, by the rest of the key."""
+        query = "SELECT key, value, checksum FROM meta WHERE key GLOB ?"
+        values = {}
+        for key, text, checksum in self.file.select(query, (str, str, Count), f"{prefix}*"):
+            self.file.compare(
+                f"the row for the {prefix.strip()}", checksum, text_checksum(key, text)
+            )
+            try:
+                values[key[len(prefix) :][:20]] = msgspec.json.decode(text, type=kind)
+            except (msgspec.DecodeError, RecursionError) as error:
+                raise self.file.damaged(f"{prefix.strip()}: {error}") from None
+        return values
+
+
+def options_meta(stalls: Mapping[str, Any] | None, samples: bool) -> dict[str, str]:
+    """Return the rows of `meta` with which a new file remembers the options of its sweep."""
+    return {key: json.dumps(x) for key, x in ((_STALLS, stalls), (_SAMPLES, samples)) if x}

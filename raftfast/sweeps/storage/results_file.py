@@ -1,0 +1,351 @@
+"""The connection to a results file: its format, its transactions and its write-ahead log."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from functools import cached_property
+from itertools import chain
+from typing import Annotated, Any
+
+import msgspec
+
+from ...errors import InputError
+from ...statistics.histograms import rows
+from ..specs.stored import has_recipe
+from . import database, sql_schema
+from .migration import OLDEST, migrate
+from .sql_schema import text_checksum
+
+# Pages are checked only in files of up to this many bytes. Larger files would take seconds.
+_CHECKED_MAX = 1 << 28
+# Readers check pages only up to this file size. Above it, the check takes longer than a query.
+_CHECKED_TO_READ_MAX = 1 << 25
+_STEPS = 10_000_000  # The number of SQLite VM steps between two calls of the progress handler.
+_STEPS_A_BYTE = 4  # Reading a whole file takes at most two VM steps per byte.
+_MANY_POINTS = 1000
+_OBJECTS_MAX = 100  # The maximum number of schema objects to read. A results file has about ten.
+READ_BLOCK = 256  # The number of rows that are read at once.
+NUMBER_MAX = 1e30  # This is far larger than any statistic, but its square is still finite.
+
+# The expected types of cells. They must be checked, because SQLite allows any value in any column.
+Count = Annotated[int, msgspec.Meta(ge=0)]
+Duration = Annotated[float, msgspec.Meta(ge=0, lt=NUMBER_MAX)]
+
+
+def have_type(kind: Any, cells: Sequence[object]) -> bool:
+    try:
+        # Without `builtin_types`, a base64 string would be accepted as bytes.
+        msgspec.convert(cells, list[kind], builtin_types=(bytes,))
+    except msgspec.ValidationError:
+        return False
+    return True
+
+
+class ResultsFile:
+    """An open SQLite database with the tables of `sql_schema`.
+
+    A file in an earlier format is migrated when it is opened for writing. When it is opened for
+    reading, a temporary copy is migrated instead, and the file stays unchanged.
+
+    Methods raise InputError if the file is damaged or is not a results file. They raise RunError
+    for other problems, such as a full disk. Committed data is kept in either case.
+    """
+
+    def __init__(self, connection: sqlite3.Connection, path: str) -> None:
+        self.path = path
+        self.db = connection
+        self._logs = False
+        self._place = os.path.realpath(path)
+        self._file = database.identity(self._place)
+        self._log: tuple[int, int] | None = None
+        self._steps = 0
+
+    @classmethod
+    def open(cls, path: str | os.PathLike[str]) -> ResultsFile:
+        """Open an existing file for reading.
+
+        Raises InputError if the file is missing, damaged, not a results file, or in an unsupported
+        format.
+        """
+        source = os.fspath(path)
+        # Check the file without opening it, because closing any descriptor of a file releases all
+        # locks that this process holds on it.
+        try:
+            os.stat(source)
+        except OSError as error:
+            raise InputError(f"cannot be read: {error.strerror}", source=source) from None
+        if not os.access(source, os.R_OK):
+            raise InputError("cannot be read: Permission denied", source=source)
+        database.refuse_special(source)
+        return cls(database.open_to_read(source), source)._checked()
+
+    @classmethod
+    def create(
+        cls,
+        path: str | os.PathLike[str],
+        meta: Mapping[str, str],
+        header: Sequence[str],
+        points: int,
+    ) -> ResultsFile:
+        """Open a file for writing, and create it if necessary.
+
+        For a new file, `header` lists the columns of a row, starting with `point`, and `points` is
+        the expected number of rows. Raises InputError in the same cases as `open`.
+        """
+        source = os.fspath(path)
+        file = cls(database.connect(source, "mode=rwc"), source)
+        with file.closed_on_error(), file.translate_errors():
+            # A process killed while creating the tables leaves an empty file, or one that
+            # SQLite rolls back to empty at the first query.
+            (pages,) = file.db.execute("PRAGMA page_count").fetchone()
+            if not pages and (source == database.MEMORY or not os.path.getsize(source)):
+                # A page of the default size holds only two rows, and a fifth of it is wasted.
+                if points >= _MANY_POINTS:
+                    file.db.execute("PRAGMA page_size = 16384")
+                file._create_tables(meta, header)
+        return file if source == database.MEMORY else file._checked(to_write=True)
+
+    def _create_tables(self, meta: Mapping[str, str], header: Sequence[str]) -> None:
+        with self.writing():
+            for statement in sql_schema.statements(header):
+                self.db.execute(statement)
+            for key, value in meta.items():
+                self.set_meta(key, value)
+            if has_recipe(meta.get("spec", "")):
+                version = sql_schema.FORMAT + sql_schema.WITH_RECIPE
+                self.db.execute(f"PRAGMA user_version = {version}")
+
+    def set_meta(self, key: str, value: str) -> None:
+        row = (key, value, text_checksum(key, value))
+        self.db.execute("INSERT OR REPLACE INTO meta VALUES (?, ?, ?)", row)
+
+    def _checked(self, to_write: bool = False) -> ResultsFile:
+        """Return this file if it is a valid results file, or close it and raise InputError."""
+        with self.closed_on_error(), self.translate_errors():
+            self.db.set_progress_handler(self._is_endless, _STEPS)
+            version = self._check_format()
+            self._check_tables(sql_schema.metrics_of(version))
+            if version != sql_schema.FORMAT:
+                self._migrate(version, in_place=to_write)
+            self._check_pages(_CHECKED_MAX if to_write else _CHECKED_TO_READ_MAX)
+        return self
+
+    def begin_log(self) -> None:
+        """Start a write-ahead log, so that readers and the writer do not block each other."""
+        # Do without the log on a network file system, which cannot provide the shared memory that
+        # the log needs.
+        if database.is_on_network(self._place):
+            self.db.execute("PRAGMA journal_mode = DELETE")
+            return
+        self._logs = True
+        self.db.execute("PRAGMA journal_mode = WAL")
+        self.db.execute("PRAGMA synchronous = NORMAL")
+        self.db.execute("PRAGMA schema_version")  # The first read creates the log.
+        self._log = database.identity(f"{self._place}-wal")
+
+    def _migrate(self, version: int, *, in_place: bool) -> None:
+        """Migrate the file to the current format, or switch to a migrated copy."""
+        if in_place:
+            # With a log, the file itself stays as it was until the migration is complete.
+            self.begin_log()
+        else:
+            copy = database.temporary_copy(self.db)
+            self.db.close()
+            self.db = copy
+            copy.set_progress_handler(self._is_endless, _STEPS)
+        with self.writing():
+            try:
+                migrate(self.db, version)
+                del self.header  # The table may have more columns now.
+            except ValueError as error:
+                raise self.damaged(str(error)) from None
+
+    def _is_endless(self) -> bool:
+        """Return whether a query has taken more steps than the size of the file can explain.
+
+        SQLite calls this method regularly, and aborts the query if the result is true. This guards
+        against a damaged file in which many pages refer to the same page, when the file is too
+        large to check in full.
+        """
+        self._steps += _STEPS
+        return self._steps > _STEPS_A_BYTE * max(_CHECKED_MAX, os.path.getsize(self._place))
+
+    def _check_format(self) -> int:
+        """Return the format number. Raises InputError unless this is a supported results file."""
+        (application,) = self.db.execute("PRAGMA application_id").fetchone()
+        (version,) = self.db.execute("PRAGMA user_version").fetchone()
+        (pages,) = self.db.execute("PRAGMA page_count").fetchone()
+        if not pages:
+            raise InputError("is empty: no sweep has written to it yet", source=self.path)
+        if application != sql_schema.APPLICATION:
+            raise InputError("is an SQLite file, but not a raftfast results file", source=self.path)
+        if OLDEST < version - sql_schema.WITH_RECIPE <= sql_schema.FORMAT:
+            version -= sql_schema.WITH_RECIPE
+        if not OLDEST <= version <= sql_schema.FORMAT:
+            age, remedy = "an older", "run the sweep again into a new file"
+            if version > sql_schema.FORMAT:
+                age, remedy = "a newer", "upgrade raftfast to read it"
+            problem = f"was written by {age} raftfast (format {version}); {remedy}"
+            raise InputError(problem, source=self.path)
+        return int(version)
+
+    def _check_pages(self, checked_max_bytes: int) -> None:
+        if os.path.getsize(self.path) <= checked_max_bytes:
+            (verdict,) = self.db.execute("PRAGMA quick_check(1)").fetchone()
+            if verdict != "ok":
+                raise self.damaged(verdict)
+
+    def _check_tables(self, metrics: Sequence[str]) -> None:
+        """Raise InputError unless the file defines exactly the tables in `sql_schema`.
+
+        Other objects are dangerous: a query on a view may never finish, and triggers run on writes.
+        """
+        objects = self.db.execute(sql_schema.OBJECTS).fetchmany(_OBJECTS_MAX)
+        (result,) = [sql for _, name, _, sql in objects if name == "result"] or [None]
+        if isinstance(result, str) and result.startswith("CREATE TABLE"):
+            header = self.header
+            swept = header[1 : -len(rows.header((), metrics)) + 1]
+            if header == rows.header(swept, metrics) and {*objects} == sql_schema.objects(header):
+                return
+        raise self.damaged("its tables are not those of a results file")
+
+    @cached_property
+    def header(self) -> list[str]:
+        with self.translate_errors():
+            return sql_schema.header_of(self.db)
+
+    def damaged(self, problem: str) -> InputError:
+        return InputError(f"is damaged: {problem}", source=self.path)
+
+    def compare(self, name: str, stored: int, checksum: int) -> None:
+        """Raise InputError if the checksums differ. `name` identifies the data in the message."""
+        if stored != checksum:
+            raise self.damaged(f"{name} does not match its checksum")
+
+    def select(
+        self, query: str, kinds: Sequence[Any], *values: object
+    ) -> Iterator[tuple[Any, ...]]:
+        """Yield the rows of a query.
+
+        Raises InputError if a cell does not have the type given in `kinds`. Any further cells are
+        not checked.
+        """
+        return chain.from_iterable(self.select_blocks(query, kinds, *values))
+
+    def select_blocks(
+        self, query: str, kinds: Sequence[Any], *values: object
+    ) -> Iterator[list[tuple[Any, ...]]]:
+        with self.translate_errors():
+            cursor = self.db.execute(query, values)
+            while block := cursor.fetchmany(READ_BLOCK):
+                # Check column by column, which is much faster than row by row.
+                for i, kind in enumerate(kinds):
+                    if not have_type(kind, [row[i] for row in block]):
+                        wrong = next(row for row in block if not have_type(kind, [row[i]]))
+                        problem = f"a row has a value of the wrong type: {wrong[:3]!r:.100}"
+                        raise self.damaged(problem)
+                yield block
+
+    @contextmanager
+    def reading(self) -> Iterator[None]:
+        """Make all queries within the context see the same snapshot of the file."""
+        with self.translate_errors():
+            self.db.execute("SAVEPOINT reading")
+            try:
+                yield
+            finally:
+                with suppress(sqlite3.Error):
+                    self.db.execute("RELEASE reading")
+
+    def revision(self) -> tuple[int, int]:
+        """Return numbers that change whenever any program commits a change to the file."""
+        with self.translate_errors():
+            return self.db.execute("PRAGMA data_version").fetchone()[0], self.db.total_changes
+
+    @contextmanager
+    def writing(self, timeout_s: float = database.BUSY_S) -> Iterator[None]:
+        """Commit everything that is written within the context, or nothing if an error occurs.
+
+        Raises BusyError if another program writes to the file for longer than the timeout.
+        """
+        with self.translate_errors():
+            self.db.execute(f"PRAGMA busy_timeout = {round(1000 * timeout_s)}")
+            if self.db.in_transaction:  # An interrupt prevented the previous rollback.
+                self.db.execute("ROLLBACK")
+            try:
+                self.db.execute("BEGIN IMMEDIATE")
+                yield
+                self.db.execute("COMMIT")
+            except BaseException:
+                with suppress(sqlite3.Error):
+                    self.db.execute("ROLLBACK")
+                raise
+
+    def checkpoint(self) -> None:
+        """Copy the write-ahead log into the file, so that the file alone contains the results.
+
+        Active readers may prevent part of the log from being copied.
+        """
+        with self.translate_errors():
+            self.db.execute("PRAGMA wal_checkpoint(PASSIVE)")
+
+    def lost(self) -> str | None:
+        """Return "deleted" or "replaced" if that has happened to the open file, and otherwise None.
+
+        SQLite does not notice either event, and keeps writing to a file that no one else can open.
+        """
+        now = database.identity(self._place)
+        if now == self._file:
+            return None
+        return "replaced" if now else "deleted"
+
+    def rescue(self) -> str | None:
+        """Save a deleted or replaced file as `path`.saved. Return that path, or None on failure."""
+        copy = f"{self._place}.saved"
+        # Remove the progress handler, which would look up the size of the lost file.
+        self.db.set_progress_handler(None, 0)
+        try:
+            self.db.execute("VACUUM INTO ?", (copy,))
+        except sqlite3.Error:
+            return None
+        return copy
+
+    def close(self) -> None:
+        """Merge the write-ahead log into the file, and close the file.
+
+        The log is removed because a file with a log can be read only in a writable folder.
+        """
+        if self._logs:
+            with suppress(sqlite3.Error):
+                self.db.execute("PRAGMA busy_timeout = 0")
+                # An open reader blocks a change of journal mode, but not a checkpoint.
+                self.db.execute("PRAGMA wal_checkpoint(PASSIVE)")
+                # Changing the mode deletes the log by name, so first check that the log is ours. If
+                # the file was replaced, the log may belong to the new file.
+                if database.identity(f"{self._place}-wal") in (self._log, None):
+                    self.db.execute("PRAGMA journal_mode = DELETE")
+        with suppress(sqlite3.Error):
+            self.db.close()
+
+    @contextmanager
+    def closed_on_error(self) -> Iterator[None]:
+        """Close the file if an exception or an interrupt occurs within the context."""
+        try:
+            yield
+        except BaseException:
+            self.close()
+            raise
+
+    @contextmanager
+    def translate_errors(self) -> Iterator[None]:
+        """Convert SQLite errors to raftfast errors with a one-line message that names the file."""
+        self._steps = 0
+        try:
+            yield
+        except sqlite3.DatabaseError as error:
+            raise database.to_raftfast_error(error, self.path) from None
+        except UnicodeDecodeError as error:
+            raise self.damaged(str(error)) from None

@@ -13,13 +13,15 @@ from ..runs.strategy_config import check_loaded
 from .executors import make
 from .reproducer import with_stored_code
 from .results import SweepResult
-from .session import OnProgress as OnProgress, SweepProgress as SweepProgress, SweepSession
+from .session import OnProgress, SweepProgress, SweepSession
 from .specs.spec import Spec
 from .storage.meta_table import options_meta
 from .storage.opening import open_locked
 
 if TYPE_CHECKING:
     from ..runs.long_run.stalls import Stalls
+
+__all__ = ["OnProgress", "SweepProgress", "sweep"]
 
 
 def sweep(

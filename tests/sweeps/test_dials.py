@@ -63,9 +63,11 @@ def test_tables_errors_and_configurations_are_those_of_whole_scenarios(seeds):
                 scenario = spec.scenario(point)
             except InputError:
                 with pytest.raises(InputError, match=f"point {point}: "):
-                    spec._shared.checked(point)
+                    spec._scenarios.shared.checked(point)
             else:
-                assert spec._shared.checked(point) == [getattr(scenario, x) for x in TABLES], tables
+                assert spec._scenarios.shared.checked(point) == [
+                    getattr(scenario, x) for x in TABLES
+                ], tables
                 valid.append((point, scenario))
         for group in config_groups(valid):
             for _, scenario, config in group:

@@ -18,6 +18,7 @@ from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.session import SweepSession
 from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.opening import merge, open_for
+from raftfast.sweeps.storage.results_file import ResultsFile
 from raftfast.sweeps.storage.store import Store
 
 from ..support.command import raftfast as run
@@ -208,7 +209,7 @@ def test_what_was_interrupted_in_a_commit_is_committed_after_all(tmp_path, monke
         SweepSession._take_batch,
         Store.add,
         SweepSession._save,
-        pytest.param(Store.writing.__wrapped__, marks=pytest.mark.slow),
+        pytest.param(ResultsFile.writing.__wrapped__, marks=pytest.mark.slow),
     ],
 )
 def test_an_interrupt_at_any_line_leaves_every_point_whole(tmp_path, monkeypatch, function):

@@ -1,18 +1,17 @@
 """The definition of a sweep: what all points share, what varies, and the scenario of each point.
 
 The `parser` module reads the tables of a sweep file. It uses `base` for [base], `axes` for lists
-and ranges, and `sampling` for [sample]. The `grid` module numbers the points. None of these modules
-simulates anything.
+and ranges, and `sampling` for [sample]. The `grid` module numbers the points, `point_scenarios`
+builds their scenarios, and `validation` checks them. None of these modules simulates anything.
 """
 
 from __future__ import annotations
 
 import os
-import random
 import tomllib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cached_property
 from importlib import resources
 from pathlib import Path
@@ -20,16 +19,13 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.aliases import Progress
 from ..._util.deprecation import warn_renamed
-from ..._util.error_messages import show
 from ..._util.plain_data import plain_data
-from ...errors import InputError, RunError
-from ...scenarios.consistency import CHECKS, uses_parameter
+from ...errors import InputError
 from ...scenarios.given import Layer
 from ...scenarios.layers import read_toml
-from ...scenarios.named_strategies import is_parameter
 from ...scenarios.preset import is_preset
 from ...scenarios.scenario import Scenario
-from ...scenarios.schema import FORMULA, PARAMETERS, STRATEGY, Timeouts, checked
+from ...scenarios.schema import STRATEGY, checked
 from ...scenarios.simulated import Simulated
 from . import identity
 from .adaptive import Adaptive
@@ -44,39 +40,14 @@ from .axes import (
     parts_of,
     scenario_key,
 )
-from .contents import comparable_value, digest
-from .grid import CHECKED_DRAWS, Grid
 from .parser import SpecParser, SpecParts, is_scenario, varying_key_error
-from .shared_tables import TABLES, SharedTables
+from .point_scenarios import Point, PointScenarios
+from .validation import PointChecker
 
 if TYPE_CHECKING:
-    from ..._util.array_types import Ints
     from ...scenarios.strategy_code import Code
 
 __all__ = ["Adaptive", "Axis", "Point", "Spec", "parse_list", "parse_range", "template"]
-
-
-_SHOWN_MAX = 200
-_PROGRESS_EVERY = 1000
-_TRIED_MAX = 20
-_REBUILT = 12
-
-
-@dataclass(frozen=True, slots=True)
-class Point:
-    """One combination of values in a sweep.
-
-    Attributes:
-        index: The number of the point, from 0.
-        name: The name that a [[point]] table gives the point, or None.
-        values: The values that the point sets, written as in a scenario file. The keys may include
-            "preset", "file" and "under". A [[point]] table may omit keys that vary elsewhere.
-            `Spec.effective_values` includes those keys, too.
-    """
-
-    index: int
-    name: str | None
-    values: dict[str, Any]
 
 
 class Spec:
@@ -109,13 +80,9 @@ class Spec:
         self.is_scenario = parts.base.is_scenario
         """Whether the sweep came from a scenario file, in which case options define what varies."""
         self._base = parts.base
-        self._grid = Grid(parts.axes, parts.excludes, parts.base.source)
-        self._is_valid = self._may_start = False
-        self._has_large_sample = bool(
-            parts.sampling and parts.axes and len(parts.axes[0]) > CHECKED_DRAWS
-        )
-        self._last: Scenario | None = None
-        self._comparable: dict[tuple[str, str], Any] = {}
+        self._scenarios = scenarios = PointScenarios(parts)
+        self._grid = scenarios.grid
+        self._checker = PointChecker(scenarios)
         if self.size > POINTS_MAX:
             problem = f"{self.size:,} points including the grid; the limit is {POINTS_MAX:,}"
             raise InputError(problem, key="point", source=self.source)
@@ -258,7 +225,7 @@ class Spec:
     @property
     def size(self) -> int:
         """The number of points."""
-        return len(self._grid) + len(self.parts.points)
+        return self._scenarios.size
 
     def __len__(self) -> int:
         return self.size
@@ -271,12 +238,7 @@ class Spec:
 
     def point(self, index: int) -> Point:
         """Return the point with this number, from 0. Raises IndexError if there is none."""
-        if not 0 <= index < self.size:
-            raise IndexError(f"point {index} of {self.size}")
-        if index < len(self._grid):
-            return Point(index, None, self._grid.values(index))
-        name, values = self.parts.points[index - len(self._grid)]
-        return Point(index, name, dict(values))
+        return self._scenarios.point(index)
 
     def points(self) -> Iterator[Point]:
         """Iterate over all points, in order."""
@@ -328,63 +290,19 @@ class Spec:
             InputError: The scenario is invalid. The message names the sweep file, the key, its
                 value, and the point with its values.
         """
-        point = self.point(index)
-        try:
-            return self._scenario(point.values)
-        except InputError as error:
-            raise self._point_error(point, error) from None
+        return self._scenarios.scenario(index)
 
     def simulated(self, index: int) -> Simulated:
-        """Return the parts of a point's scenario that the simulator needs, if the sweep is valid.
-
-        This is much faster than `scenario`, because points share most of their tables. The points
-        of a large sample are checked here, because `validate_to_start` leaves most of them out.
-        """
-        if index >= len(self._grid):
-            return self.scenario(index)
-        shared = self._shared
-        tables = shared.checked(index) if self._has_large_sample else shared.tables(index)
-        is_common = self.common_random_numbers and "seed" not in self.keys
-        seed = self.seed if is_common else self._seed(self._grid.values(index))
-        return Simulated(seed, *tables)
+        return self._scenarios.simulated(index)
 
     def table(self, name: str, index: int) -> Any:
-        """Return one table of `simulated`, such as "timeouts"."""
-        if index < len(self._grid):
-            return self._shared.table(name, index)
-        return getattr(self.scenario(index), name)
+        return self._scenarios.table(name, index)
 
     def distinct_points(self, table: str) -> list[int]:
-        """Return points that cover every variant of one table, in ascending order.
-
-        In a large sample, they cover only the points that `validate_to_start` checks.
-        """
-        return self._first_points([self._shared.axes_of([table])], self._telling)
+        return self._scenarios.distinct_points(table)
 
     def strategy_points(self) -> list[int]:
-        """Return points that cover every strategy and failure detector, in ascending order."""
-        axes = self._shared.axes_of([STRATEGY, FORMULA, "timeouts.detector"])
-        return self._first_points([axes], self._telling)
-
-    def _check_parameters(self) -> None:
-        """Raise InputError if a parameter varies or is set by -p, but no point uses it."""
-        all_keys = (*self.keys, *(key for layer in self._base.over for key in layer.values))
-        for key in filter(is_parameter, all_keys):
-            name = key.removeprefix(f"{PARAMETERS}.")
-            tables: list[Timeouts] = [self.table("timeouts", i) for i in self.strategy_points()]
-            if not any(uses_parameter(timeouts, name) for timeouts in tables):
-                known = {other for x in tables for other, _ in x.parameters or ()} - {name}
-                others = f"; the other parameters are {', '.join(sorted(known))}" if known else ""
-                raise InputError(f"no formula or class of this sweep uses {name}{others}", key=key)
-
-    @cached_property
-    def _shared(self) -> SharedTables:
-        return SharedTables(self._grid, self._base, self.scenario)
-
-    @cached_property
-    def _telling(self) -> Ints | None:
-        """The points that stand for a large sample in checks and warnings, or None for all."""
-        return self._grid.telling_points() if self._has_large_sample else None
+        return self._scenarios.strategy_points()
 
     def swept_values(
         self, points: Sequence[int], convert: Callable[[Any], Any]
@@ -400,33 +318,6 @@ class Spec:
                 values[key] = [*map(converted.__getitem__, positions)]
         return values
 
-    def _scenario(self, values: Mapping[str, Any]) -> Scenario:
-        """Build a point's scenario, reusing parts of the previous one, which is usually similar."""
-        self._last = self._built(values, self._last)
-        if self.adaptive is not None:
-            self.adaptive.check_stop(self._last.stop.on)
-        return self._last
-
-    def _built(self, values: Mapping[str, Any], like: Scenario | None) -> Scenario:
-        *below, own = self._base.layers(values)
-        top = {**own.values, "seed": self._seed(values), "trials": self.trials}
-        layers = (*below, Layer(own.source, own.folder, top))
-        return Scenario.from_layers(layers, self.parts.known, like, self.parts.codes)
-
-    def _check_caches(self) -> None:
-        """Build a sample of the points from nothing, as lanes replay a sample of their trials.
-
-        The caches rest on hand-kept tables of dependencies, and a missing entry would otherwise
-        simulate the wrong scenario in silence.
-        """
-        sample = random.Random(self.size).sample(range(self.size), min(self.size, _REBUILT))
-        for index in sample:
-            cached, fresh = self.simulated(index), self._built(self.point(index).values, None)
-            for name in ("seed", *TABLES):
-                if getattr(cached, name) != getattr(fresh, name):
-                    problem = f"point {index} has a wrong [{name}] in the cache of scenarios"
-                    raise RunError(f"{problem}; this is a bug in raftfast, so please report it")
-
     def validate(self, progress: Progress | None = None) -> None:
         """Check the scenario of every point, so that a sweep does not fail halfway.
 
@@ -439,25 +330,11 @@ class Spec:
         Raises:
             InputError: A point is invalid. The error describes the first invalid point.
         """
-        self._check_points(() if self._is_valid else self._to_check(None), progress)
-        self._is_valid = True
+        self._checker.check_all(progress)
 
     def validate_to_start(self, progress: Progress | None = None) -> None:
         """Do the same as `validate`, but check only the `telling_points` of a large sample."""
-        if self._has_large_sample:
-            progress = None  # It would claim that all points were checked.
-        self._check_points(() if self._may_start else self._to_check(self._telling), progress)
-
-    def _check_points(self, points: Sequence[int], progress: Progress | None) -> None:
-        for index in self._reporting(points, progress):
-            if index < len(self._grid):
-                self._shared.checked(index)
-            else:
-                self.scenario(index)
-        if not self._may_start:
-            self._check_parameters()
-            self._check_caches()
-        self._may_start = True
+        self._checker.check_to_start(progress)
 
     def without_conflicts(self, progress: Progress | None = None) -> tuple[Spec, list[str]]:
         """Return the sweep without points whose values conflict, and a line on each conflict.
@@ -468,46 +345,11 @@ class Spec:
         with suppress(InputError):
             self.validate(progress)
             return self, []
-        excludes, reasons = [], []
-        for index in self._reporting(range(self.size), progress):
-            point = self.point(index)
-            try:
-                self._scenario(point.values)
-            except InputError as error:
-                if not self._is_conflict(point):
-                    raise self._point_error(point, error) from None
-                excludes.append(point.values)
-                # Leave out the error's source: it names the file, but the values came from options.
-                reasons.append(f"{_shown(point)}: {InputError(error.problem, key=error.key)}")
-        spec = Spec(replace(self.parts, excludes=(*self.parts.excludes, *excludes)))
-        spec._check_points((), None)
-        spec._is_valid = True
-        return spec, reasons
-
-    def _to_check(self, among: Ints | None) -> Sequence[int]:
-        """Return a sorted subset of the points whose validity implies that all points are valid.
-
-        Each validation rule depends on only a few keys. If several points have the same values for
-        these keys, it is enough to check the first point.
-        """
-        each_axis = {(i,) for i in range(len(self._grid.axes))}
-        return self._first_points(each_axis | {*map(self._shared.axes_of, CHECKS.values())}, among)
-
-    def _first_points(self, groups: Iterable[tuple[int, ...]], among: Ints | None) -> list[int]:
-        """Return the first point for each combination in each group of axes, and each [[point]]."""
-        import numpy as np
-
-        firsts = (self._grid.first_points(axes, among) for axes in groups if self._grid.axes)
-        explicit = np.arange(len(self._grid), self.size)
-        return sorted({*np.concatenate([*firsts, explicit]).tolist()})
-
-    def _reporting(self, points: Sequence[int], progress: Progress | None) -> Iterator[int]:
-        for number, index in enumerate(points):
-            if progress is not None and number % _PROGRESS_EVERY == 0:
-                progress(index, self.size)
-            yield index
-        if progress is not None:
-            progress(self.size, self.size)
+        conflicts = [*self._checker.conflicts(progress)]
+        excludes = (*self.parts.excludes, *(values for values, _ in conflicts))
+        spec = Spec(replace(self.parts, excludes=excludes))
+        spec._checker.trust_points()
+        return spec, [reason for _, reason in conflicts]
 
     def to_dict(self) -> dict[str, Any]:
         """Return the full definition of the sweep, including all presets and files that it uses.
@@ -542,67 +384,6 @@ class Spec:
     def differences(self, other: Spec, places: tuple[str, str] = ("here", "there")) -> list[str]:
         """Return a line on each difference that affects results. `places` label the two sweeps."""
         return [*map(str, identity.differences(self.identity, other.identity, places))]
-
-    def _seed(self, values: Mapping[str, Any]) -> int:
-        """Return a point's seed: the sweep's seed, or a hash of that and the point's values."""
-        seed: int = checked("seed", values["seed"], self.source) if "seed" in values else self.seed
-        if self.common_random_numbers:
-            return seed
-        others = {key: self._comparable_value(key, values[key]) for key in values if key != "seed"}
-        return int(digest([seed, others])[:16], 16)  # The first 64 bits.
-
-    def _comparable_value(self, key: str, value: Any) -> Any:
-        """Normalise a value as for the fingerprint, so that equal sweeps derive equal seeds.
-
-        The contents of a file are hashed only once, instead of once for every point.
-        """
-        if type(value) in (int, float, bool):
-            return value
-        at = key, repr(value)
-        if at not in self._comparable:
-            base, known = self._base, self.parts.known
-            self._comparable[at] = comparable_value(key, value, base.source, base.folder, known)
-        return self._comparable[at]
-
-    def _point_error(self, point: Point, error: InputError) -> InputError:
-        """Return a new error that also names the point and any option that gave the bad value."""
-        source = error.source
-        for axis in self.parts.axes:
-            keys = tuple(map(scenario_key, axis.keys))
-            if error.key and source == self.source and error.key.startswith(keys):
-                source = axis.source
-        name = "" if point.name is None else f" {show(point.name)}"
-        of = f" of {self.source}" if self.source and self.source not in (source or "") else ""
-        problem = f"{error.problem} (point {point.index}{name}{of}: {_shown(point)})"
-        if self._is_conflict(point):
-            problem += "; use [[exclude]] to leave out this combination"
-        return InputError(problem, key=error.key, source=source)
-
-    def _is_conflict(self, point: Point) -> bool:
-        """Return whether a point is invalid only because of the combination of its values.
-
-        This is the case if at least two axes each offer a fix: changing that axis alone makes the
-        point valid.
-        """
-
-        def is_valid(values: Mapping[str, Any]) -> bool:
-            try:
-                return bool(self._scenario({**point.values, **values}))
-            except InputError:
-                return False
-
-        axes = self._grid.axes if point.index < len(self._grid) else ()
-        helpful = (
-            any(is_valid(axis.values(j)) for j in range(0, len(axis), len(axis) // _TRIED_MAX + 1))
-            for axis in axes
-        )
-        return sum(helpful) > 1
-
-
-def _shown(point: Point) -> str:
-    values = ", ".join(f"{key} = {show(value)}" for key, value in point.values.items())
-    values = values or "[base] unchanged"
-    return values if len(values) <= _SHOWN_MAX else values[: _SHOWN_MAX - 3] + "..."
 
 
 def template() -> str:

@@ -1,0 +1,200 @@
+"""Builds the scenarios of a sweep's points, and names the point if its scenario is invalid."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from ..._util.error_messages import show
+from ...errors import InputError
+from ...scenarios.given import Layer
+from ...scenarios.scenario import Scenario
+from ...scenarios.schema import FORMULA, STRATEGY, checked
+from ...scenarios.simulated import Simulated
+from .axes import (
+    scenario_key,
+)
+from .contents import comparable_value, digest
+from .grid import CHECKED_DRAWS, Grid
+from .parser import SpecParts
+from .shared_tables import SharedTables
+
+if TYPE_CHECKING:
+    from ..._util.array_types import Ints
+
+_SHOWN_MAX = 200
+_TRIED_MAX = 20
+
+
+@dataclass(frozen=True, slots=True)
+class Point:
+    """One combination of values in a sweep.
+
+    Attributes:
+        index: The number of the point, from 0.
+        name: The name that a [[point]] table gives the point, or None.
+        values: The values that the point sets, written as in a scenario file. The keys may include
+            "preset", "file" and "under". A [[point]] table may omit keys that vary elsewhere.
+            `Spec.effective_values` includes those keys, too.
+    """
+
+    index: int
+    name: str | None
+    values: dict[str, Any]
+
+
+class PointScenarios:
+    """The points of a sweep: first those of its grid, and then each [[point]]."""
+
+    def __init__(self, parts: SpecParts) -> None:
+        self.parts = parts
+        self.source = parts.base.source
+        self.grid = Grid(parts.axes, parts.excludes, self.source)
+        self.size = len(self.grid) + len(parts.points)
+        self.has_large_sample = bool(
+            parts.sampling and parts.axes and len(parts.axes[0]) > CHECKED_DRAWS
+        )
+        self._has_one_seed = parts.common_random_numbers and "seed" not in self.grid.keys
+        self._last: Scenario | None = None
+        self._comparable: dict[tuple[str, str], Any] = {}
+
+    def point(self, index: int) -> Point:
+        if not 0 <= index < self.size:
+            raise IndexError(f"point {index} of {self.size}")
+        if index < len(self.grid):
+            return Point(index, None, self.grid.values(index))
+        name, values = self.parts.points[index - len(self.grid)]
+        return Point(index, name, dict(values))
+
+    def scenario(self, index: int) -> Scenario:
+        point = self.point(index)
+        try:
+            return self.scenario_with(point.values)
+        except InputError as error:
+            raise self.point_error(point, error) from None
+
+    def simulated(self, index: int) -> Simulated:
+        """Return the parts of a point's scenario that the simulator needs, if the sweep is valid.
+
+        This is much faster than `scenario`, because points share most of their tables. The points
+        of a large sample are checked here, because `validate_to_start` leaves most of them out.
+        """
+        if index >= len(self.grid):
+            return self.scenario(index)
+        shared = self.shared
+        tables = shared.checked(index) if self.has_large_sample else shared.tables(index)
+        seed = self.parts.seed if self._has_one_seed else self._seed(self.grid.values(index))
+        return Simulated(seed, *tables)
+
+    def table(self, name: str, index: int) -> Any:
+        """Return one table of `simulated`, such as "timeouts"."""
+        if index < len(self.grid):
+            return self.shared.table(name, index)
+        return getattr(self.scenario(index), name)
+
+    def distinct_points(self, table: str) -> list[int]:
+        """Return points that cover every variant of one table, in ascending order.
+
+        In a large sample, they cover only the points that `validate_to_start` checks.
+        """
+        return self.first_points([self.shared.axes_of([table])], self.telling)
+
+    def strategy_points(self) -> list[int]:
+        """Return points that cover every strategy and failure detector, in ascending order."""
+        axes = self.shared.axes_of([STRATEGY, FORMULA, "timeouts.detector"])
+        return self.first_points([axes], self.telling)
+
+    def first_points(self, groups: Iterable[tuple[int, ...]], among: Ints | None) -> list[int]:
+        """Return the first point for each combination in each group of axes, and each [[point]]."""
+        import numpy as np
+
+        firsts = (self.grid.first_points(axes, among) for axes in groups if self.grid.axes)
+        explicit = np.arange(len(self.grid), self.size)
+        return sorted({*np.concatenate([*firsts, explicit]).tolist()})
+
+    @cached_property
+    def shared(self) -> SharedTables:
+        return SharedTables(self.grid, self.parts.base, self.scenario)
+
+    @cached_property
+    def telling(self) -> Ints | None:
+        """The points that stand for a large sample in checks and warnings, or None for all."""
+        return self.grid.telling_points() if self.has_large_sample else None
+
+    def scenario_with(self, values: Mapping[str, Any]) -> Scenario:
+        """Build a point's scenario, reusing parts of the previous one, which is usually similar."""
+        self._last = self.built(values, self._last)
+        if self.parts.adaptive is not None:
+            self.parts.adaptive.check_stop(self._last.stop.on)
+        return self._last
+
+    def built(self, values: Mapping[str, Any], like: Scenario | None) -> Scenario:
+        *below, own = self.parts.base.layers(values)
+        top = {**own.values, "seed": self._seed(values), "trials": self.parts.trials}
+        layers = (*below, Layer(own.source, own.folder, top))
+        return Scenario.from_layers(layers, self.parts.known, like, self.parts.codes)
+
+    def _seed(self, values: Mapping[str, Any]) -> int:
+        """Return a point's seed: the sweep's seed, or a hash of that and the point's values."""
+        seed: int = (
+            checked("seed", values["seed"], self.source) if "seed" in values else self.parts.seed
+        )
+        if self.parts.common_random_numbers:
+            return seed
+        others = {key: self._comparable_value(key, values[key]) for key in values if key != "seed"}
+        return int(digest([seed, others])[:16], 16)  # The first 64 bits.
+
+    def _comparable_value(self, key: str, value: Any) -> Any:
+        """Normalise a value as for the fingerprint, so that equal sweeps derive equal seeds.
+
+        The contents of a file are hashed only once, instead of once for every point.
+        """
+        if type(value) in (int, float, bool):
+            return value
+        at = key, repr(value)
+        if at not in self._comparable:
+            base, known = self.parts.base, self.parts.known
+            self._comparable[at] = comparable_value(key, value, base.source, base.folder, known)
+        return self._comparable[at]
+
+    def point_error(self, point: Point, error: InputError) -> InputError:
+        """Return a new error that also names the point and any option that gave the bad value."""
+        source = error.source
+        for axis in self.parts.axes:
+            keys = tuple(map(scenario_key, axis.keys))
+            if error.key and source == self.source and error.key.startswith(keys):
+                source = axis.source
+        name = "" if point.name is None else f" {show(point.name)}"
+        of = f" of {self.source}" if self.source and self.source not in (source or "") else ""
+        problem = f"{error.problem} (point {point.index}{name}{of}: {shown_values(point)})"
+        if self.is_conflict(point):
+            problem += "; use [[exclude]] to leave out this combination"
+        return InputError(problem, key=error.key, source=source)
+
+    def is_conflict(self, point: Point) -> bool:
+        """Return whether a point is invalid only because of the combination of its values.
+
+        This is the case if at least two axes each offer a fix: changing that axis alone makes the
+        point valid.
+        """
+
+        def is_valid(values: Mapping[str, Any]) -> bool:
+            try:
+                return bool(self.scenario_with({**point.values, **values}))
+            except InputError:
+                return False
+
+        axes = self.grid.axes if point.index < len(self.grid) else ()
+        helpful = (
+            any(is_valid(axis.values(j)) for j in range(0, len(axis), len(axis) // _TRIED_MAX + 1))
+            for axis in axes
+        )
+        return sum(helpful) > 1
+
+
+def shown_values(point: Point) -> str:
+    values = ", ".join(f"{key} = {show(value)}" for key, value in point.values.items())
+    values = values or "[base] unchanged"
+    return values if len(values) <= _SHOWN_MAX else values[: _SHOWN_MAX - 3] + "..."

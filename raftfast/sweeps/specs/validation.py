@@ -1,0 +1,123 @@
+"""Checks the points of a sweep before any of them is simulated."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any
+
+from ..._util.aliases import Progress
+from ...errors import InputError, RunError
+from ...scenarios.consistency import CHECKS, uses_parameter
+from ...scenarios.named_strategies import is_parameter
+from ...scenarios.schema import PARAMETERS, Timeouts
+from .shared_tables import TABLES
+
+if TYPE_CHECKING:
+    from ..._util.array_types import Ints
+from .point_scenarios import PointScenarios, shown_values
+
+_PROGRESS_EVERY = 1000
+_REBUILT = 12
+
+
+class PointChecker:
+    """Checks the scenarios of a sweep, and remembers what it has checked."""
+
+    def __init__(self, scenarios: PointScenarios) -> None:
+        self._scenarios = scenarios
+        self._is_valid = self._may_start = False
+
+    def check_all(self, progress: Progress | None) -> None:
+        self._check_points(() if self._is_valid else self._to_check(None), progress)
+        self._is_valid = True
+
+    def check_to_start(self, progress: Progress | None) -> None:
+        if self._scenarios.has_large_sample:
+            progress = None  # It would claim that all points were checked.
+        self._check_points(
+            () if self._may_start else self._to_check(self._scenarios.telling), progress
+        )
+
+    def trust_points(self) -> None:
+        """Check only the sweep as a whole, because each point is known to be valid."""
+        self._check_points((), None)
+        self._is_valid = True
+
+    def conflicts(self, progress: Progress | None) -> Iterator[tuple[dict[str, Any], str]]:
+        """Yield the values of each point whose values conflict, and a line with the reason."""
+        for index in self._reporting(range(self._scenarios.size), progress):
+            point = self._scenarios.point(index)
+            try:
+                self._scenarios.scenario_with(point.values)
+            except InputError as error:
+                if not self._scenarios.is_conflict(point):
+                    raise self._scenarios.point_error(point, error) from None
+                # Leave out the error's source: it names the file, but the values came from options.
+                reason = InputError(error.problem, key=error.key)
+                yield point.values, f"{shown_values(point)}: {reason}"
+
+    def _check_points(self, points: Sequence[int], progress: Progress | None) -> None:
+        for index in self._reporting(points, progress):
+            if index < len(self._scenarios.grid):
+                self._scenarios.shared.checked(index)
+            else:
+                self._scenarios.scenario(index)
+        if not self._may_start:
+            self._check_parameters()
+            self._check_caches()
+        self._may_start = True
+
+    def _to_check(self, among: Ints | None) -> Sequence[int]:
+        """Return a sorted subset of the points whose validity implies that all points are valid.
+
+        Each validation rule depends on only a few keys. If several points have the same values for
+        these keys, it is enough to check the first point.
+        """
+        each_axis = {(i,) for i in range(len(self._scenarios.grid.axes))}
+        return self._scenarios.first_points(
+            each_axis | {*map(self._scenarios.shared.axes_of, CHECKS.values())}, among
+        )
+
+    def _check_parameters(self) -> None:
+        """Raise InputError if a parameter varies or is set by -p, but no point uses it."""
+        parts = self._scenarios.parts
+        explicit = (key for _, values in parts.points for key in values)
+        overridden = (key for layer in parts.base.over for key in layer.values)
+        all_keys = dict.fromkeys((*self._scenarios.grid.keys, *explicit, *overridden))
+        for key in filter(is_parameter, all_keys):
+            name = key.removeprefix(f"{PARAMETERS}.")
+            tables: list[Timeouts] = [
+                self._scenarios.table("timeouts", i) for i in self._scenarios.strategy_points()
+            ]
+            if not any(uses_parameter(timeouts, name) for timeouts in tables):
+                known = {other for x in tables for other, _ in x.parameters or ()} - {name}
+                others = f"; the other parameters are {', '.join(sorted(known))}" if known else ""
+                raise InputError(f"no formula or class of this sweep uses {name}{others}", key=key)
+
+    def _check_caches(self) -> None:
+        """Build a sample of the points from nothing, as lanes replay a sample of their trials.
+
+        The caches rest on hand-kept tables of dependencies, and a missing entry would otherwise
+        simulate the wrong scenario in silence.
+        """
+        sample = random.Random(self._scenarios.size).sample(
+            range(self._scenarios.size), min(self._scenarios.size, _REBUILT)
+        )
+        for index in sample:
+            cached, fresh = (
+                self._scenarios.simulated(index),
+                self._scenarios.built(self._scenarios.point(index).values, None),
+            )
+            for name in ("seed", *TABLES):
+                if getattr(cached, name) != getattr(fresh, name):
+                    problem = f"point {index} has a wrong [{name}] in the cache of scenarios"
+                    raise RunError(f"{problem}; this is a bug in raftfast, so please report it")
+
+    def _reporting(self, points: Sequence[int], progress: Progress | None) -> Iterator[int]:
+        for number, index in enumerate(points):
+            if progress is not None and number % _PROGRESS_EVERY == 0:
+                progress(index, self._scenarios.size)
+            yield index
+        if progress is not None:
+            progress(self._scenarios.size, self._scenarios.size)

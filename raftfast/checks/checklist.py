@@ -137,13 +137,15 @@ class _ChecklistReader:
 
     def _entry(self, name: str, table: Mapping[str, Any]) -> ChecklistEntry:
         at = key_lines.source_of(self.source, name)
-        own = thresholds.read(table.get("thresholds", {}), at)
         scenario = self._scenario(name, table, at)
+        main_time = scenario.stop.main_time
+        own = thresholds.read(table.get("thresholds", {}), at, main_time)
+        common = thresholds.read(self.tables.get("thresholds", {}), self.source, main_time)
         for metric in own:
             if not _has(scenario, metric):
                 raise InputError(_missing(metric), key=f"thresholds.{metric}", source=at)
         # A threshold for a metric that the scenario lacks must not replace the defaults.
-        common = {key: threshold for key, threshold in self.common.items() if _has(scenario, key)}
+        common = {key: threshold for key, threshold in common.items() if _has(scenario, key)}
         off = frozenset(metric for metric, limits in (common | own).items() if not limits)
         return ChecklistEntry(name, scenario, thresholds.chosen(common, own), off)
 

@@ -32,7 +32,7 @@ from ..errors import InputError
 from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
 from ..statistics.histograms.on_request import estimate
 from ..statistics.intervals import Z
-from ..statistics.metric import Metric
+from ..statistics.metric import Metric, full_metric
 from ..statistics.steps import find_steps, with_noise
 from . import git
 from .baseline import Baseline, Record
@@ -218,7 +218,8 @@ def trends(
         records = {i: x.records[name] for i, x in enumerate(versions) if name in x.records}
         is_lasting = records[max(records)].scenario.get("stop.on") == "duration"
         own = [x.metric for x in gated.get(name, ()) if x.metric not in _UNTRACKED]
-        chosen = [*dict.fromkeys(metrics or own or (_OF_MONTHS if is_lasting else _OF_ELECTIONS))]
+        named = [full_metric(x, "unavailable_ms" if is_lasting else "election_ms") for x in metrics]
+        chosen = [*dict.fromkeys(named or own or (_OF_MONTHS if is_lasting else _OF_ELECTIONS))]
         all_trends += _of_scenario(name, versions, records, chosen)
 
     measured = [version.measured for version in versions]
@@ -229,7 +230,8 @@ def trends(
     for name in dict.fromkeys(name for series in measured for name in series):
         runs = {i: series[name] for i, series in enumerate(measured) if name in series}
         limits = for_measured(checklist.measured, *runs.values()) if checklist else ()
-        chosen = [*dict.fromkeys(metrics or [x.metric for x in limits] or _OF_MEASURED)]
+        named = [*map(full_metric, metrics)]
+        chosen = [*dict.fromkeys(named or [x.metric for x in limits] or _OF_MEASURED)]
         known = [x for x in chosen if is_measured(x) and is_known(x, *runs.values())]
         for column in dict.fromkeys(map(further_column, known)):
             group = [x for x in known if further_column(x) == column]

@@ -12,6 +12,7 @@ from .._util.outputs import check_input
 from .._util.units import TIMES_MS
 from ..comparisons.elections import joined_elections, read_files
 from ..errors import InputError
+from ..statistics.metric import full_metric
 from . import git, thresholds
 from .checklist import Checklist
 from .history import History, Version, of_file, trends, versions_in_git
@@ -54,7 +55,7 @@ def history(
     """
     names = [os.fspath(path) for path in paths] or ["baseline.json"]
     metrics = [metrics] if isinstance(metrics, str) else metrics
-    for name in metrics:
+    for name in map(full_metric, metrics):
         if not thresholds.is_metric(name):
             raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
     if unit is not None and unit not in TIMES_MS:

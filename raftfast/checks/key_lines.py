@@ -14,6 +14,7 @@ from ..errors import InputError
 from ..scenarios.given import SETTINGS
 from ..scenarios.schema import dotted
 from ..scenarios.settings import whole_key
+from ..statistics.metric import full_metric
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -93,7 +94,7 @@ def of_error(error: InputError, checklist: str) -> Place | None:
         number, key = int(match[1]), key[match.end() :]
     # Shorten the key step by step, because a.b.uniform[0] may be set on the line for a.b.
     while key:
-        if line := _line(statements, number, (whole_key(key),)):
+        if line := _line(statements, number, _meanings(key)):
             return Place(path, line)
         key = key.rpartition("[" if key.endswith("]") else ".")[0]
     return Place(path, _line(statements, number, ("",)))
@@ -148,9 +149,20 @@ def _statements(text: str) -> Iterator[_Statement]:
         keys = [table] if is_header else [key for key, _ in dotted_items(tables, table)]
         if keys:
             number = scenarios - 1 if inside else None
-            yield _Statement(line, frozenset(map(whole_key, keys)), number)
+            yield _Statement(line, frozenset(x for key in keys for x in _meanings(key)), number)
         line += statement.count("\n") + 1
         start = part.end()
+
+
+def _meanings(key: str) -> list[str]:
+    """Return the full names that the key of a scenario or of a threshold can have."""
+    start, table, metric = key.partition("thresholds.")
+    if table:
+        return [start + table + full_metric(metric, x) for x in ("election_ms", "unavailable_ms")]
+    try:
+        return [whole_key(key)]
+    except InputError:  # The key is ambiguous.
+        return [key]
 
 
 def _path(tables: Any) -> list[str]:

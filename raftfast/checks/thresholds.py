@@ -36,7 +36,7 @@ from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
 from ..statistics.histograms.rows import RATES
 from ..statistics.intervals import PERCENTILES, Z, trials_for
-from ..statistics.metric import Metric
+from ..statistics.metric import Metric, full_metric
 from .key_lines import dotted_items
 
 THROUGHPUT, DIGEST, ALL = "throughput", "digest", "*"
@@ -202,7 +202,9 @@ def part_name(benchmark: str) -> str:
     return f"{MEASURED}: {benchmark}" if benchmark else MEASURED
 
 
-def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
+def read(
+    table: object, source: str | None, main_time: str = "election_ms"
+) -> dict[str, tuple[Threshold, ...]]:
     """Parse a table of thresholds, and return them keyed by metric, in table order.
 
     A metric that is set to "off" maps to an empty tuple. If a threshold is invalid, raises an
@@ -211,12 +213,13 @@ def read(table: object, source: str | None) -> dict[str, tuple[Threshold, ...]]:
     if not isinstance(table, Mapping):
         raise Origin("thresholds", source).mismatch(table, "a table of thresholds")
     thresholds: dict[str, tuple[Threshold, ...]] = {}
-    for metric, value in dotted_items(table):
+    for name, value in dotted_items(table):
         if isinstance(value, Mapping):  # An unquoted `election_ms.p99` creates a nested table.
             continue
+        metric = full_metric(name, main_time)
         texts = value if isinstance(value, list) and value else [value]
         parsed = [_parse(metric, text, source, alone=len(texts) == 1) for text in texts]
-        thresholds[metric] = tuple(threshold for threshold in parsed if threshold is not None)
+        thresholds[metric] = (*thresholds.get(metric, ()), *filter(None, parsed))
     return thresholds
 
 

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from .variants import Variant
 
 _ALWAYS = {"words", "form", "mode", "quiet"}
-_SCENARIO = {"file", "preset", "builtin", "strategy", "overrides"}
+_SCENARIO = {"file", "preset", "builtin", "strategy", "overrides", "servers", "latency_ms"}
 _SIMULATION = {*_SCENARIO, "lists", "ranges", "trials", "seed", "jobs"}
 _ALLOWED = {
     "--by": {"by", "where", "reference", "metrics", "band", "correction", "plot", "report", "jobs"},

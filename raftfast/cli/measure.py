@@ -112,7 +112,7 @@ def _loss(text: str) -> float:
     help="Exit with 4 if a threshold is unchecked, or if a sample could not have shown a doubling.",
 )  # fmt: skip
 @click.option(
-    "-o", "--output", type=OUTPUT, metavar="FILE.csv",
+    "-o", "--out", "--output", "output", type=OUTPUT, metavar="FILE.csv",
     help="Write each failover to this file, for `compare`, `check` and `history`.",
 )  # fmt: skip
 @click.option(

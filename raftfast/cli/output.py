@@ -75,8 +75,11 @@ def layout(spec: Spec) -> Layout | None:
                 raise InputError(problem, key=f"--{name}")
         return None
     from ..output.plots.heat_map import Layout
+    from ..scenarios.short_keys import key_among
 
-    chosen = Layout(asked("x"), asked("y"), asked("facet"))
+    names = map(asked, ("x", "y", "facet"))
+    x, y, facet = (name and (key_among(name, spec.keys) or name) for name in names)
+    chosen = Layout(x, y, facet)
     chosen.check(spec.parts.axes)
     return chosen
 

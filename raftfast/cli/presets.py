@@ -39,6 +39,7 @@ def command(name: str | None, lists_all: bool) -> None:
     if name is None:
         _list({x: preset.describe(x) for x in preset.names()}, lists_all)
         return
+    name = preset.full_name(name)
     toml = preset.text(name)
     about = preset.describe(name)
     # Fields stay in the order in which they were added.

@@ -163,7 +163,10 @@ def top(
     "--format", "form", type=click.Choice(EXPORT_FORMATS),
     help="Output format.  [default: from the suffix of --out, or csv]",
 )  # fmt: skip
-@click.option("-o", "--out", type=OUTPUT, metavar="FILE", help="Output file.  [default: stdout]")
+@click.option(
+    "-o", "--output", "--out", "out", type=OUTPUT, metavar="FILE",
+    help="Output file.  [default: stdout]",
+)  # fmt: skip
 @click.option(
     "-c", "--columns", "--metrics", "columns", metavar="A,B,...",
     help="Write only these columns, such as election_ms.p99.",

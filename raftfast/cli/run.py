@@ -74,7 +74,7 @@ def command(
     missing values are left empty.
     """
     from ..output.reports.run import RunReport
-    from ..runs.result import RunInterrupted, check_metrics, need_samples
+    from ..runs.result import RunInterrupted, checked_metrics, need_samples
 
     if clients is not None:
         source = replace(source, overrides=(f"clients.lease={clients}", *source.overrides))
@@ -82,8 +82,7 @@ def command(
     if samples is not None:
         _check_samples(samples)
         need_samples(settings.trials or scenario.trials, settings.jobs)
-    named = [*dict.fromkeys(filter(None, map(str.strip, (metrics or "").split(","))))]
-    check_metrics(named, "--metrics")
+    named = checked_metrics((metrics or "").replace(",", " ").split(), scenario, "--metrics")
     if warning := equal_timeouts(scenario.timeouts):
         advise(warning)
     try:

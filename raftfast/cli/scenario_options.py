@@ -13,7 +13,7 @@ from .._util.error_messages import suggestions
 from .._util.limits import INT64_MAX
 from .._util.wording import joined
 from ..errors import InputError
-from ..scenarios import builtin
+from ..scenarios import builtin, preset
 from .invocation import (
     as_argument,
     asked,
@@ -21,9 +21,10 @@ from .invocation import (
 )
 from .messages import advise_once, tell
 from .option_types import (
+    lengths_ms,
     whole,
 )
-from .options import Decorator, combined
+from .options import Decorator, combined, kept_option, together
 
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
@@ -115,14 +116,11 @@ def is_preset_name(argument: str | None) -> bool:
     """Return whether an argument names a preset. A file of the same name takes precedence."""
     if argument is None or os.path.isfile(argument):  # Listing the presets would slow startup.
         return False
-    from ..scenarios import preset
-
-    return argument in preset.names()
+    return preset.full_name(argument) in preset.names()
 
 
 def _check_path(path: str) -> None:
     """Raise InputError if the path is a results file, or looks like a misspelt preset."""
-    from ..scenarios import preset
     from ..sweeps.storage.database import is_database
 
     if is_database(path):
@@ -135,18 +133,25 @@ def _check_path(path: str) -> None:
 
 
 def _with_values(ctx: click.Context, param: click.Parameter, texts: tuple[str, ...]) -> Any:
-    """Reject `-p KEY VALUE` early, before VALUE is mistaken for the scenario file."""
+    """Add --servers and --latency-ms to the -p options, and reject `-p KEY VALUE` early, before
+    VALUE is mistaken for the scenario file."""
+    values = {"cluster.nodes": asked("servers"), "network.latency_ms": asked("latency_ms")}
     if texts:
         from ..scenarios.layers import split_override
 
-        for text in texts:
-            split_override(text)
-    return texts
+        for key, _ in map(split_override, texts):
+            if values.get(key):
+                raise InputError("is already set by its own option", key=key, source="-p")
+    return (*(f"{key}={value}" for key, value in values.items() if value), *texts)
+
+
+def _latency(text: str) -> str:
+    """Convert the value of --latency-ms to the notation of -p."""
+    low, high = (0, 0) if text in ("0", "0ms") else lengths_ms(text)
+    return f"{low:.12g}" if low == high else f"{{uniform=[{low:.12g},{high:.12g}]}}"
 
 
 def complete_preset(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from ..scenarios import preset
-
     return [name for name in preset.names() if name.startswith(incomplete)]
 
 
@@ -169,7 +174,10 @@ def complete_key(ctx: click.Context, param: click.Parameter, incomplete: str) ->
 
 def preset_option(help_text: str) -> Decorator:
     """Declare --preset NAME, which is passed to the command as `preset`."""
-    return click.option("--preset", metavar="NAME", shell_complete=complete_preset, help=help_text)
+    return click.option(
+        "--preset", type=preset.full_name, metavar="NAME", shell_complete=complete_preset,
+        help=help_text,
+    )  # fmt: skip
 
 
 def builtin_option(help_text: str) -> Decorator:
@@ -192,11 +200,20 @@ def strategy_option(help_text: str = "", **how: Any) -> Decorator:
 
 
 def keys_option(help_text: str) -> Decorator:
-    """Declare the repeatable option -p KEY=VALUE, which is passed to the command as `overrides`."""
-    return click.option(
+    """Declare -p, --servers and --latency-ms, which the command receives as `overrides`."""
+    servers = kept_option(
+        "--servers", type=whole(1, INT64_MAX), metavar="N", is_eager=True,
+        help="Number of servers, the same as -p nodes=N.",
+    )  # fmt: skip
+    latency = kept_option(
+        "--latency-ms", type=_latency, metavar="MS", is_eager=True,
+        help="One-way delay between the servers, or a range LOW..HIGH.",
+    )  # fmt: skip
+    keys = click.option(
         "-p", "overrides", metavar="KEY=VALUE", multiple=True, shell_complete=complete_key,
         callback=_with_values, help=help_text,
     )  # fmt: skip
+    return together(keys, servers, latency)
 
 
 point_option = click.option(

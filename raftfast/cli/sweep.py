@@ -74,7 +74,7 @@ def _shard(text: str) -> tuple[int, int]:
 )
 @click.argument("file", required=False, metavar="[FILE|PRESET]")
 @click.option(
-    "-o", "--out", metavar="FILE",
+    "-o", "--out", "--output", metavar="FILE",
     help="Save the results in this file. By default, the results of the sweep file NAME.toml go to "
     "NAME.db, and a resumed sweep keeps its file. Other sweeps are not saved.",
 )  # fmt: skip

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 from typing import Any
 
@@ -11,6 +12,7 @@ from .._util.files import whole_file
 from .._util.printable import in_line
 from .._util.units import DAY_S, MONTH_DAYS
 from ..output import formats
+from ..scenarios.preset import SHORT_NAMES
 from ..tuning.places import PLACES
 from .invocation import as_argument, divert_prints, repeat
 from .option_types import OUTPUT, rate, rate_or_zero, seconds
@@ -131,7 +133,8 @@ def command(
     from .progress import reporting
     from .strategy_options import Loader
 
-    if preset is None and files and is_preset_name(files[0]):
+    is_folder_of_logs = files and files[0] in SHORT_NAMES and os.path.isdir(files[0])
+    if preset is None and files and is_preset_name(files[0]) and not is_folder_of_logs:
         preset, files = files[0], files[1:]
     if demo and files:
         raise click.UsageError("--demo cannot be combined with files")

@@ -14,9 +14,11 @@ from typing import TYPE_CHECKING, Any
 
 from .._util.toml import inline
 from ..errors import InputError
+from ..scenarios.layers import split_override
 from ..scenarios.named_strategies import NAMED_FORMULA, is_parameter, named as named_strategies
-from ..scenarios.preset import is_file
+from ..scenarios.preset import full_name, is_file, label as preset_label
 from ..scenarios.range_parts import short_name
+from ..scenarios.short_keys import full_key
 from ..sweeps.storage.database import is_database
 from .messages import advise, advise_once
 from .scenario_options import ScenarioSource
@@ -125,7 +127,7 @@ def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis])
 def sides_of(words: Sequence[str], common: ScenarioSource) -> list[Variant]:
     """Return the scenarios that `words` names, or the common scenario if `words` is empty."""
     if words:
-        return [Variant(word, source_of(word, common)) for word in words]
+        return [Variant(preset_label(word), source_of(word, common)) for word in words]
     return [Variant(common.path or common.preset or "the default scenario", common)]
 
 
@@ -147,7 +149,7 @@ def source_of(word: str, common: ScenarioSource) -> ScenarioSource:
         return replace(common, path=word)
     if common.preset is not None:
         raise InputError(f"applies to scenario files, and {word} is a preset", key="--preset")
-    return replace(common, preset=word)
+    return replace(common, preset=full_name(word))
 
 
 def _check(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -> None:
@@ -158,7 +160,7 @@ def _check(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -
     if sum(map(len, axes)) == len(axes):
         raise InputError("has one value; must have at least two, such as A,B", key=keys[0],
                          source=axes[0].source)  # fmt: skip
-    overridden = {text.partition("=")[0].strip() for text in common.overrides}
+    overridden = {split_override(text)[0] for text in common.overrides}
     for axis in axes:
         (key,) = axis.keys
         problem = ""
@@ -187,7 +189,7 @@ def _variant(
             source = replace(source, **changes)
     if source.strategy != common.strategy:
         # Drop a formula given with -p, because it belongs to the unchanged scenario only.
-        kept = (x for x in source.overrides if x.partition("=")[0].strip() != "timeouts.formula")
+        kept = (x for x in source.overrides if split_override(x)[0] != "timeouts.formula")
         source = replace(source, overrides=tuple(kept))
     own = {key: value for key, value in values.items() if key not in _FIELDS}
     added = tuple(f"{key}={inline(value)}" for key, value in own.items())
@@ -219,5 +221,7 @@ def named(reference: str | None, sides: Sequence[Variant]) -> str | None:
     """Return the full name of the reference. If only one key varies, the user may give just its
     value."""
     names = [side.name for side in sides]
-    ends = [name for name in names if name.partition("=")[2] == reference and ", " not in name]
+    key, _, value = (reference or "").rpartition("=")
+    wanted = f"{full_key(key)}={preset_label(value)}"
+    ends = [name for name in names if f"={name}".endswith(wanted) and ", " not in name]
     return ends[0] if reference not in names and len(ends) == 1 else reference

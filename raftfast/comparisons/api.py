@@ -17,8 +17,10 @@ from .._util.error_messages import hint
 from .._util.interrupts import interruptible
 from ..errors import InputError, Interrupted, Notice
 from ..runs.result import Result, check_memory, run
+from ..scenarios import preset
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
+from ..statistics.metric import full_metric
 from . import metrics as known
 from .elections import compare_benchmarks, elections_of
 from .failovers import Failovers
@@ -146,7 +148,9 @@ def compare(
             metrics=metrics, progress=progress,
         )  # fmt: skip
     own = [
-        os.fspath(side) if isinstance(side, str | os.PathLike) else _scenario(run).name
+        preset.label(os.fspath(side))
+        if isinstance(side, str | os.PathLike)
+        else _scenario(run).name
         for side, run in zip(sides, simulated, strict=True)
     ]
     if len({*own}) < len(own):
@@ -210,6 +214,7 @@ def _run_looks(
 ) -> Compared:
     """Compare the sides at each number of trials in `sizes`, and stop once the result is
     settled."""
+    metrics = [full_metric(name, _scenario(runs.sides[0]).stop.main_time) for name in metrics]
     chosen = known.choose(metrics) if metrics else None
     planned = len(sizes)
     first, *others = runs.names
@@ -319,6 +324,7 @@ def _labels(own: Sequence[str], names: Sequence[str]) -> list[str]:
 def _reference_index(labels: Sequence[str], reference: str | None) -> int:
     if reference is None:
         return 0
+    reference = reference if reference in labels else preset.full_name(reference)
     if reference not in labels:
         problem = f"not among the sides; {hint(reference, labels)} they are {', '.join(labels)}"
         raise InputError(f"{reference}: {problem}", key="reference")

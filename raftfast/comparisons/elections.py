@@ -29,7 +29,7 @@ from ..statistics.differences import (
     rate_difference,
 )
 from ..statistics.means import mean_difference
-from ..statistics.metric import Metric
+from ..statistics.metric import Metric, full_metric
 from ..statistics.quantiles import Sample, quantile_difference
 from ..statistics.summary import summarise, wilson
 from .metric_rows import Comparison, Differences, judge
@@ -262,7 +262,7 @@ def compare_benchmarks(
     compared = []
     for sides, reference, own_pairs in zip(benchmarks, references, results, strict=True):
         listed = tuple(_side(name, sides[name]) for name in dict.fromkeys([reference, *sides]))
-        settings = (band, correction, len(pairs), 1, looks, (*ASKED, *metrics))
+        settings = (band, correction, len(pairs), 1, looks, (*ASKED, *map(full_metric, metrics)))
         compared.append(Compared(reference, listed, tuple(own_pairs), *settings))
     return compared
 
@@ -277,6 +277,7 @@ def is_measured(metric: str) -> bool:
 
 def measured_metrics(extra: Sequence[str]) -> list[str]:
     """Return the usual metrics and the extra ones. Raises InputError if one is not measured."""
+    extra = [*map(full_metric, extra)]
     for name in extra:
         if name not in ASKED and not is_measured(name):
             raise Origin("metrics").wrong(name, f"is not measured; use {MEASURED_EXAMPLES}")

@@ -9,7 +9,7 @@ from functools import cache
 from .._util.error_messages import Origin, hint
 from ..errors import InputError
 from ..statistics.columns import COLUMNS, TIMES, UNDIGESTED
-from ..statistics.metric import Metric
+from ..statistics.metric import Metric, full_metric
 from ..statistics.summary import FLAGS, RATES
 
 Chosen = Callable[[str], bool]
@@ -92,7 +92,7 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
     and "all". Requesting a mean also selects the restricted mean, which replaces the mean if trials
     were censored. Raises InputError for `key` if a metric is unknown.
     """
-    known = names()
+    known, asked = names(), [*map(full_metric, asked)]
     chosen: set[str] = set()
     extra = [
         x for x in asked if x not in known and Metric.of(x).is_computable and not Metric.of(x).end

@@ -24,10 +24,13 @@ from .._util.processes import each_result
 from .._util.toml import inline
 from ..errors import InputError
 from ..scenarios.layers import parse_value
+from ..scenarios.preset import full_name
+from ..scenarios.short_keys import key_among
 from ..statistics.columns import COLUMNS, digest_of
 from ..statistics.differences import Difference, quotient
 from ..statistics.histograms.histograms import Histograms
 from ..statistics.intervals import Z
+from ..statistics.metric import full_metric
 from ..sweeps.specs.axes import canonical
 from . import metrics as known
 from .metric_rows import BAND, Comparison, Differences, Trials, find
@@ -116,6 +119,8 @@ def compare_points(
     `jobs` apply only if there are more than ALL_METRICS_MAX pairs.
     """
     check_options(band, correction, None)
+    by = key_among(by, result.keys_swept) or by
+    metrics = [full_metric(name, result.scenario(0).stop.main_time) for name in metrics]
     if by not in (keys := result.keys_swept):
         raise Origin("by").wrong(by, f"is not swept; {hint(by, keys)} keys: {', '.join(keys)}")
     chosen = known.choose(metrics) if metrics else None
@@ -181,6 +186,7 @@ def _reference(groups: Sequence[_PointGroup], by: str, reference: object) -> str
         return values[0]
     same = {canonical(parse_value(name, by, "reference")): name for name in values}
     wanted = parse_value(reference, by, "reference") if isinstance(reference, str) else reference
+    wanted = full_name(str(wanted)) if by == "preset" else wanted
     if canonical(wanted) not in same:
         problem = f"not a value of {by}; it has {', '.join(values)}"
         raise Origin("reference").wrong(reference, problem)

@@ -21,6 +21,7 @@ from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
+from ..scenarios.short_keys import full_key
 from .entrants import entrants, suite as built_in
 from .result import Curves, Leaderboard, Standing, geometric_mean, placed, standing
 from .search import CURVE, Contest
@@ -32,7 +33,13 @@ _MEDIAN = 0.25
 _METRICS = {
     spelling: figure
     for figure, statistic in zip(FAILOVERS, ("mean", "tail", "p99"), strict=True)
-    for spelling in (figure, statistic, f"election_ms.{statistic}", f"failover_ms.{statistic}")
+    for spelling in (
+        figure,
+        figure.removesuffix("_ms"),
+        statistic,
+        f"election_ms.{statistic}",
+        f"failover_ms.{statistic}",
+    )
 }
 
 
@@ -118,7 +125,8 @@ def rank(
         check_loaded(base.timeouts)
         chosen = [None, "all"]
     chosen = [x for one in chosen or ["all"] for x in (named() if one == "all" else [one])]
-    field = entrants(chosen, [*places.values()], bounds or {}, not fixed_parameters)
+    bounds = {full_key(key): ends for key, ends in (bounds or {}).items()}
+    field = entrants(chosen, [*places.values()], bounds, not fixed_parameters)
     for entrant in field:
         warn_if_unrepeatable(entrant.scenarios[0])
     contest = Contest(field, needless_per_month, crashes_per_month, _METRICS[by], trials, base.seed)

@@ -6,7 +6,7 @@ import copy
 import math
 import os
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -33,7 +33,7 @@ from ..statistics.histograms.on_request import Estimate, estimate
 from ..statistics.histograms.packing import TRIALS_MAX
 from ..statistics.histograms.rows import statistics
 from ..statistics.intervals import INTERVALS
-from ..statistics.metric import Metric
+from ..statistics.metric import Metric, full_metric
 from ..version import VERSION
 from . import sample_files
 from .batch import Batch, run_batch
@@ -121,7 +121,7 @@ def run(
     config = engine_config(scenario)
     warn_if_unrepeatable(scenario)
     began = time.perf_counter()
-    slowest_by = "election_ms" if scenario.stop.lasting_ms is None else "unavailable_ms"
+    slowest_by = scenario.stop.main_time
     kept = Columns() if fits_memory(scenario.trials, jobs) else None
     # A short run is counted only on request, because setting up the histograms takes too long.
     is_short = scenario.trials < _COUNTED_MIN
@@ -166,13 +166,15 @@ def need_samples(trials: int, jobs: int | None = None) -> None:
     check_memory(trials, trial_bytes=_TRIAL_BYTES, memory_bytes=_memory_bytes(trials, jobs))
 
 
-def check_metrics(names: Sequence[str], key: str) -> None:
-    """Raise InputError for `key` unless `Result.estimate` knows all these metrics."""
+def checked_metrics(names: Iterable[str], scenario: Scenario, key: str) -> list[str]:
+    """Return the full names. Raises InputError for `key` if `Result.estimate` lacks a metric."""
     known = statistics()
+    names = dict.fromkeys(full_metric(name, scenario.stop.main_time) for name in names)
     for name in names:
         if name not in known and not Metric.of(name).is_computable:
-            examples = "use a name such as election_ms.p99.99, election_ms.over_3s or rate.won_by_0"
+            examples = "use a name such as p99.99, over_3s, messages.mean or rate.won_by_0"
             raise Origin(key).wrong(name, f"unknown metric; {hint(name, known, examples)}")
+    return [*names]
 
 
 class RunInterrupted(Interrupted):
@@ -276,11 +278,11 @@ class Result(Displayed):
     def __getitem__(self, name: str) -> Any:
         """Return a metric such as "election_ms.p99", with nan if it is unknown, or the `samples` of
         a measurement such as "election_ms". Raises KeyError for any other name."""
-        if name in COLUMNS:
-            return self.samples[name]
+        for column in {name, f"{name}_ms"}.intersection(COLUMNS):
+            return self.samples[column]
         try:
-            estimated, end = self.estimate(name), Metric.of(name).end
-        except (InputError, AttributeError):
+            estimated, end = self.estimate(name), Metric.of(full_metric(name)).end
+        except (InputError, TypeError):
             raise KeyError(name) from None
         value = getattr(estimated, end or "value")
         return math.nan if value is None else value
@@ -303,7 +305,7 @@ class Result(Displayed):
         Raises:
             InputError: The metric is unknown.
         """
-        check_metrics([metric], "metric")
+        (metric,) = checked_metrics([metric], self.scenario, "metric")
         named, stop = Metric.of(metric), self.scenario.stop
         if named.is_computable and named.statistic not in (*INTERVALS, "max"):
             refine = self._exact.ordered if isinstance(self._exact, ExactSummary) else None
@@ -496,7 +498,8 @@ class Result(Displayed):
         if stop.lasting_ms is not None:
             outages = entries["unavailable_ms"]
             rates["availability"] = summary.availability(outages, stop.lasting_ms)
-        for metric in (x for x in map(Metric.of, metrics) if x.is_computable):
+        named = (Metric.of(full_metric(name, stop.main_time)) for name in metrics)
+        for metric in (x for x in named if x.is_computable):
             value, *ends = self.estimate(metric.name)
             if metric.winner is not None:
                 rates[metric.statistic] = {"value": value, "ci95": ends}

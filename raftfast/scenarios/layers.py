@@ -19,6 +19,7 @@ from .given import SETTINGS, Given, Layer
 from .notation import in_numbers, takes_whole_numbers
 from .range_parts import PART_KEYS, PARTS, RANGES
 from .schema import DEFAULT_SPECS, KEYS, PARAMETERS, STRATEGY, TABLES, dotted
+from .short_keys import full_key
 
 OVERRIDE = "-p"
 """The source that error messages name for values from -p options."""
@@ -132,7 +133,7 @@ def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, objec
 
 def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Iterator[Pair]:
     for name, value in tables.items():
-        key = STRATEGY if name == "strategy" and not table else dotted(table, str(name))
+        key = STRATEGY if name == "strategy" and not table else full_key(dotted(table, str(name)))
         if key == SETTINGS:
             yield from _walk_settings(value, source)
         elif name and key in TABLES:
@@ -275,7 +276,8 @@ def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
     combined.
     """
     values: dict[str, object] = {}
-    for key, value in pairs:
+    for written, value in pairs:
+        key = full_key(str(written))
         # This fast path runs for every point of a sweep, and avoids building nested tables.
         if type(value) in (int, float) and (key in PART_KEYS or named_strategies.is_parameter(key)):
             values[key] = value
@@ -315,14 +317,14 @@ def from_overrides(overrides: Sequence[str]) -> tuple[Layer, ...]:
 
 
 def split_override(text: str) -> tuple[str, str]:
-    """Split KEY=VALUE into key and value. Raises InputError for any other form."""
+    """Split KEY=VALUE into the full key and the value. Raises InputError for any other form."""
     key, _, value = text.partition("=")
     parts = [part.strip() for part in key.split(".")]
     key = ".".join(parts)
     if not all(parts) or not value.strip():
-        problem = f"value {show(text)}: must be KEY=VALUE without spaces, such as cluster.nodes=7"
+        problem = f"value {show(text)}: must be KEY=VALUE without spaces, such as nodes=7"
         raise InputError(problem, key=key, source=OVERRIDE)
-    return key, value.strip()
+    return full_key(key), value.strip()
 
 
 def _override(text: str) -> Pair:

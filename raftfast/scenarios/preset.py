@@ -31,6 +31,8 @@ VALIDATIONS = {
     "read from its source": "source",
 }
 """How a preset can have been validated, each with a word for a table."""
+SHORT_NAMES = {"etcd": "etcd-3.5"}
+"""Short names never change their meaning, or results would change with a new release."""
 GROUPS = ("systems", "libraries", "papers")
 
 
@@ -86,6 +88,10 @@ def names() -> list[str]:
     return sorted(file.removesuffix(_SUFFIX) for file in files if file.endswith(_SUFFIX))
 
 
+def full_name(name: str) -> str:
+    return SHORT_NAMES.get(name, name)
+
+
 def text(name: str) -> str:
     """Return the text of a preset's file. Raises InputError for an unknown name."""
     if name in names():
@@ -106,9 +112,16 @@ def is_file(word: str) -> bool:
         return True
     if word in names():
         return False
+    if word in SHORT_NAMES:
+        return os.path.isfile(word)
     if os.path.exists(word):
         return True
     raise InputError(f"neither a preset nor a file; {suggest(word)}", source=word)
+
+
+def label(word: str) -> str:
+    """Return the name under which results show a preset or a file."""
+    return word if os.path.isfile(word) else full_name(word)
 
 
 def suggest(name: str) -> str:

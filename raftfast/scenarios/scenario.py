@@ -18,7 +18,15 @@ from . import builtin, consistency, named_strategies, rules, settings
 from .caveats import CONDITIONS, late_events, limits_of_connections, spared_favourite
 from .given import SETTINGS, Layer
 from .layers import flatten, from_keys, from_overrides, merge_layers, nested, read_toml
-from .preset import SOURCE_PREFIX, describe, earlier_values, is_file, is_preset, load as load_preset
+from .preset import (
+    SOURCE_PREFIX,
+    describe,
+    earlier_values,
+    full_name,
+    is_file,
+    is_preset,
+    load as load_preset,
+)
 from .range_parts import PART_KEYS, part_of, range_of
 from .schema import FORMULA, PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
 from .settings import Setting
@@ -46,7 +54,7 @@ class Scenario(Simulated):
         trials: The number of trials to simulate.
 
     Example:
-        >>> Scenario.preset("etcd-3.5").replace(**{"cluster.nodes": 3}).cluster.nodes
+        >>> Scenario.preset("etcd").replace(nodes=3).cluster.nodes
         3
     """
 
@@ -184,14 +192,14 @@ class Scenario(Simulated):
         """Return a copy of the scenario with some values changed.
 
         Args:
-            **keys: The new values, by dotted key or by table. A table replaces only the keys that
-                it contains. File names are relative to the working directory.
+            **keys: The new values, by short name, dotted key or table. A table replaces only the
+                keys that it contains. File names are relative to the working directory.
 
         Raises:
             InputError: The new scenario is invalid.
 
         Example:
-            >>> Scenario.preset("paper").replace(**{"cluster.nodes": 7}).cluster.nodes
+            >>> Scenario.preset("paper").replace(nodes=7, latency=10).cluster.nodes
             7
         """
         return self.layered(plain_data(keys), source=_REPLACED, folder=".")
@@ -375,7 +383,7 @@ class Scenario(Simulated):
         """Return the value of one key, as it would be written in a file.
 
         Args:
-            key: A dotted key, a part of a range, or the name of a setting.
+            key: A key, its short name, a part of a range, or the name of a setting.
 
         Returns:
             The value, or None if the key is unset. File names are returned as they were given. An
@@ -438,7 +446,7 @@ class Scenario(Simulated):
 def preset_layers(name: str, source: str | None = None) -> tuple[Layer, ...]:
     """Return a preset's layer. Raises InputError, citing `source`, if the name is unknown."""
     with Origin("preset", source).blamed():
-        return _preset_layers(name)
+        return _preset_layers(full_name(name))
 
 
 @cache  # Parsing the file accounts for most of the time needed to create a scenario.

@@ -563,6 +563,11 @@ class Stop(Struct, frozen=True, kw_only=True, cache_hash=True):
         return self.duration_ms if self.on == "duration" else None
 
     @property
+    def main_time(self) -> str:
+        """The measurement that reports put first, and to which a bare "p99" or "mean" refers."""
+        return "unavailable_ms" if self.on == "duration" else "election_ms"
+
+    @property
     def horizon_ms(self) -> float:
         """The latest time at which a trial can end, in ms."""
         return min(self.limit_ms, self.lasting_ms or self.limit_ms)

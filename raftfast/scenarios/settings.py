@@ -27,6 +27,7 @@ from . import notation, preset
 from .given import SETTINGS, Given, Layer
 from .range_parts import PART_KEYS, RANGES
 from .schema import KEYS, STRATEGY, TABLES, checked
+from .short_keys import full_key
 from .value_types import rounded
 
 _DOT = f"{SETTINGS}."
@@ -176,6 +177,7 @@ def whole_key(key: str) -> str:
     """
     if key == "strategy":
         return STRATEGY
+    key = full_key(key)
     if key in _KEYS or key.partition(".")[0] in _TABLES:
         return key
     name = key if key in known() else _own_names().get(key.lower(), key)
@@ -329,7 +331,8 @@ def of_preset(name: object) -> Iterator[None]:
     try:
         yield
     except UnknownKeyError as error:
-        if not isinstance(name, str) or name not in preset.names():
+        name = preset.full_name(str(name))
+        if name not in preset.names():
             raise
         names = [*declared(name)]
         if _is_mistyped(error.key or "", names):

@@ -17,6 +17,23 @@ _OVER = re.compile(r"over_(\d{1,12}(?:\.\d{1,9})?)_?([^\W\d_]*)")
 _WON_BY = re.compile(r"won_by_(0|[1-9]\d{0,3})")
 _NO_NUMBERS = ("leader", "censored", "split_first_term")
 _UNITLESS = ("count", "faster", "hazard_ratio")
+_STATISTICS = ("mean", "restricted_mean", "sd", "min", "max", "faster", "hazard_ratio")
+_RATES = (
+    "split_first_term", "contested_first_term", "multi_term", "censored", "availability",
+    "leader_changed", "rivals", "forced_timeouts", "restarts", "unplanned",
+)  # fmt: skip
+
+
+def full_metric(name: str, main_time: str = "election_ms") -> str:
+    """Expand a short name such as "p99", "detect.mean" or "multi_term". Other names stay."""
+    name = re.sub(r"\bmedian$", "p50", name)
+    first, dot, rest = name.partition(".")
+    if f"{first}_ms" in (*TIMES, "failover_ms"):
+        return f"{first}_ms{dot}{rest}"
+    if first in _RATES or _WON_BY.fullmatch(first):
+        return f"{RATE}.{name}"
+    of_time = Metric.of(f"{main_time}.{name}")
+    return of_time.name if of_time.statistic in _STATISTICS or of_time.is_computable else name
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,10 +20,11 @@ from ..errors import InputError, RaftfastError
 from ..runs import sample_files
 from ..runs.result import check_memory
 from ..scenarios.scenario import Scenario
+from ..scenarios.short_keys import key_among
 from ..statistics.columns import COLUMNS, Columns
 from ..statistics.histograms.packing import unpack_samples
 from ..statistics.histograms.rows import COUNTS, METRICS, statistics
-from ..statistics.metric import Metric
+from ..statistics.metric import Metric, full_metric
 from .conditions import Condition, order, parse_conditions
 from .part import Part
 from .point_rows import summary_of
@@ -126,6 +127,19 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
     def _has(self, name: str) -> bool:
         return name in self.columns or name in DERIVED or self.table.is_computed(name)
 
+    def _expanded(self, name: str) -> str:
+        """Return the full name of a key or a metric, or `name` if there is no such column."""
+        if self._has(name) or name in METRICS:
+            return name
+        metric = full_metric(name, self._main_time)
+        if self._has(metric) or metric in METRICS:
+            return metric
+        return key_among(name, [*self.spec.keys, *FIGURES]) or key_among(name, DERIVED) or name
+
+    @cached_property
+    def _main_time(self) -> str:
+        return self.scenario(0).stop.main_time
+
     def __contains__(self, name: object) -> bool:
         return isinstance(name, str) and self._has(name)
 
@@ -141,7 +155,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         return len(self.columns)
 
     def __getitem__(self, name: str) -> NDArray[Any]:
-        if not self._has(name):
+        if not self._has(name := self._expanded(name)):
             raise KeyError(name)
         if (numbers := self.table.numbers(name, also=self.interval_of(name))) is not None:
             return numbers.copy()
@@ -168,6 +182,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
         """
         if not columns:
             return (row for block in self.blocks(where) for row in self._dicts(block, self.columns))
+        columns = [*map(self._expanded, columns)]
         for name in columns:
             if not self._has(name):
                 raise KeyError(name)
@@ -325,7 +340,7 @@ class SweepResult(Displayed, Mapping[str, NDArray[Any]]):
 
     def column(self, name: str) -> str:
         """Return the full name of a column, such as "messages.mean" for "messages"."""
-        if self._has(name):
+        if self._has(name := self._expanded(name)):
             return name
         if name in METRICS:
             return f"{name}.mean"

@@ -18,6 +18,7 @@ from ..clusters.cluster_files import SINCE_DAYS
 from ..errors import InputError
 from ..runs.long_run.stalls import Lengths, Stalls
 from ..scenarios.layers import split_override
+from ..scenarios.preset import full_name
 from ..scenarios.scenario import Scenario
 from . import places
 from .inputs import TunedCluster, of_steady, read
@@ -104,6 +105,7 @@ def tune(
         raise Origin("place").wrong(place, f"must be one of {', '.join(places.PLACES)}")
     if isinstance(overrides, str):
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
+    preset = preset and full_name(preset)
     given = [*([f"clients.lease={clients}"] if clients else []), *overrides]
     overrides = [key for text in given for key in _with_lease_of_pd(text)]
     if isinstance(files, Scenario | dict):
@@ -148,8 +150,9 @@ def _adjusted(
 
 def _with_lease_of_pd(override: str) -> list[str]:
     """Replace PD's setting `lease`, in seconds, with the keys that it determines."""
-    key, text = split_override(override)
-    if key != "lease":
+    _, text = split_override(override)
+    # With a word as its value, `lease` is short for clients.lease.
+    if override.partition("=")[0].strip() != "lease" or text.isalpha():
         return [override]
     if not (text.isdecimal() and int(text)):
         raise Origin("lease").wrong(text, "must be a whole number of seconds, at least 1")

@@ -48,7 +48,7 @@ BAD_FILES = {
     "election_ms.p99 = '<= 5'\n" + one(""): "election_ms: unknown key; thresholds go into",
     "frobnicate = 3\n" + one(""): "raftfast.toml: frobnicate: unknown key; the file has trials,",
     one("trials = -1"): 'raftfast.toml: scenario "wan": trials: value -1: must be a whole number',
-    one("preset = 'etcd'"): 'raftfast.toml: scenario "wan": preset: value "etcd": unknown preset',
+    one("preset = 'etc'"): 'raftfast.toml: scenario "wan": preset: value "etc": unknown preset',
     one("preset = 3"): 'raftfast.toml: scenario "wan": preset: value 3: must be the name of a',
     one("file = 'no.toml'"): 'scenario "wan": file: value "no.toml": ',
     one("under = 'crash'"): 'raftfast.toml: scenario "wan": under: value "crash": unknown scenario',

@@ -85,7 +85,7 @@ REFUSED: dict[str, tuple[object, str]] = {
     "messages.sd": ("+-5", "must be a value"),
     "election_ms.p100": ("<= +5%", "unknown metric; election_ms has mean,"),
     "messages.over_3s": ("<= +5%", "unknown metric"),
-    "election.p99": ("<= +5%", "unknown metric; did you mean election_ms.p99?"),
+    "elections.p99": ("<= +5%", "unknown metric; did you mean election_ms.p99?"),
     "rate.split": ("<= +5%", "unknown metric; the rates are split_first_term,"),
     "violations.mean": ("<= 0", "any violation of safety fails the check"),
     "leader.mean": ("<= 0", "unknown metric"),

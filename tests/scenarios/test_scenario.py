@@ -120,7 +120,7 @@ def test_every_preset_loads() -> None:
     [
         ("papr", "did you mean paper?"),
         (
-            "etcd",
+            "etc",
             "did you mean etcd-2.3, etcd-3.4, etcd-3.5, etcd-3.6 or etcd-3.7? `raftfast presets`",
         ),
         ("etcd-3", "did you mean etcd-3.4, etcd-3.5, etcd-3.6 or etcd-3.7?"),
@@ -236,7 +236,6 @@ BAD = [
     ("network.ordered", "1", "must be true or false"),
     ("network.matrix_ms", '"gone.csv"', "no such file"),
     ("network.matrix_ms", "5", "the name of a file"),
-    ("network.matrix", "[[0]]", "unknown key"),
     ("network.link", "5", "must be a list of tables"),
     ("node.process_ms", "-1", "value -1: must be a number"),
     ("node.persist", "5", "must be a table, [node.persist]"),
@@ -270,7 +269,7 @@ BAD = [
     ("name", "5", "must be a string, not a number"),
     ("name", r'"a\nb"', "one line"),
     ("cluster", "5", "must be a table, [cluster], not a number"),
-    ("nodes", "5", "did you mean cluster.nodes?"),
+    ("network.nodes", "5", "did you mean cluster.nodes?"),
     ("clutser", "{ nodes = 5 }", "did you mean [cluster]?"),
     ("timeout", "5", "did you mean [timeouts]?"),
     ("qqq", "5", "a scenario has name, seed, trials, cluster"),

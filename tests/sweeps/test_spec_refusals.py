@@ -47,7 +47,7 @@ BAD_SPECS = {
     # [base]
     f"base = 3\n{NODES}": "wan.toml: base: value 3: must be a table, [base]",
     f"[base]\nseed = 3\n{NODES}": "wan.toml: base.seed: is the same for all points; move it to the",
-    f"[base]\npreset = 'etcd'\n{NODES}": 'wan.toml: base.preset: value "etcd": unknown preset',
+    f"[base]\npreset = 'etc'\n{NODES}": 'wan.toml: base.preset: value "etc": unknown preset',
     f"[base]\npreset = 3\n{NODES}": "wan.toml: base.preset: value 3: must be the name of a preset",
     f"[base]\nfile = 'no.toml'\n{NODES}": 'wan.toml: base.file: value "no.toml": no.toml: no such',
     f"[base]\nunder = 'crash'\n{NODES}": 'wan.toml: base.under: value "crash": unknown scenario',
@@ -89,7 +89,7 @@ BAD_SPECS = {
     f"{NODES}[[zip]]": "wan.toml: zip[0]: has no key",
     "[[zip]]\nnode.process_ms = [0, 1]\nnode.persist_ms = [0]": "wan.toml: zip[0]: all keys "
     "must have the same number of values, not node.process_ms 2, node.persist_ms 1",
-    "[[zip]]\nnode.process_ms = [0, 1]\nnode.process = [0, 1]": "wan.toml: zip[0].node.process: "
+    "[[zip]]\nnode.process_ms = [0, 1]\nnode.proces = [0, 1]": "wan.toml: zip[0].node.proces: "
     "unknown key",
     # [[exclude]]
     f"{NODES}[[exclude]]\nnetwork.loss = 0": "wan.toml: exclude[0].network.loss: does not vary; "

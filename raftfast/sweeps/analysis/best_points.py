@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from ..._util.error_messages import Origin, hint
 from ...scenarios.range_parts import PART_KEYS
+from ...scenarios.short_keys import key_among
 from ...statistics.intervals import trials_for
 from ...statistics.metric import Metric
 from ..conditions import Condition
@@ -161,7 +162,7 @@ def best_points(
     lasting = result.spec.scenario(0).stop.lasting_ms is not None
     by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
     largest = Metric.of(by).is_better_if_larger if largest is None else largest
-    per = [_swept(result, key) for key in dict.fromkeys(per)]
+    per = [*dict.fromkeys(_swept(result, key) for key in per)]
     frontier = None if frontier is None else _second_column(result, frontier, by)
     compared = [condition.column for condition in result.conditions(where)]
     if more is None and result.table.added:
@@ -252,6 +253,7 @@ def _edges(result: SweepResult, groups: Sequence[Group], keys: Sequence[str]) ->
 
 def _swept(result: SweepResult, key: str) -> str:
     keys = result.keys_swept
+    key = key_among(key, keys) or key_among(key, DERIVED) or key
     if key not in keys and key not in DERIVED:
         raise Origin("per").wrong(key, f"is not swept; {hint(key, keys)} keys: {', '.join(keys)}")
     return key

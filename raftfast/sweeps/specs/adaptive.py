@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from ..._util.error_messages import Origin
 from ...scenarios.schema import checked
 from ...statistics.columns import stop_rule_of
+from ...statistics.metric import full_metric
 
 _METRIC = "election_ms.mean"
 _PRECISION = 0.01
@@ -33,7 +34,9 @@ class Adaptive:
     source: str | None = None
 
     @classmethod
-    def read(cls, table: object, trials: int, source: str | None) -> Adaptive:
+    def read(
+        cls, table: object, trials: int, source: str | None, main_time: str = "election_ms"
+    ) -> Adaptive:
         """Read an [adaptive] table. `trials` is the initial number of trials per point.
 
         Raises InputError if the table is invalid.
@@ -44,7 +47,7 @@ class Adaptive:
         if type(precision) not in (int, float) or not 0 < precision < 1e9:
             expected = "a number above 0, a share of the metric's value"
             raise at.part("precision").mismatch(precision, expected)
-        metric, known = table.get("metric", _METRIC), metrics()
+        metric, known = full_metric(str(table.get("metric", _METRIC)), main_time), metrics()
         if metric not in known:
             expected = "COLUMN.mean, .p50, .p99, .p99.9 or rate.NAME"
             raise at.part("metric").mismatch(metric, expected, known)

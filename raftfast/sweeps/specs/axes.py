@@ -20,7 +20,7 @@ import msgspec
 from ..._util.error_messages import Origin
 from ..._util.units import compound_ms, split
 from ...errors import InputError, Notice
-from ...scenarios import settings
+from ...scenarios import preset, settings
 from ...scenarios.given import SETTINGS
 from ...scenarios.layers import flatten, from_keys, nested, parse_value, plain
 from ...scenarios.named_strategies import is_parameter
@@ -28,6 +28,7 @@ from ...scenarios.notation import takes_whole_numbers
 from ...scenarios.range_parts import PART_KEYS, PARTS, RANGES
 from ...scenarios.rules import with_absolute_paths
 from ...scenarios.schema import DISTRIBUTIONS, KEYS, PARAMETERS, TABLES, dotted
+from ...scenarios.short_keys import full_key
 
 POINTS_MAX = 10_000_000
 """The largest number of points in a sweep."""
@@ -150,12 +151,20 @@ def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
         if whole in seen and any(other != whole == layer_key(other) for other in seen):
             problem = f"{whole} and a part of it are both given; give one of the two"
             raise at.part(key).error(problem)
-        yield key, plain(value)
+        yield key, _with_full_presets(plain(value)) if key == "preset" else plain(value)
+
+
+def _with_full_presets(value: Any) -> Any:
+    if isinstance(value, list):
+        return [*map(_with_full_presets, value)]
+    if isinstance(value, dict):
+        return {name: _with_full_presets(part) for name, part in value.items()}
+    return preset.full_name(value) if isinstance(value, str) else value
 
 
 def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, object]]:
     for name, value in table.items():
-        key = dotted(prefix, str(name))
+        key = full_key(dotted(prefix, str(name)))
         is_table = key in TABLES or key in (SETTINGS, PARAMETERS)
         if key and is_table and isinstance(value, Mapping):
             yield from _walk(value, key)
@@ -413,12 +422,12 @@ def parse_list(text: str) -> Axis:
     values = [_in_numbers(key, parse_value(part, key, LIST), folder) for part in parts]
     if key == "file":
         values = [str(folder / os.path.expanduser(x)) if isinstance(x, str) else x for x in values]
-    return _axis_of(key, values, at)
+    return _axis_of(key, _with_full_presets(values) if key == "preset" else values, at)
 
 
 def _option(text: str, source: str, example: str) -> tuple[str, str, Origin]:
     key, _, written = text.partition("=")
-    key = ".".join(part.strip() for part in key.split("."))
+    key = full_key(".".join(part.strip() for part in key.split(".")))
     at = Origin(key, source)
     if not key or not written.strip():
         raise at.wrong(text, f"must be KEY=VALUES, such as {example}")

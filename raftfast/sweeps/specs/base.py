@@ -18,6 +18,7 @@ from ...errors import InputError
 from ...scenarios import builtin
 from ...scenarios.given import Layer
 from ...scenarios.layers import flatten, from_keys, merge_layers, read_toml, with_derived_keys
+from ...scenarios.preset import full_name
 from ...scenarios.scenario import preset_layers, table_layers
 from ...scenarios.schema import Cluster, Timeouts, checked
 from .axes import BASE_KEYS, ONLY_AT_TOP, TOP_KEYS, Axis
@@ -114,6 +115,8 @@ class Base:
         for name, value in named.items():
             if not isinstance(value, str):
                 raise Origin(name, self.source).mismatch(value, _EXPECTED[name])
+        if "preset" in named:
+            named["preset"] = full_name(named["preset"])
         sources = self.sources._replace(**named)
         if sources.preset is not None and sources.preset not in self.presets:
             self._folder_to_read("preset", sources.preset)

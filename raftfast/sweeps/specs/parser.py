@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -14,11 +15,11 @@ from ..._util.error_messages import Origin, show, unknown_key
 from ..._util.wording import joined
 from ...errors import InputError
 from ...scenarios.given import SETTINGS, Layer
-from ...scenarios.layers import from_overrides
+from ...scenarios.layers import from_overrides, merge_layers
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.rules import ParsedFiles
-from ...scenarios.schema import KEYS, TABLES, Top, checked
+from ...scenarios.schema import KEYS, TABLES, Stop, Top, checked
 from ...scenarios.settings import is_setting, keys_behind, of_preset, whole_key
 from ...scenarios.value_types import convert
 from . import contents
@@ -79,7 +80,10 @@ class SpecParts:
 def is_scenario(tables: Mapping[str, Any]) -> bool:
     """Return whether the tables come from a scenario file instead of a sweep file."""
     return not any(name in _ONLY_SPEC for name in tables) and any(
-        name in TABLES or name in ("preset", "strategy", SETTINGS) or is_setting(whole_key(name))
+        name in TABLES
+        or name in ("preset", SETTINGS)
+        or whole_key(name) != name
+        or is_setting(name)
         for name in tables
     )
 
@@ -93,7 +97,7 @@ class SpecParser:
         for name in () if self.is_scenario else tables:
             if name not in _KEYS:
                 problem = unknown_key(name, _KEYS, "a sweep file")
-                if name in KEYS or name in TABLES or name in (*BASE_KEYS, "strategy"):
+                if whole_key(name) in KEYS or name in TABLES or name in BASE_KEYS:
                     problem = "unknown key; keys of a scenario belong in [base]"
                 raise InputError(problem, key=str(name), source=source)
         self.source = source
@@ -141,7 +145,8 @@ class SpecParser:
             raise Origin("common_random_numbers", self.source).mismatch(common, "true or false")
         adaptive = self.tables.get("adaptive")
         if adaptive is not None:
-            adaptive = Adaptive.read(adaptive, top["trials"], self.source)
+            first = {key: x for axis in both for key, x in axis.values(0).items()} or points[0][1]
+            adaptive = Adaptive.read(adaptive, top["trials"], self.source, _main_time(base, first))
         known = self._known(base, both, points)
         return SpecParts(
             **top,
@@ -242,6 +247,13 @@ class SpecParser:
         for _, values in points:
             contents.read(base.layer_of(values).values.items(), self.source, self.folder, known)
         return known
+
+
+def _main_time(base: Base, values: Mapping[str, Any]) -> str:
+    stop_on: Any = "leader"
+    with suppress(InputError):  # An invalid point is reported later, unless it is excluded.
+        stop_on = merge_layers(base.layers(values)).values.get("stop.on", stop_on)
+    return Stop(on=stop_on).main_time
 
 
 def _from_folder(axis: Axis, folder: Path) -> Axis:

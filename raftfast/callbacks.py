@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import ctypes
+import inspect
 import math
 import traceback
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any, NamedTuple, Protocol, Self, runtime_checkable
 
 from .errors import InputError
@@ -160,18 +162,21 @@ class Callback:
     def _start(self, server: int) -> Callable[[Draw], float]:
         strategy = self._strategy
         own = {k: x[server] if isinstance(x, tuple) else x for k, x in self._parameters.items()}
-        instance = strategy(**own) if isinstance(strategy, type) else strategy
-        self._methods[server] = instance.timeout_ms
+        if is_function(strategy):
+            self._methods[server] = partial(strategy, **own)
+        else:
+            instance = strategy(**own) if isinstance(strategy, type) else strategy
+            self._methods[server] = instance.timeout_ms
         return self._methods[server]
 
     def _explained(self, error: BaseException, draw: Draw) -> BaseException:
-        """Return a one-line InputError for an exception that a strategy class raised.
+        """Return a one-line InputError for an exception that a class or a function raised.
 
         If the strategy was passed as an instance, the exception is returned unchanged.
         """
-        if not isinstance(self._strategy, type):
+        if not (isinstance(self._strategy, type) or is_function(self._strategy)):
             return error
-        code = getattr(self._strategy.timeout_ms, "__code__", None)  # type: ignore[attr-defined]
+        code = getattr(getattr(self._strategy, "timeout_ms", self._strategy), "__code__", None)
         when = f"in {self._name}, for server {draw.server} at {draw.now_ms:.1f} ms"
         return failure(error, code.co_filename if code else self._name, when)
 
@@ -192,14 +197,20 @@ def failure(error: BaseException, path: str, when: str) -> InputError:
     return explained
 
 
+def is_function(strategy: object) -> bool:
+    is_plain = inspect.isfunction(strategy) or isinstance(strategy, partial)
+    return is_plain and not hasattr(strategy, "timeout_ms")
+
+
 def is_python(strategy: object) -> bool:
-    return callable(getattr(strategy, "timeout_ms", None))
+    return is_function(strategy) or callable(getattr(strategy, "timeout_ms", None))
 
 
 def name_of(strategy: object) -> str:
     if isinstance(strategy, int):
         return f"the function at {strategy:#x}"
-    return str(getattr(strategy, "__name__", type(strategy).__name__))
+    named = strategy.func if isinstance(strategy, partial) else strategy
+    return str(getattr(named, "__name__", type(named).__name__))
 
 
 def refusal(name: str, wait_ms: object, inputs: str = "") -> InputError:
@@ -225,8 +236,8 @@ def address(strategy: object) -> int:
     else:
         pointer = getattr(strategy, "address", strategy)
     if isinstance(pointer, bool) or not isinstance(pointer, int) or pointer <= 0:
-        problem = f"{strategy!r}: must have a method timeout_ms(draw) or be a compiled function"
-        raise InputError(f"{problem} {SIGNATURE}", key="strategy")
+        problem = f"{strategy!r}: must have a method timeout_ms(draw), or be a function of draw"
+        raise InputError(f"{problem} or a compiled function {SIGNATURE}", key="strategy")
     return pointer
 
 

@@ -32,9 +32,9 @@ class _Recorder:
 
 
 def warn_if_unrepeatable(scenario: Simulated) -> None:
-    """Begin the first trials twice and compare the timeouts. A class is checked only once."""
+    """Begin the first trials twice and compare the timeouts. Code is checked only once."""
     code = scenario.timeouts.code
-    if code is None or not isinstance(code.implementation, type) or code in _checked:
+    if code is None or not code.is_class_or_function or code in _checked:
         return
     _checked.add(code)
     config = engine_config(scenario)

@@ -13,7 +13,7 @@ import os
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from types import ModuleType
 from typing import Any
 
@@ -31,7 +31,7 @@ _HASH_DIGITS = 12
 
 @dataclass(frozen=True, eq=False)
 class Code:
-    """A loaded strategy, which is a class, an instance or a compiled function that draws timeouts.
+    """A loaded strategy, which is a class, an instance or a function that draws timeouts.
 
     Attributes:
         name: The name of the strategy in reports.
@@ -70,12 +70,17 @@ class Code:
     def is_python(self) -> bool:
         return callbacks.is_python(self.implementation)
 
+    @property
+    def is_class_or_function(self) -> bool:
+        return isinstance(self.implementation, type) or callbacks.is_function(self.implementation)
+
     def takes(self, parameter: str) -> bool:
-        """Return whether the strategy is a class whose constructor accepts a parameter."""
-        if not isinstance(self.implementation, type):
+        """Return whether the strategy is a class or a function that accepts a parameter."""
+        strategy: Any = self.implementation
+        if not self.is_class_or_function:
             return False
         try:
-            inspect.signature(self.implementation).bind_partial(**{parameter: 0})
+            inspect.signature(strategy).bind_partial(**{parameter: 0})
         except (TypeError, ValueError):
             return False
         return True
@@ -120,7 +125,7 @@ def _unpickled_object(name: str, version: str, strategy: object, modules: dict[s
 def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
     """Load a strategy. Return the value for the `strategy` key, and the code keyed by reference.
 
-    `strategy` is a name, a formula, "FILE.py:Class", a class, an instance or a compiled function. A
+    `strategy` is a name, a formula, "FILE.py:Class", a class, an instance or a function. A
     name or a formula has no code. Raises InputError if the argument is anything else, or if the
     file cannot be read or run.
     """
@@ -144,6 +149,12 @@ def _of_object(strategy: object) -> Code:
         callbacks.address(strategy)
         return Code(name, _UNVERSIONED, strategy)
     parts = [*_description(strategy, set())]
+    if inspect.isfunction(strategy):
+        # The source is not enough, because several lambdas may share a line.
+        code = strategy.__code__
+        constants = [x for x in code.co_consts if not inspect.iscode(x)]
+        body = [code.co_code, code.co_names, constants] if name == "<lambda>" else []
+        parts.append(([body, strategy.__kwdefaults__],))
     earlier = [x if isinstance(x, str) else repr(x[0]) for x in parts if not inspect.ismodule(x)]
     texts = filter(None, map(_text, parts))
     return Code(name, _hash("\n".join(texts)), strategy, earlier_version=_hash("\n".join(earlier)))
@@ -193,7 +204,8 @@ def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Co
         classes = [
             f"{path}:{key}"
             for key, value in vars(module).items()
-            if isinstance(value, type) and callbacks.is_python(value) and key != "Strategy"
+            if (isinstance(value, type) and callbacks.is_python(value) and key != "Strategy")
+            or (inspect.isfunction(value) and value.__code__.co_varnames[:1] == ("draw",))
         ]
         problem = f"does not define {name}" if name else "needs the name of a class"
         remedy = f"use {joined(classes, 'or')}" if classes else "no class has a method timeout_ms"
@@ -239,6 +251,8 @@ def _description(value: object, seen: set[int]) -> Iterator[str | ModuleType | t
             for name, member in vars(base).items()
             if name in ("__init__", "__post_init__") or not name.startswith(("__", "_abc", "_is_"))
         }
+    elif isinstance(value, partial):
+        members = {"function": value.func, "arguments": value.args, **value.keywords}
     elif callbacks.is_python(value):
         seen.add(id(value))
         members = {"class": type(value), "state": value.__getstate__()}

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
         RaftfastError as RaftfastError,
         RunError as RunError,
     )
-    from .harness.api import measure as measure
+    from .harness.api import MeasurementInterrupted as MeasurementInterrupted, measure as measure
     from .ranking.api import RankingInterrupted as RankingInterrupted, rank as rank
     from .ranking.result import Leaderboard as Leaderboard, Standing as Standing
     from .runs.live.machine import Raft as Raft, Ready as Ready, Role as Role
@@ -89,7 +89,7 @@ _NAMES = {
     "statistics.histograms.on_request": "Estimate",
     "comparisons.api": "ComparisonInterrupted compare",
     "comparisons.failovers": "Failovers",
-    "harness.api": "measure",
+    "harness.api": "MeasurementInterrupted measure",
     "ranking.api": "RankingInterrupted rank",
     "ranking.result": "Leaderboard Standing",
     "comparisons.metric_rows": "Comparison",

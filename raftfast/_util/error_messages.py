@@ -55,6 +55,13 @@ class Origin(NamedTuple):
         return value
 
 
+def refuse_given(problem: str, **arguments: object) -> None:
+    """Raise InputError for the first of these arguments that has a value."""
+    for name, value in arguments.items():
+        if value not in (None, (), []):
+            raise InputError(problem, key=name)
+
+
 def show(value: object, width: int = 60) -> str:
     """Format a value as one-line JSON for an error message, truncated to `width` characters."""
     try:

@@ -158,3 +158,10 @@ def whole(value: Any) -> Any:
 def time_symbol(unit_ms: float) -> str:
     """Return the usual symbol for a time unit, such as "min", given its length in ms."""
     return _TIME_NAMES[unit_ms].partition(" ")[0]
+
+
+def unit_length_ms(unit: str | None) -> float | None:
+    """Return the length of the unit of time in the argument `unit`. Raises InputError."""
+    if unit is not None and unit not in TIMES_MS:
+        raise InputError(f"{unit}: must be a unit of time, such as ns, us, ms or s", key="unit")
+    return TIMES_MS.get(unit or "")

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import os
+import re
 import warnings
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any
 
-from .._util.aliases import FilePath
+from .._util.aliases import FilePath, Progress
+from .._util.arguments import naming_arguments, reworded
+from .._util.error_messages import refuse_given
 from .._util.outputs import declared_output
+from .._util.units import unit_length_ms
 from .._util.wording import joined
 from ..comparisons.elections import Elections, elections_of, joined_elections, read_files
 from ..comparisons.failovers import Failovers
@@ -18,6 +23,8 @@ from .baseline import Baseline
 from .checklist import Checklist
 from .result import CHANGED, CheckResult
 from .thresholds import read_measured
+
+_NUMBER = re.compile(r"[\s\d.eE+-]+|inf")
 
 
 class Verdict:
@@ -93,13 +100,14 @@ class Verdict:
         return "\n  ".join([f"The check {outcome}.", *lines])
 
 
+@naming_arguments(trials="-n")
 def check(
-    checks: FilePath | None = None,
+    checks: FilePath | Checklist | None = None,
     *,
     against: FilePath | Failovers | None = None,
     measured: FilePath
     | Failovers
-    | Sequence[float | Failovers]
+    | Sequence[float | Failovers | FilePath]
     | Mapping[str, Sequence[float]]
     | None = None,
     thresholds: Mapping[str, Any] | None = None,
@@ -110,6 +118,12 @@ def check(
     allow_missing: bool = False,
     failed_if: str | Sequence[str] | None = None,
     strict: bool = False,
+    seed: int | None = None,
+    strategy: object = None,
+    column: str | None = None,
+    unit: str | None = None,
+    per: str | None = None,
+    progress: Progress | None = None,
 ) -> Verdict:
     """Check scenarios, measured elections or both against thresholds, as `raftfast check` does.
 
@@ -120,7 +134,7 @@ def check(
         measured: The path of a file of measured elections, a result of `measure`, a list of
             election times in ms, or a dict of such lists keyed by benchmark name. Use inf for an
             election that produced no leader. Each of several results of `measure` is compared with
-            the result in `against`.
+            the result in `against`. Several files are pooled.
         thresholds: The thresholds for the measured elections, in the same form as the
             [measured.thresholds] table.
         save: The path to which the results are written as a new baseline. A failed check does not
@@ -135,6 +149,12 @@ def check(
             "status!=ok", or "none". The default is the rules that the baseline was saved with.
         strict: Whether the check fails, with exit code 4, if a threshold was not checked or a
             sample could not have shown a doubling.
+        seed: The random seed for every scenario. This overrides the seeds in the file.
+        strategy: The strategy for every scenario, as for `run`.
+        column: The column, sheet or benchmark that holds the times in measured files.
+        unit: The unit of measured times if their files state none, such as "us".
+        per: The columns by which to group the rows of measured files, or "none" to pool them.
+        progress: A function that is called periodically, as for `run`.
 
     Returns:
         A verdict, which is truthy if the check passed.
@@ -150,12 +170,17 @@ def check(
     """
     if checks is None and measured is None:
         raise InputError("pass a file of scenarios, measured times, or both", key="check")
-    if failed_if and not isinstance(measured, str | os.PathLike):
-        raise InputError("applies only to a file of measured times", key="failed_if")
-    checklist = Checklist("", ())
+    if not (paths := _paths(measured)):
+        problem = "applies only to a file of measured times"
+        refuse_given(problem, column=column, unit=unit, per=per, failed_if=failed_if)
+    checklist = checks if isinstance(checks, Checklist) else Checklist("", ())
     with declared_output("--save", save):
-        if checks is not None:
-            checklist = Checklist.load(checks, trials=trials, is_measured=measured is not None)
+        if not isinstance(checks, Checklist | None):
+            checklist = Checklist.load(
+                checks, trials=trials, seed=seed, is_measured=measured is not None
+            )
+        if strategy is not None:
+            checklist = checklist.with_strategy(strategy)
     if thresholds is not None:
         if measured is None:
             raise InputError("apply only to measured times; pass `measured`, too", key="thresholds")
@@ -164,18 +189,19 @@ def check(
         problem = "all thresholds are relative to a baseline; pass `against`, or `save` a baseline"
         raise InputError(problem, key="against")
 
-    def read_times(path: str) -> dict[str, Elections]:
+    def read(key: str, *paths: str) -> dict[str, Elections]:
+        earlier = baseline.methods if baseline else ()
         with declared_output("--save", save):
-            return _elections(path, None, failed_if)
+            files = read_files(paths, key, column, unit_length_ms(unit), per, failed_if, earlier)
+        return joined_elections(files.values())
 
-    baseline = None
+    baseline: Baseline | None = None
     if isinstance(against, Failovers):
         names = [x.name for x in _variants(measured)] or [against.benchmark]
         baseline = Baseline.of(dict.fromkeys(names, against.elections), against.name)
     elif against is not None:
-        baseline = Baseline.load(against, None if measured is None else read_times)
-    with declared_output("--save", save):
-        elections = {} if measured is None else _elections(measured, baseline, failed_if)
+        baseline = Baseline.load(against, None if measured is None else partial(read, "--against"))
+    elections = read("--measured", *paths) if paths else _elections(measured)
     report = runner.check(
         checklist,
         baseline,
@@ -183,12 +209,15 @@ def check(
         allow_changed=allow_changed,
         allow_missing=allow_missing,
         strict=strict,
+        column=column,
         jobs=jobs,
+        progress=progress,
     )
     if save is None:
         report.check_not_empty()
     elif not report.save(os.fspath(save)):
-        warnings.warn(runner.NOT_REPLACED.format(path=os.fspath(save)), Notice, 2)
+        warnings.warn(reworded(runner.NOT_REPLACED.format(path=os.fspath(save))), Notice, 3)
+        return Verdict(report)
     return Verdict(report, save is not None)
 
 
@@ -199,13 +228,19 @@ def _variants(measured: object) -> list[Failovers]:
     return [*items] if len(names) == len(items) else []
 
 
-def _elections(
-    measured: Any, baseline: Baseline | None = None, failed_if: str | Sequence[str] | None = None
-) -> dict[str, Elections]:
+def _paths(measured: Any) -> list[str]:
+    """Return the files in `measured`. A list of strings such as "410.5" holds times instead."""
     if isinstance(measured, str | os.PathLike):
-        earlier = baseline.methods if baseline else ()
-        files = read_files([os.fspath(measured)], "measured", failed_if=failed_if, earlier=earlier)
-        return joined_elections(files.values())
+        return [os.fspath(measured)]
+    items = measured if isinstance(measured, list | tuple) else ()
+    paths = [os.fspath(x) for x in items if isinstance(x, str | os.PathLike)]
+    are_times = all(_NUMBER.fullmatch(x) and not os.path.exists(x) for x in paths)
+    return [] if are_times or len(paths) < len(items) else paths
+
+
+def _elections(measured: Any) -> dict[str, Elections]:
+    if measured is None:
+        return {}
     if isinstance(measured, Failovers):
         return {measured.benchmark: measured.elections}
     if variants := _variants(measured):

@@ -13,6 +13,7 @@ from typing import Any
 
 import click
 
+from .._util.arguments import naming
 from .._util.printable import in_line, without_commands
 from ..errors import InputError, Notice, RaftfastError
 from ..readers.reading import collecting
@@ -117,7 +118,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command line and return its exit code, which is 141 if stdout has been closed."""
     _configure_streams()
     try:
-        with _shown_notices(), collecting():
+        with _shown_notices(), collecting(), naming({}):
             code = raftfast.main(arguments, prog_name="raftfast", standalone_mode=False)
         with _exit_codes():
             if sys.stdout is not None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -15,15 +15,21 @@ from ..errors import InputError, RaftfastError
 from .invocation import asked, is_given
 from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
-from .options import FILE, RunOptions, column_options, examples, refuse_column_options, run_options
+from .options import (
+    FILE,
+    RunOptions,
+    column_arguments,
+    column_options,
+    examples,
+    refuse_column_options,
+    run_options,
+)
 from .output import picture_options, show
 from .scenario_options import strategy_option
 
 if TYPE_CHECKING:
-    from ..checks.baseline import Baseline
     from ..checks.checklist import Checklist
     from ..checks.runner import CheckRun
-    from ..comparisons.elections import Elections
     from ..output.reports.check import CheckReport
 
 _DEFAULT = "raftfast.toml"
@@ -125,8 +131,7 @@ def command(
     Exit codes: 0 success, 1 failure or a safety violation, 2 invalid usage or input,
     3 breached threshold, 4 no comparable baseline or an incomplete check, 130 interrupted.
     """
-    from ..checks import runner
-    from ..checks.baseline import Baseline
+    from ..checks.api import check
     from ..output.reports.check import CheckReport
     from .progress import reporting
 
@@ -150,19 +155,14 @@ def command(
         )
         if save is None and against is None:
             _suggest_baseline(wanted, bool(measured))
-        read_times = (lambda path: _elections([path], None, "--against")) if measured else None
-        baseline = None if against is None else Baseline.load(against, read_times)
-        elections = _elections(measured, baseline) if measured else {}
         total = sum(entry.scenario.trials for entry in wanted.entries)
         with reporting(total, scenarios=[entry.scenario for entry in wanted.entries]) as progress:
-            report = runner.check(
-                wanted, baseline, elections=elections, allow_changed=allow_changed,
-                allow_missing=allow_missing, strict=strict, column=asked("column"),
-                jobs=settings.jobs, progress=progress,
+            verdict = check(
+                wanted, against=against, measured=measured or None, save=save,
+                allow_changed=allow_changed, allow_missing=allow_missing, strict=strict,
+                jobs=settings.jobs, progress=progress, **column_arguments(),
             )  # fmt: skip
-        if save is None:
-            report.check_not_empty()
-    is_saved = save is not None and report.save(save)
+    report, is_saved = verdict._report, verdict._is_saved
     if junit is not None:
         from ..checks.junit import document
 
@@ -176,8 +176,6 @@ def command(
         _write_summary(shown)
         _annotate(annotations.of_report(report))
     _report_exit_code(report, against)
-    if save is not None and not is_saved:
-        tell(runner.NOT_REPLACED.format(path=save))
     if report.exit_code:
         raise click.exceptions.Exit(report.exit_code)
 
@@ -211,17 +209,6 @@ def _annotate(commands: Iterable[str]) -> None:
     """Write GitHub workflow commands. If stdout holds JSON or CSV, they go to stderr instead."""
     for line in commands:
         click.echo(line, err=asked("form") in ("json", "csv"))
-
-
-def _elections(
-    paths: Sequence[str], baseline: Baseline | None, key: str = "--measured"
-) -> dict[str, Elections]:
-    """Read the measured elections from all files, and pool them by benchmark."""
-    from ..comparisons.elections import joined_elections
-    from .compare_measured import read_series
-
-    files = read_series(paths, key, baseline.methods if baseline else ())
-    return joined_elections(files.values())
 
 
 def _check_folder(option: str, path: str | None) -> None:

@@ -75,7 +75,7 @@ def read_series(
     paths: Sequence[str], key: str, earlier: Sequence[Method] = ()
 ) -> dict[str, dict[str, ElectionTimes]]:
     """Read the times in each file by benchmark, using `column_options`. Raises InputError."""
-    options = asked("column"), asked("unit"), asked("per"), asked("failed_if")
+    options = asked("column"), TIMES_MS.get(asked("unit")), asked("per"), asked("failed_if")
     return read_files(paths, key, *options, earlier)
 
 

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import click
 
-from .._util.units import time_symbol
 from ..output import formats
-from .invocation import asked
-from .options import column_options, examples, format_option
+from .options import column_arguments, column_options, examples, format_option
 from .output import picture_options, show
 
 _CHECKS = "raftfast.toml"
@@ -45,6 +43,4 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     from ..output.reports.history import HistoryReport
 
     names = [name.strip() for name in (metrics or "").split(",") if name.strip()]
-    unit = asked("unit") and time_symbol(asked("unit"))
-    reading = {name: asked(name) for name in ("column", "per", "failed_if")}
-    show(HistoryReport(history(*paths, metrics=names, checks=checks, unit=unit, **reading)))
+    show(HistoryReport(history(*paths, metrics=names, checks=checks, **column_arguments())))

@@ -154,8 +154,7 @@ def stall_rate(text: str) -> float | str:
     return "own" if text == "own" else rate(text)
 
 
-def unit_ms(text: str) -> float:
-    """Parse a unit of time, and return its length in milliseconds."""
+def time_unit(text: str) -> str:
     if text.lower() not in TIMES_MS:
         raise click.BadParameter(f"{text!r} must be a unit of time, such as ns, us, ms or s")
-    return TIMES_MS[text.lower()]
+    return text.lower()

@@ -14,6 +14,7 @@ from .._util.limits import INT64_MAX, SEED_MAX
 from ..errors import InputError
 from ..output.formats import FORMATS
 from .invocation import (
+    asked,
     is_given,
     keep,
 )
@@ -22,7 +23,7 @@ from .option_types import (
     rate_or_zero,
     stall_lengths,
     stall_rate,
-    unit_ms,
+    time_unit,
     whole,
 )
 
@@ -196,7 +197,7 @@ column_options = together(
         "also give the name of a sheet, a benchmark or a metric.",
     ),
     kept_option(
-        "--unit", type=unit_ms, metavar="UNIT",
+        "--unit", type=time_unit, metavar="UNIT",
         help="The unit of measured times if their file does not state one: ns, us, ms or s.  "
         "[default: ms]",
     ),
@@ -213,6 +214,10 @@ column_options = together(
 )  # fmt: skip
 """The options that control how measured times are read."""
 COLUMN_OPTIONS = ("column", "unit", "per", "failed_if")
+
+
+def column_arguments() -> dict[str, Any]:
+    return {name: asked(name) for name in COLUMN_OPTIONS}
 
 
 def refuse_column_options(problem: str) -> None:

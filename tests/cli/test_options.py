@@ -131,8 +131,8 @@ CALLS = [
      {"baseline": None, "jobs": 3, "allow_changed": False, "allow_missing": False}),
     ("checks.history_api.history",
      "history b a --metrics 'x, y,' --checks c.toml --column 2 --unit seconds --per host",
-     {"paths": ("b", "a"), "metrics": ["x", "y"], "checks": "c.toml", "column": "2", "unit": "s",
-      "per": "host"}),
+     {"paths": ("b", "a"), "metrics": ["x", "y"], "checks": "c.toml", "column": "2",
+      "unit": "seconds", "per": "host"}),
     (MEASURE, "measure a.toml",
      {"trials": None, "servers": 3, "clusters": 1, "fault": None, "band": 0.01, "vary": {}}),
     (MEASURE, "measure a.toml b.toml -n 9 --servers 5 --clusters 2 --fault pause --stall-ms 1..2s "

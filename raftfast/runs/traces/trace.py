@@ -133,7 +133,7 @@ def trace(
     a limit of the simulator.
     """
     if trial < 0:
-        raise InputError(f"{trial}: must be 0 or more", key="--trial")
+        raise InputError(f"{trial}: must be 0 or more", key="trial")
     if seed is not None:
         scenario = scenario.replace(seed=seed)
     engine = engine or engines.name()

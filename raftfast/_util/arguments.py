@@ -1,0 +1,99 @@
+"""Makes the errors of a supported function name its arguments, unless a command has called it.
+
+The code below these functions serves commands and Python alike, and its messages name options.
+"""
+
+from __future__ import annotations
+
+import inspect
+import os
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from functools import wraps
+from numbers import Real
+from typing import Any, TypeVar, cast
+
+from ..errors import InputError, RaftfastError
+from .error_messages import Origin
+
+Function = TypeVar("Function", bound=Callable[..., Any])
+
+_OPTION = re.compile(
+    r"(?:`|\braftfast \w+ (?:[A-Z]+ )?-)[^`;]*`?"  # A whole command stays as it is.
+    r"|(?<!\S)(?P<option>--?[A-Za-z][a-z-]*)(?![^\s,;:])"
+    r"(?: (?!(?:alone|and|another|cannot|or|to|would)\b)(?P<value>'[^']*'|[^\s,;]+))?"
+)
+_TYPES: dict[str, tuple[Any, str]] = {
+    "int": (Real, "a number"), "float": (Real, "a number"), "str": (str, "a string"),
+    "FilePath": (str | os.PathLike, "a path"), "Mapping": (Mapping, "a dict"),
+    "Sequence": (Iterable, "a list"), "Progress": (Callable, "a function"),
+}  # fmt: skip
+
+_arguments: ContextVar[Mapping[str, str] | None] = ContextVar("arguments", default=None)
+
+
+@contextmanager
+def naming(arguments: Mapping[str, str]) -> Iterator[None]:
+    """Set the argument that stands for each option in this block. Commands set no arguments."""
+    token = _arguments.set(arguments)
+    try:
+        yield
+    finally:
+        _arguments.reset(token)
+
+
+def reworded(text: str) -> str:
+    """Turn "add --per host" into "add per='host'" if the caller is a Python program."""
+
+    def argument(match: re.Match[str]) -> str:
+        name, value = (_arguments.get() or {}).get(match["option"]), match["value"]
+        if name is None or value is None:
+            return name or match[0]
+        is_literal = name == "trials" or value.startswith("'")
+        return f"{name}={value if is_literal else repr(value)}"
+
+    return _OPTION.sub(argument, text)
+
+
+def naming_arguments(**options: str) -> Callable[[Function], Function]:
+    """Decorate a supported function. `options` has each option that is not named like its
+    argument."""
+
+    def decorate(function: Function) -> Function:
+        signature = inspect.signature(function)
+        arguments = {f"--{name.replace('_', '-')}": name for name in signature.parameters}
+        arguments |= {option: name for name, option in options.items()}
+
+        @wraps(function)
+        def call(*args: Any, **keywords: Any) -> Any:
+            if _arguments.get() is not None:
+                return function(*args, **keywords)
+            with naming(arguments):
+                try:
+                    return function(*args, **keywords)
+                except RaftfastError as error:
+                    error.args = (reworded(str(error)),)
+                    if isinstance(error, InputError):
+                        error.problem = reworded(error.problem)
+                        error.key = error.key and reworded(error.key)
+                        error.source = error.source and reworded(error.source)
+                    raise
+                except (TypeError, ValueError, AttributeError):
+                    # Types are checked only now, so that every value that works stays allowed.
+                    _check_types(signature, keywords)
+                    raise
+
+        return cast(Function, call)
+
+    return decorate
+
+
+def _check_types(signature: inspect.Signature, keywords: Mapping[str, object]) -> None:
+    for name, parameter in signature.parameters.items():
+        kinds = re.sub(r"\[.*?\]+| \| None", "", parameter.annotation).split(" | ")
+        if (value := keywords.get(name)) is not None and {*kinds} <= _TYPES.keys():
+            types, words = zip(*map(_TYPES.__getitem__, kinds), strict=True)
+            if not isinstance(value, types):
+                raise Origin(name).wrong(value, f"must be {' or '.join(words)}")

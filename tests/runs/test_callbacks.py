@@ -242,7 +242,7 @@ class Mine:
         (FILE + "raise SystemExit", "Mine", "mine.py:10: SystemExit"),
         (FILE, "Min", "mine.py: does not define Min; use mine.py:Mine"),
         (FILE, "", "mine.py: needs the name of a class; use mine.py:Mine"),
-        (FILE, "dataclass", "must have a method timeout_ms(draw)"),
+        (FILE, "__doc__", "must have a method timeout_ms(draw)"),
     ],
     ids=range(8),
 )  # fmt: skip

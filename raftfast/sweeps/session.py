@@ -226,6 +226,10 @@ class SweepSession:
             self._retry(task)
             return
         pieces = self._take_batch(task.pieces, outcome)
+        if isinstance(pieces, Wholes):
+            for half in filter(None, (pieces.points[::2], pieces.points[1::2])):
+                self._submit(replace(task, pieces=replace(pieces, points=half)))
+            return
         self._take(outcome)
         parts = outcome.parts
         trials = sum(x.trials for x in parts)
@@ -233,8 +237,8 @@ class SweepSession:
             self._submit_rest(task, pieces, outcome)
         self.plan.update_rate(trials, sum(x.elapsed_s for x in parts))
 
-    def _take_batch(self, work: Work, outcome: Outcome) -> Sequence[Piece]:
-        """Record the batch of a task, if it has one, and return the task's other pieces."""
+    def _take_batch(self, work: Work, outcome: Outcome) -> Work:
+        """Record the batch of a task, if it has one, and return the task's other work."""
         if not isinstance(work, Wholes):
             return work
         finished: set[int] = set()
@@ -246,7 +250,10 @@ class SweepSession:
             self.finished += len(finished)
             self.trials += trials
             self.plan.close_wholes(trials, batch.elapsed_s)
-        return self.plan.as_pieces(sorted({*work.points} - finished))
+        left = sorted({*work.points} - finished)
+        if outcome.parts or outcome.failures:
+            return self.plan.as_pieces(left)
+        return replace(work, points=left)
 
     def _submit_rest(self, task: _Task, pieces: Sequence[Piece], outcome: Outcome) -> None:
         """A worker returns only some pieces if it was asked to stop or its task is overdue."""

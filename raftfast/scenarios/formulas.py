@@ -12,6 +12,9 @@ import warnings
 from collections.abc import Mapping
 from functools import lru_cache, reduce
 from itertools import pairwise
+from typing import cast
+
+from msgspec.structs import replace
 
 from .._util.error_messages import show, suggestion
 from .._util.wording import joined
@@ -94,7 +97,20 @@ def program(text: str, parameters: Parameters, scale: float = 1.0) -> FormulaCon
 
     Raises InputError if the formula is invalid. The message gives the position of the mistake.
     """
-    translator = _Translator(parameters, scale)
+    shape = tuple((name, x if isinstance(x, tuple) else 0.0) for name, x in parameters.items())
+    config, places = _translated(text, shape, scale)
+    registers = [*config.registers]
+    for register, name in places:
+        registers[register] = float(cast(float, parameters[name]))
+    return replace(config, registers=tuple(registers))
+
+
+@lru_cache(maxsize=256)  # Sweeps and rankings try many numbers in one formula.
+def _translated(
+    text: str, parameters: tuple[tuple[str, float | tuple[float, ...]], ...], scale: float
+) -> tuple[FormulaConfig, list[tuple[int, str]]]:
+    """Return the program of a formula, and the `places` of its parameters."""
+    translator = _Translator(dict(parameters), scale)
     result = translator.register_of(parse(text))
     if scale != 1:
         result = translator.product(result, translator.constant(scale))
@@ -104,7 +120,8 @@ def program(text: str, parameters: Parameters, scale: float = 1.0) -> FormulaCon
         translator.varying.add(result)
         translator.product(result, translator.constant(1))
     inputs = sum(1 << i for i, name in enumerate(INPUTS) if name in translator.inputs)
-    return FormulaConfig((*steady, *varying), tuple(translator.registers), len(steady), inputs)
+    config = FormulaConfig((*steady, *varying), tuple(translator.registers), len(steady), inputs)
+    return config, translator.places
 
 
 def _error(column: int, problem: str) -> InputError:
@@ -122,6 +139,7 @@ class _Translator:
             for every timeout, and the second holds the rest.
         varying: The registers whose values differ from draw to draw.
         inputs: The names of the inputs that the formula uses.
+        places: The registers that hold a parameter with one number, each with the parameter's name.
     """
 
     def __init__(self, parameters: Parameters, scale: float) -> None:
@@ -130,6 +148,7 @@ class _Translator:
         self.registers = [0.0] * len(INPUTS)
         self.varying = {INPUTS.index(name) for name in _VARYING}
         self.inputs: set[str] = set()
+        self.places: list[tuple[int, str]] = []
         self.instructions: tuple[list[int], list[int]] = ([], [])
 
     def register_of(self, node: ast.expr) -> int:  # noqa: PLR0911, PLR0912
@@ -178,8 +197,12 @@ class _Translator:
             if self.scale == 1 or node.id not in _TIMEOUTS:
                 return register
             return self.emit(constants.OPERATION_DIVIDE, register, self.constant(self.scale))
-        if (value := self.parameters.get(node.id)) is not None:
-            return self.by_server(value) if isinstance(value, tuple) else self.constant(value)
+        if isinstance(value := self.parameters.get(node.id), tuple):
+            return self.by_server(value)
+        if value is not None:
+            register = self.constant(value)
+            self.places.append((register, node.id))
+            return register
         near = suggestion(node.id, (*INPUTS, *self.parameters))
         known = joined((*INPUTS, *OF_SERVERS), "or")
         meant = f"did you mean {near}? Otherwise" if near else f"use {known}, or"

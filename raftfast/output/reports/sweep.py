@@ -53,7 +53,8 @@ class SweepReport(BestPointsReport):
         if self._environments:
             parts += self._per_environment(width)
         else:
-            best = sections(best_points(self.result, count=_BEST), width)
+            few = best_points(self.result, count=_BEST) if self.layout else self.ranking
+            best = sections(few, width)
             parts = [*parts, *best] if self._varied else [*best, *parts]
         return Document([*parts, self._next()], [f"{self.path}: {done}" if self.path else done])
 

@@ -177,9 +177,12 @@ def best_points(
     on_keys = [x for x in result.conditions(where) if x.column in (*swept, *DERIVED)]
     has_limits = len(on_keys) < len(compared)
     timeouts = [key for key in swept if key.startswith("timeouts.") and key not in per]
+    environment = [key for key in swept if key.startswith(ENVIRONMENT)]
     with result.unchanging():
-        # Read all columns in one pass over the file.
-        result.table.columns([by, *per, *compared, *timeouts], also=result.interval_of(by))
+        # Read all columns in one pass over the file, with those that a report groups by next.
+        result.table.columns(
+            [by, *per, *compared, *timeouts], also=[*result.interval_of(by), *environment]
+        )
         points = ranked(result, by, largest=largest, where=where)
         groups, places = _groups(result, points, per, on_keys)
         regions = _sampled_settings(result, per) if per and frontier is None else []

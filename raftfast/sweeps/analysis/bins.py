@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cache
 from itertools import pairwise
 from typing import Any, NamedTuple
 
@@ -68,7 +69,8 @@ class Bins:
             index = np.searchsorted(edges[1:-1], numbers, side="right")
             index[np.isnan(numbers)] = len(spans)
             return cls([*spans, None][: index.max() + 1], index)
-        names = [*map(comparable, values)]
+        are_numbers = {*map(type, values)} <= {int, float}
+        names = [*map(cache(comparable) if are_numbers else comparable, values)]
         distinct = dict(zip(names, values, strict=True))
         places = {x: i for i, x in enumerate(sorted(distinct, key=lambda x: order(distinct[x])))}
         return cls([distinct[x] for x in places], np.array([places[x] for x in names], np.intp))

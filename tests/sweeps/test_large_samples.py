@@ -1,4 +1,4 @@
-"""A large sample is checked in part before it starts, and stored as a recipe if need be."""
+"""A large sweep is checked in part before it starts, and a sample may be stored as a recipe."""
 
 import json
 import math
@@ -12,6 +12,7 @@ from raftfast import InputError, Spec, SweepResult, sweep
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.specs import sampling, stored
 from raftfast.sweeps.specs.axes import canonical, round_to_12_digits
+from raftfast.sweeps.specs.shared_tables import SharedTables
 from raftfast.sweeps.storage.sql_schema import FORMAT
 
 KEYS = {
@@ -85,3 +86,41 @@ def test_a_rare_conflict_fails_with_its_values():
         spec.validate()
     outcome = Runner(spec).run([Piece(0, 0, 2), Piece(point, 0, 2)])
     assert [problem for _, problem in outcome.failures] == [str(caught.value)]
+
+
+def large_grid(lows, heartbeats, **tables):
+    axes = {"timeouts.election_ms.low": lows, "timeouts.heartbeat_ms": heartbeats}
+    return Spec.from_dict({"base": {"under": "leader-crash"}, "sweep": axes, **tables})
+
+
+def test_a_shard_of_a_large_grid_checks_few_other_points(monkeypatch):
+    seen, checked = set(), SharedTables.checked
+    monkeypatch.setattr(SharedTables, "checked", lambda x, i: seen.add(i) or checked(x, i))
+    spec = large_grid(range(400, 700), range(1, 301), trials=2)
+    sweep(spec, shard=(7, 9001), executor="threads", jobs=1).close()
+    assert seen >= {*range(6, spec.size, 9001)}
+    assert len(seen) < spec.size / 30
+
+
+@pytest.mark.parametrize(
+    ("lows", "heartbeats", "tables"),
+    [
+        (range(300, 600), range(1, 301), {}),
+        ([400, 300, *range(401, 600)], range(1, 301), {}),
+        (
+            [400, 300, *range(401, 600)],
+            [1, 300, *range(2, 200)],
+            {"exclude": [{"timeouts.heartbeat_ms": 5}]},
+        ),
+    ],
+    ids=["corner", "edge", "with exclusions"],
+)
+def test_a_single_conflict_in_a_large_grid_is_found_before_the_start(lows, heartbeats, tables):
+    with pytest.raises(InputError, match=r"low = 300, timeouts\.heartbeat_ms = 300"):
+        large_grid(lows, heartbeats, **tables).validate_to_start()
+
+
+def test_a_conflict_inside_a_large_grid_fails_with_its_values():
+    spec = large_grid([400, 300, *range(401, 600)], [1, 300, *range(2, 200)])
+    ((_, problem),) = Runner(spec).run([Piece(200, 0, 2), Piece(201, 0, 2)]).failures
+    assert "low = 300, timeouts.heartbeat_ms = 300" in problem

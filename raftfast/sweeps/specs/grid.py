@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import random
 from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 Excludes = tuple[Mapping[str, Any], ...]
 
 CHECKED_DRAWS = 1000
-"""The number of a sample's first points that are checked before a sweep starts."""
+"""The number of random points that are checked before a large sweep starts."""
 
 # Limit the number of value and point comparisons, so that [[exclude]] takes only a few seconds.
 _COMPARED_MAX = 50_000_000
@@ -97,7 +98,18 @@ class Grid:
             place = place * size + combinations // step % size
         return points[np.unique(place, return_index=True)[1]]
 
-    def telling_points(self) -> Ints:
+    def edges_and_others(self) -> Ints:
+        """Return the points at which all axes but one are at an end, and some random points."""
+        import numpy as np
+
+        inner = np.zeros(len(self), dtype=np.uint8)
+        for step, size in self._steps:
+            positions = self.combinations // step % size
+            inner += (positions > 0) & (positions < size - 1)
+        inner[random.Random(0).choices(range(len(self)), k=CHECKED_DRAWS)] = 0
+        return np.flatnonzero(inner <= 1)
+
+    def telling_draws(self) -> Ints:
         """Return the points with a sample's first draws, or with a key's extremes or choices.
 
         The sample must be the first axis.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
@@ -9,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.error_messages import show
 from ...errors import InputError
+from ...scenarios.consistency import CHECKS
 from ...scenarios.given import Layer
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, checked
@@ -26,6 +28,7 @@ if TYPE_CHECKING:
 
 _SHOWN_MAX = 200
 _TRIED_MAX = 20
+_CHECKS_MAX = 20_000  # Checking this many points takes about a second.
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +56,7 @@ class PointScenarios:
         self.source = parts.base.source
         self.grid = Grid(parts.axes, parts.excludes, self.source)
         self.size = len(self.grid) + len(parts.points)
-        self.has_large_sample = bool(
+        self._has_large_sample = bool(
             parts.sampling and parts.axes and len(parts.axes[0]) > CHECKED_DRAWS
         )
         self._has_one_seed = parts.common_random_numbers and "seed" not in self.grid.keys
@@ -79,12 +82,12 @@ class PointScenarios:
         """Return the parts of a point's scenario that the simulator needs, if the sweep is valid.
 
         This is much faster than `scenario`, because points share most of their tables. The points
-        of a large sample are checked here, because `validate_to_start` leaves most of them out.
+        of a large sweep are checked here, because `validate_to_start` leaves most of them out.
         """
         if index >= len(self.grid):
             return self.scenario(index)
         shared = self.shared
-        tables = shared.checked(index) if self.has_large_sample else shared.tables(index)
+        tables = shared.checked(index) if self.is_checked_late else shared.tables(index)
         seed = self.parts.seed if self._has_one_seed else self._seed(self.grid.values(index))
         return Simulated(seed, *tables)
 
@@ -97,7 +100,7 @@ class PointScenarios:
     def distinct_points(self, table: str) -> list[int]:
         """Return points that cover every variant of one table, in ascending order.
 
-        In a large sample, they cover only the points that `validate_to_start` checks.
+        In a large sweep, they cover only the points that `validate_to_start` checks.
         """
         return self.first_points([self.shared.axes_of([table])], self.telling)
 
@@ -119,9 +122,24 @@ class PointScenarios:
         return SharedTables(self.grid, self.parts.base, self.scenario)
 
     @cached_property
+    def checked_axes(self) -> set[tuple[int, ...]]:
+        """Each axis by itself, and the axes that each rule across keys depends on."""
+        each_axis = {(i,) for i in range(len(self.grid.axes))}
+        return each_axis | {*map(self.shared.axes_of, CHECKS.values())}
+
+    @cached_property
+    def is_checked_late(self) -> bool:
+        """Whether the workers check the points, because one process would take too long."""
+        sizes = (math.prod(len(self.grid.axes[i]) for i in axes) for axes in self.checked_axes)
+        # With [[exclude]], invalid points are likely, and need not lie on the edges of the grid.
+        return self._has_large_sample or (max(sizes) > _CHECKS_MAX and not self.parts.excludes)
+
+    @cached_property
     def telling(self) -> Ints | None:
-        """The points that stand for a large sample in checks and warnings, or None for all."""
-        return self.grid.telling_points() if self.has_large_sample else None
+        """The points that stand for a large sweep in checks and warnings, or None for all."""
+        if self._has_large_sample:
+            return self.grid.telling_draws()
+        return self.grid.edges_and_others() if self.is_checked_late else None
 
     def scenario_with(self, values: Mapping[str, Any]) -> Scenario:
         """Build a point's scenario, reusing parts of the previous one, which is usually similar."""

@@ -333,7 +333,7 @@ class Spec:
         self._checker.check_all(progress)
 
     def validate_to_start(self, progress: Progress | None = None) -> None:
-        """Do the same as `validate`, but check only the `telling_points` of a large sample."""
+        """Do the same as `validate`, but leave most points of a large sweep to the workers."""
         self._checker.check_to_start(progress)
 
     def without_conflicts(self, progress: Progress | None = None) -> tuple[Spec, list[str]]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.aliases import Progress
 from ...errors import InputError, RunError
-from ...scenarios.consistency import CHECKS, uses_parameter
+from ...scenarios.consistency import uses_parameter
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.schema import PARAMETERS, Timeouts
 from .shared_tables import TABLES
@@ -33,7 +33,7 @@ class PointChecker:
         self._is_valid = True
 
     def check_to_start(self, progress: Progress | None) -> None:
-        if self._scenarios.has_large_sample:
+        if self._scenarios.is_checked_late:
             progress = None  # It would claim that all points were checked.
         self._check_points(
             () if self._may_start else self._to_check(self._scenarios.telling), progress
@@ -74,10 +74,7 @@ class PointChecker:
         Each validation rule depends on only a few keys. If several points have the same values for
         these keys, it is enough to check the first point.
         """
-        each_axis = {(i,) for i in range(len(self._scenarios.grid.axes))}
-        return self._scenarios.first_points(
-            each_axis | {*map(self._scenarios.shared.axes_of, CHECKS.values())}, among
-        )
+        return self._scenarios.first_points(self._scenarios.checked_axes, among)
 
     def _check_parameters(self) -> None:
         """Raise InputError if a parameter varies or is set by -p, but no point uses it."""

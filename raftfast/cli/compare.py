@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import asdict, replace
+from itertools import product
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -10,15 +12,17 @@ from click.shell_completion import CompletionItem
 
 from .._util import cores
 from .._util.limits import INT64_MAX
+from .._util.units import MS_MAX, TIMES_MS
 from ..errors import InputError
 from .invocation import asked, is_given
 from .messages import advise
-from .option_types import whole
+from .option_types import quantity, whole
 from .options import (
     COLUMN_OPTIONS,
     FILE,
     RunOptions,
     band_option,
+    column_arguments,
     column_options,
     examples,
     given_stalls,
@@ -46,10 +50,11 @@ if TYPE_CHECKING:
 _ALWAYS = {"words", "form", "mode", "quiet"}
 _SCENARIO = {"file", "preset", "builtin", "strategy", "overrides", "servers", "latency_ms"}
 _SIMULATION = {*_SCENARIO, "lists", "ranges", "trials", "seed", "jobs"}
+_VERDICTS = {"reference", "metrics", "band", "plot", "report"}
 _ALLOWED = {
-    "--by": {"by", "where", "reference", "metrics", "band", "correction", "plot", "report", "jobs"},
+    "--by": {"by", "where", "correction", "jobs", *_VERDICTS},
     "--measured": {"measured", *COLUMN_OPTIONS, *_SIMULATION},
-    "files of measured times": {"measured", *COLUMN_OPTIONS, "band", "metrics", "plot", "report"},
+    "files of measured times": {"measured", *COLUMN_OPTIONS, *_VERDICTS},
 }
 """The parameters that each special mode allows. The modes compare the points of a sweep (--by),
 measured times with a scenario (--measured), and files of measured times with each other."""
@@ -69,12 +74,13 @@ def _complete_side(
     epilog=examples(
         "raftfast compare etcd-3.4 etcd-3.5 consul --scenario leader-crash",
         "raftfast compare before.toml after.toml --until decided",
-        "raftfast compare etcd-3.5 --strategy slots --strategy mine.py:Slots",
+        "raftfast compare etcd-3.5 uniform slots mine.py:Slots",
         "raftfast compare etcd-3.5 --strategy all --stalls 1/day --stall-ms 200..2000",
         "raftfast compare wan.toml -L timeouts.timer=redraw,keep",
         "raftfast compare etcd-3.5 raft-rs consul --stalls 1/day --stall-ms 200..2000",
         "raftfast compare results.db --by network.loss",
         "raftfast compare before.csv after.csv --plot elections.svg",
+        "raftfast compare times.csv --per timeout_ms",
         "raftfast compare failovers.csv wan.toml",
     ),
 )
@@ -154,7 +160,7 @@ def command(
     settings: RunOptions,
     **options: Any,
 ) -> None:
-    """Compare presets or scenario files with the first one given, using the same random numbers.
+    """Compare presets, scenario files or strategies with the first, using the same random numbers.
 
     For each metric, the output shows the difference with its 95 % interval, the ratio, a corrected
     p-value and a verdict. The table shows only the most important metrics; the json and csv formats
@@ -171,23 +177,21 @@ def command(
     elif where:
         raise InputError("needs --by and the results file of a sweep", key="--where")
     else:
-        from .compare_measured import (
-            compare_files,
-            compare_with_measured,
-            has_variants,
-            is_measured,
-        )
+        from ..comparisons.files import is_times_file
+        from ..comparisons.strategies import is_strategy
 
-        files = tuple(word for word in words if is_measured(word))
-        words = tuple(word for word in words if word not in files)
+        is_strategy_first = [*map(is_strategy, words)] == [True, False]
+        files = tuple(filter(is_times_file, words))
+        strategy = (*filter(is_strategy, words), *strategy)
+        words = tuple(word for word in words if word not in files and not is_strategy(word))
         alone = not (words or lists or ranges or strategy) and common == ScenarioSource()
-        if alone and len(files) == 1 and not measured and not has_variants(files[0]):
-            problem = f"{files[0]}: add another file of measured times, or a scenario"
-            raise InputError(problem, key="compare")
         measured += files
         if alone and (len(measured) > 1 or files == measured != ()):
             _refuse_others("files of measured times")
-            compare_files(measured, band / 100, _names(metrics))
+            _compare_times(
+                (), measured, band=band / 100, metrics=_names(metrics),
+                reference=options["reference"],
+            )  # fmt: skip
             return
         if measured:
             _refuse_others("--measured")
@@ -197,17 +201,21 @@ def command(
     if most is not None and until is None:
         raise InputError("needs --until decided", key="--max-trials")
     options |= {"metrics": _names(metrics), "band": band / 100}
-    from .variants import named, variants, with_strategies
+    from .variants import named, sides_of, variants, with_strategies
 
     axes = parse_axes(ranges, lists, preset or next(iter(words), None))
     common, axes = with_strategies(strategy, words, common, axes)
     if measured:
-        compare_with_measured(words, common, axes, measured, settings)
+        common, delay_ms = _without_delay(common)
+        sides = variants(words, common, axes) if axes else sides_of(words, common)
+        _compare_times(sides, measured, delay_ms=delay_ms, **asdict(settings))
     elif by is not None:
         options |= {"where": where, "jobs": cores.workers(settings.jobs)}
         _compare_points(words, by, options)
     else:
         sides = variants(words, common, axes)
+        if is_strategy_first and len(sides) == 2 and not (lists or ranges or is_given("strategy")):
+            sides.reverse()  # The first argument is the reference.
         options["reference"] = named(options["reference"], sides)
         options |= {"stalls": stalling, "crashes": per_month(crashes)}
         _compare_scenarios(sides, {**options, "until": until, "max_trials": most}, settings)
@@ -281,6 +289,45 @@ def _compare_scenarios(
         raise KeyboardInterrupt
     if compared.violations:
         raise click.exceptions.Exit(1)
+
+
+def _compare_times(sides: Sequence[Variant], paths: Sequence[str], **options: Any) -> None:
+    """Compare files of measured times with each other or with scenarios, and write the result."""
+    from ..comparisons.api import compare
+    from ..output.reports.benchmarks import report_on_times
+    from .progress import reporting
+    from .run import report_violations
+
+    scenarios = {side.name: side.load() for side in sides}
+    with reporting(0, mode=None if sides else "none", scenarios=scenarios.values()) as progress:
+        compared = compare(
+            *scenarios.values(), names=[*scenarios], measured=paths, progress=progress,
+            **column_arguments(), **options,
+        )  # fmt: skip
+    best = compared.sides[0]
+    show(report_on_times(compared), best.trials if sides else None, best.seed)
+    for fit, side in product(compared.fits, sides):
+        if (result := fit.results[side.name]).violations:
+            overrides = (*fit.overrides[side.name], *side.source.overrides)
+            report_violations(result, replace(side.source, overrides=overrides))
+    if compared.violations:
+        raise click.exceptions.Exit(1)
+
+
+def _without_delay(common: ScenarioSource) -> tuple[ScenarioSource, float]:
+    """Take the constant delay out of the values of -p, because it is no key of a scenario."""
+    from ..comparisons.misfit import DELAY
+
+    delay_ms, others = 0.0, []
+    for override in common.overrides:
+        key, _, text = override.partition("=")
+        if key.strip() != DELAY:
+            others.append(override)
+        elif (value := quantity(text, TIMES_MS)) is not None and abs(value) <= MS_MAX:
+            delay_ms = value
+        else:
+            raise InputError(f"{text}: must be a time, such as 120", key=DELAY, source="-p")
+    return replace(common, overrides=tuple(others)), delay_ms
 
 
 def _have_other_faults(scenarios: Sequence[Scenario]) -> bool:

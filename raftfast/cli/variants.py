@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from .._util.toml import inline
+from ..comparisons.strategies import listed
 from ..errors import InputError
 from ..scenarios.layers import split_override
-from ..scenarios.named_strategies import NAMED_FORMULA, is_parameter, named as named_strategies
+from ..scenarios.named_strategies import NAMED_FORMULA, is_parameter
 from ..scenarios.preset import full_name, is_file, label as preset_label
 from ..scenarios.range_parts import short_name
 from ..scenarios.short_keys import full_key
@@ -80,21 +81,16 @@ def load_all(sides: Sequence[Variant]) -> list[Scenario]:
 def with_strategies(
     strategies: Sequence[str], words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]
 ) -> tuple[ScenarioSource, list[Axis]]:
-    """Add the values of --strategy to the common arguments or to the axes, and return both.
-
-    A single strategy applies to all compared scenarios. If there is nothing else to compare, or if
-    the scenario has its own strategy, the unchanged scenario is added as the reference.
-    """
+    """Add the values of --strategy to the common arguments or to the axes, and return both."""
     if not strategies:
         return common, [*axes]
     from ..sweeps.specs.axes import Axis
 
-    names = [x for text in strategies for x in (named_strategies() if text == "all" else [text])]
-    names = [*dict.fromkeys(names)]
-    if len(names) == 1 and (len(words) > 1 or axes):
+    is_alone = len(words) < 2 and not axes
+    chosen = listed(strategies, is_alone=is_alone, has_own=_has_strategy(words, common))
+    names = [_OWN if name is None else name for name in chosen]
+    if len(names) == 1:
         return replace(common, strategy=names[0]), [*axes]
-    if len(names) == 1 or _has_strategy(words, common):
-        names.insert(0, _OWN)
     return common, [*axes, Axis(("strategy",), (names,), _OPTION)]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal
@@ -12,18 +12,24 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util import cores
 from .._util.aliases import FilePath, Progress
-from .._util.error_messages import hint
+from .._util.arguments import naming_arguments
+from .._util.error_messages import hint, refuse_given
 from .._util.interrupts import interruptible
+from ..callbacks import Strategy
 from ..errors import InputError, Interrupted, Notice
 from ..runs.result import Result, check_memory, run
 from ..scenarios import preset
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
 from ..statistics.metric import full_metric
+from ..sweeps.storage.database import is_database
 from . import metrics as known
-from .elections import compare_benchmarks, elections_of
+from .best_fit import Fitter
 from .failovers import Failovers
+from .files import compare_files
+from .inputs import ONE_SWEEP, Inputs, scenario_of
 from .metric_rows import BAND, Trials, find
 from .result import DECIDED, Compared, Side, Unjudged, check_options, check_stops, judged
 
@@ -32,15 +38,23 @@ if TYPE_CHECKING:
     from ..sweeps.results import SweepResult
 
 MeasuredTimes = NDArray[np.float64] | list[float] | tuple[float, ...]
-_TIMES = (np.ndarray, list, tuple, range, Failovers)
 MAX_TRIALS = 1_000_000
 """The default trial limit per scenario when a comparison runs until it is decided."""
 _TRIAL_BYTES = 190
 """The memory per trial and scenario in bytes, as measured in a paired comparison."""
 
 
+@naming_arguments()
 def compare(
-    *sides: Scenario | FilePath | dict[str, Any] | Result | SweepResult | MeasuredTimes | Failovers,
+    *sides: Scenario
+    | FilePath
+    | dict[str, Any]
+    | Result
+    | SweepResult
+    | MeasuredTimes
+    | Failovers
+    | Strategy
+    | Callable[..., Any],
     names: Sequence[str] = (),
     reference: str | None = None,
     trials: int | None = None,
@@ -55,19 +69,28 @@ def compare(
     stalls: Stalls | Literal["own"] | None = None,
     progress: Progress | None = None,
     crashes_per_month: float = 1.0,
+    strategies: Sequence[object] = (),
+    scenario: str | None = None,
+    where: str | Sequence[str] = (),
+    measured: FilePath | Sequence[FilePath] = (),
+    column: str | None = None,
+    unit: str | None = None,
+    per: str | None = None,
+    failed_if: str | Sequence[str] | None = None,
+    delay_ms: float | None = None,
 ) -> Compared:
-    """Compare scenarios, results or measured times with a reference, metric by metric.
+    """Compare scenarios, strategies or measured times with a reference, metric by metric.
 
     Each item being compared is called a *side*. If the seeds are equal, trial k uses the same
     random numbers on all sides, and the trials are compared in pairs. If a result has too few
     trials, more trials are simulated.
 
     Args:
-        *sides: Scenarios in any form that `run` accepts, or results of `run`. Alternatively, pass
-            results of `measure`, or arrays of measured times in ms, with inf for an election that
-            produced no leader. Results of `run` can stand beside such times. Only `names`,
-            `reference`, `band` and `metrics` apply then. To compare the points of a sweep, pass one
-            `SweepResult` together with `by`.
+        *sides: Scenarios or strategies in any form that `run` accepts, results of `run`, or
+            measured times. Such times are files, results of `measure`, or arrays in ms with inf for
+            an election that produced no leader. Scenarios beside times repeat the measured
+            experiment, and serve as the reference. To compare the points of a sweep, pass one
+            `SweepResult` or results file together with `by`.
         names: The names of the sides. By default, each side is named after its preset, file or
             strategy.
         reference: The name of the side that the others are compared with. The default is the first
@@ -93,6 +116,17 @@ def compare(
         progress: A function that is called periodically with the number of finished trials and the
             total number of trials.
         crashes_per_month: The number of leader crashes per month, for `prices`.
+        strategies: More strategies, or "all". Several strategies are compared in one scenario. A
+            single strategy is compared with a single scenario, or applied to each of several.
+        scenario: A built-in scenario for all sides, such as "leader-crash".
+        where: Conditions that the points of a sweep must meet, as for `SweepResult.ranked`.
+        measured: More files of measured times, such as pipes, which are not recognised as sides.
+        column: The column, sheet, benchmark or group that holds the times in measured files.
+        unit: The unit of measured times if their files state none, such as "us".
+        per: The columns by which to group the rows of measured files, or "none" to pool them. The
+            groups of a single file are compared with each other.
+        failed_if: The rules that mark failed elections in measured files, as for `check`.
+        delay_ms: A constant to add to simulated times before comparing them with measured times.
 
     Returns:
         The difference in each metric, with its confidence interval, its p-value and a verdict.
@@ -109,71 +143,69 @@ def compare(
     """
     check_options(band, correction, until)
     if band >= 1:
-        warnings.warn(f"a band of {band:g} is {100 * band:g} % of the reference", Notice, 2)
+        warnings.warn(f"a band of {band:g} is {100 * band:g} % of the reference", Notice, 3)
     metrics = [metrics] if isinstance(metrics, str) else metrics
-    sides = tuple(x.to_numpy() if hasattr(x, "to_numpy") else x for x in sides)
-    if any(isinstance(side, _TIMES) for side in sides):
-        if not all(isinstance(side, (*_TIMES, Result)) for side in sides):
-            problem = "measured times can only be compared with each other, or with results of run"
-            raise InputError(problem, key="compare")
-        times = [_times_of(side) if isinstance(side, Result) else side for side in sides]
-        numbered = enumerate(times, 1)
-        labels = _labels([getattr(x, "name", f"times {i}") for i, x in numbered], names)
-        reference = labels[_reference_index(labels, reference)]
-        samples = {
-            name: elections_of(sample, name, "compare")
-            for name, sample in zip(labels, times, strict=True)
-        }
-        return compare_benchmarks([samples], [reference], band, metrics)[0]
-    loaded: list[Any] = [
-        Scenario.of(x) if isinstance(x, str | os.PathLike | dict) else x for x in sides
-    ]
+    if by is not None:
+        refuse_given(
+            "cannot be combined with by", names=[*names], trials=trials, seed=seed, until=until,
+            max_trials=max_trials, stalls=stalls, strategies=strategies, scenario=scenario,
+            measured=measured, column=column, unit=unit, per=per, failed_if=failed_if,
+            delay_ms=delay_ms,
+        )  # fmt: skip
+        return _of_sweep(
+            sides, by, reference=reference, band=band, correction=correction, metrics=metrics,
+            progress=progress, where=[where] if isinstance(where, str) else where,
+            jobs=1 if jobs is None else cores.workers(jobs),
+        )  # fmt: skip
+    refuse_given("needs by and the results of a sweep", where=where)
+    given = Inputs(sides, measured, strategies, scenario, names)
+    if given.paths:
+        given.read(column, unit, per, failed_if)
+    else:
+        problem = "needs files of measured times"
+        refuse_given(problem, column=column, unit=unit, per=per, failed_if=failed_if)
+    progress = progress or (lambda done, total: None)
+    if given.has_times and (scenarios := given.scenarios(trials, seed)):
+        problem = "does not apply to scenarios beside measured times"
+        refuse_given(problem, reference=reference, until=until, stalls=stalls)
+        fitter = Fitter(scenarios, delay_ms or 0.0, jobs, progress)
+        return fitter.compare(given.single_times(), band, metrics)
+    refuse_given("needs a scenario and measured times", delay_ms=delay_ms)
+    if given.has_times:
+        files = given.benchmarks()
+        return compare_files(files, [*files][_reference_index([*files], reference)], band, metrics)
     if stalls is not None and stalls != "own":
         from ..runs.long_run.stalls import stall_event
 
         stall_event(stalls)  # Refuse invalid stalls before the trials, not after them.
-    simulated = [side for side in loaded if isinstance(side, Scenario | Result)]
-    if len(simulated) < len(loaded) or by is not None:
-        from .sweep_points import compare_points
-
-        if len(loaded) != 1 or by is None or isinstance(loaded[0], Scenario | Result):
-            raise InputError(
-                "pass exactly one sweep result, together with the key to compare by", key="by"
-            )
-        if names or (trials, seed, jobs, until, max_trials, stalls) != (None,) * 6:
-            options = "trials, seed, jobs, until, max_trials, stalls or names"
-            raise InputError(f"cannot be combined with {options}", key="by")
-        return compare_points(
-            loaded[0], by, reference=reference, band=band, correction=correction,
-            metrics=metrics, progress=progress,
-        )  # fmt: skip
-    own = [
-        preset.label(os.fspath(side))
-        if isinstance(side, str | os.PathLike)
-        else _scenario(run).name
-        for side, run in zip(sides, simulated, strict=True)
-    ]
-    if len({*own}) < len(own):
-        own = [_scenario(side).strategy or name for side, name in zip(simulated, own, strict=True)]
-    labels = _labels(own, names)
+    labels, simulated = [*given.sides], [*given.sides.values()]
     first = _reference_index(labels, reference)
     simulated.insert(0, simulated.pop(first))
     labels.insert(0, labels.pop(first))
-    check_stops(labels, [_scenario(side) for side in simulated])
-    begin = _scenario(simulated[0]).replace(**{} if trials is None else {"trials": trials}).trials
+    check_stops(labels, [scenario_of(side) for side in simulated])
+    begin = scenario_of(simulated[0]).replace(**{} if trials is None else {"trials": trials}).trials
     most = max(MAX_TRIALS, begin) if max_trials is None else max_trials
     sizes = looks(begin, most) if until == DECIDED else [begin]
     check_memory(sizes[-1], len(simulated), _TRIAL_BYTES)
-    seed = _scenario(simulated[0]).seed if seed is None else seed
-    runs = _Runs(labels, simulated, seed, jobs, progress or (lambda done, total: None))
+    seed = scenario_of(simulated[0]).seed if seed is None else seed
+    runs = _Runs(labels, simulated, seed, jobs, progress)
     compared = _run_looks(runs, sizes, band, correction, metrics)
     return (
         compared if stalls is None else with_prices(compared, stalls, jobs, None, crashes_per_month)
     )
 
 
-def _times_of(result: Result) -> NDArray[np.float64]:
-    return np.nan_to_num(result.samples["election_ms"], nan=np.inf)
+def _of_sweep(sides: Sequence[object], by: str, **options: Any) -> Compared:
+    from ..sweeps.results import SweepResult
+    from .sweep_points import compare_points
+
+    match sides:
+        case [SweepResult() as result]:
+            return compare_points(result, by, **options)
+        case [str() | os.PathLike() as path] if is_database(path):
+            with SweepResult.open(path) as result:
+                return compare_points(result, by, **options)
+    raise InputError(ONE_SWEEP, key="by")
 
 
 def with_prices(
@@ -214,7 +246,7 @@ def _run_looks(
 ) -> Compared:
     """Compare the sides at each number of trials in `sizes`, and stop once the result is
     settled."""
-    metrics = [full_metric(name, _scenario(runs.sides[0]).stop.main_time) for name in metrics]
+    metrics = [full_metric(name, scenario_of(runs.sides[0]).stop.main_time) for name in metrics]
     chosen = known.choose(metrics) if metrics else None
     planned = len(sizes)
     first, *others = runs.names
@@ -244,11 +276,7 @@ def _run_looks(
 
 
 def _with_sides(compared: Compared, names: Sequence[str], results: Sequence[Result]) -> Compared:
-    sides = (
-        Side(name, x.trials, x.seed, x.censored, x.violations, x.digest, x)
-        for name, x in zip(names, results, strict=True)
-    )
-    return replace(compared, sides=tuple(sides))
+    return replace(compared, sides=tuple(map(Side.of, names, results)))
 
 
 def looks(trials: int, most: int) -> list[int]:
@@ -279,7 +307,7 @@ class _Runs:
     def extend_to(self, size: int) -> list[Result]:
         """Extend every side to at least `size` trials, and return the results."""
         done = sum(side.trials for side in self.sides if isinstance(side, Result))
-        total = sum(max(size, _scenario(side).trials) if isinstance(side, Result) else size
+        total = sum(max(size, scenario_of(side).trials) if isinstance(side, Result) else size
                     for side in self.sides)  # fmt: skip
 
         def report(more: int, _: int) -> None:
@@ -300,28 +328,9 @@ class _Runs:
         return grown
 
 
-def _scenario(side: Scenario | Result) -> Scenario:
-    return side.scenario if isinstance(side, Result) else side
-
-
-def _labels(own: Sequence[str], names: Sequence[str]) -> list[str]:
-    """Return labels for the sides: `names` if given, otherwise their own names if distinct."""
-    if len(own) < 2:
-        raise InputError(f"needs at least two sides, not {len(own)}", key="compare")
-    labels = [*names] or [*own]
-    if not names and (len({*labels}) < len(labels) or not all(labels)):
-        labels = [f"side {i}" for i in range(1, len(own) + 1)]
-    if len(labels) != len(own):
-        raise InputError(
-            f"needs {len(own)} names, one for each side, not {len(labels)}", key="names"
-        )
-    for name in labels:
-        if labels.count(name) > 1:
-            raise InputError(f"{name} is given twice", key="compare")
-    return labels
-
-
 def _reference_index(labels: Sequence[str], reference: str | None) -> int:
+    if len(labels) < 2:
+        raise InputError(f"needs at least two sides, not {len(labels)}", key="compare")
     if reference is None:
         return 0
     reference = reference if reference in labels else preset.full_name(reference)

@@ -55,6 +55,11 @@ class Side:
     times: Sample | None = field(default=None, repr=False, compare=False)
     measured: Any = field(default=None, repr=False, compare=False)
 
+    @classmethod
+    def of(cls, name: str, run: Result) -> Side:
+        """Return the side for the run of a scenario."""
+        return cls(name, run.trials, run.seed, run.censored, run.violations, run.digest, run)
+
     def to_dict(self) -> dict[str, Any]:
         """Return the attributes without `result` and `times`, for strict JSON."""
         names = ("name", "trials", "seed", "censored", "violations", "digest")
@@ -114,6 +119,10 @@ class Compared(Displayed):
         only_shown: Whether the comparison covered only the metrics that are displayed by default,
             even though the user did not restrict the metrics.
         crashes_per_month: The rate of leader crashes used for `prices`.
+        benchmarks: The comparison of each benchmark, if measured files have several.
+        unmatched: The benchmarks of each of these files that could not be compared.
+        fits: If scenarios were compared with measured times, one item for each set of times. Its
+            `results` has the run of each scenario, with the best fit first.
 
     Example:
         >>> [side.name for side in compare("etcd-3.4", "etcd-3.5", trials=100).sides]
@@ -135,6 +144,9 @@ class Compared(Displayed):
     stalls: Stalls | str | None = None
     only_shown: bool = False
     crashes_per_month: float = 1.0
+    benchmarks: Mapping[str, Compared] | None = None
+    unmatched: Mapping[str, Sequence[str]] | None = None
+    fits: tuple[Any, ...] = ()
 
     def __repr__(self) -> str:
         """Return one line with the most important difference between the first two sides."""
@@ -199,7 +211,7 @@ class Compared(Displayed):
         ]
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the output of `raftfast compare --format json`, which is strict JSON."""
+        """Return strict JSON, as `raftfast compare --format json` prints it for scenarios."""
         by = {} if self.by is None else {"by": self.by}
         return {
             "raftfast": {"version": VERSION},

@@ -82,7 +82,7 @@ def read_elections(
     """Read and report the election times in a file, by benchmark or group, or under the key "".
 
     `per` has the comma-separated headings to group by, or POOLED. Rows that seem to come from
-    different settings are refused.
+    different settings are refused. With `per`, a wanted column such as "nodes=3" selects a group.
     """
     contents = contents_of(path, at, Path(), spaces=False)
     if isinstance(contents, Output):
@@ -92,7 +92,10 @@ def read_elections(
             problem = f"is output of {contents.tool}, which has no column for a rule"
             raise contents.file.fail(f"{problem}; use --failed-if none")
         return _of_benchmarks(contents, wanted)
-    method = _method(contents[0])
+    method, group = _method(contents[0]), wanted.column or ""
+    is_group = per not in (None, POOLED) and "=" in group
+    if is_group and not _has_headings(contents, group.lower()):
+        wanted = wanted._replace(column=None)
     has_stalls = wanted.column is None and _has_headings(contents, STALL_MS, LEADER_CHANGED)
     # The other columns of `raftfast measure` are known to be neither outcomes nor settings.
     has_later = _has_headings(contents, "election_ms", *LATER_TIMES, "settled_s")
@@ -103,6 +106,10 @@ def read_elections(
     if per is None and is_own:
         per = VARIANT if VARIANT in map(str.lower, samples.names) else POOLED
     groups = _groups(samples, per)
+    if group and wanted.column is None:
+        if group not in groups:
+            raise samples.file.fail(f"has no group {group}, only {'; '.join(groups)[:200]}")
+        groups = {group: groups[group]}
     notes = [f"{counted(len(groups), 'group')} by {per}"] if per not in (None, POOLED) else []
     notes += _pooled(samples) if per is None else []
     reading = samples.reading._replace(notes=(*samples.reading.notes, *notes))

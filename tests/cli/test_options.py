@@ -19,7 +19,7 @@ STALLS = "--stalls 2/hour --stall-ms 0.2s..3s --crashes 14/week"
 TUNE, SWEEP = "tuning.api.tune", "sweeps.runner.sweep"
 COMPARE, RANK = "comparisons.api.compare", "ranking.api.rank"
 POINTS, TOP = "comparisons.sweep_points.compare_points", "sweeps.analysis.best_points.best_points"
-READ, CHECK = "cli.compare_measured.read_files", "checks.runner.check"
+READ, CHECK = "comparisons.inputs.read_files", "checks.runner.check"
 MEASURE = "harness.api.measure"
 
 
@@ -101,14 +101,14 @@ CALLS = [
       "metrics": ["messages"], "where": ("trials>1",), "only_shown": True}),
     (POINTS, "compare r.db --by cluster.nodes --format csv", {"only_shown": False}),
     (READ, "compare a.csv b.csv --column 2 --unit US --per host",
-     {"paths": ("a.csv", "b.csv"), "column": "2", "unit_ms": 0.001, "per": "host"}),
-    ("cli.compare_measured.compare_benchmarks",
+     {"paths": ["a.csv", "b.csv"], "column": "2", "unit_ms": 0.001, "per": "host"}),
+    ("comparisons.files.compare_benchmarks",
      "compare b.csv a.csv --band 4 --metrics election_ms.p99",
      {"references": ["b.csv"], "band": 0.04, "metrics": ["election_ms.p99"]}),
-    ("runs.result.run", "compare a.csv paper -n 9 -s 4 -j 3", {"trials": 9, "seed": 4, "jobs": 3}),
-    ("cli.compare_measured.compare_measured", "compare a.csv paper -n 2 -p stop.limit_ms=7s",
+    (COMPARE, "compare a.csv paper -n 9 -s 4 -j 3", {"trials": 9, "seed": 4, "jobs": 3}),
+    ("comparisons.best_fit.compare_measured", "compare a.csv paper -n 2 -p stop.limit_ms=7s",
      {"limit_ms": 7000}),
-    ("cli.compare_measured.explain", "compare a.csv paper -n 50 -j 2 -p measured.delay_ms=1.5s",
+    ("comparisons.best_fit.explain", "compare a.csv paper -n 50 -j 2 -p measured.delay_ms=1.5s",
      {"delay_ms": 1500, "is_size_known": True, "jobs": 2}),
     (SWEEP, "sweep -L cluster.nodes=3,5",
      {"path": None, "executor": "processes", "samples": False, "fail_fast": False, "stalls": None,

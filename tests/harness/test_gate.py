@@ -126,7 +126,7 @@ def test_the_output_of_a_benchmark_tool_serves_as_a_baseline_but_a_damaged_one_d
      ({"fault": "outage", "for_ms": 20_000}, 10, 15_000)],
 )  # fmt: skip
 def test_the_simulator_repeats_the_network_and_the_fault(monkeypatch, method, low_ms, high_ms):
-    monkeypatch.setattr("raftfast.cli.compare_measured.explain", lambda *_, **__: None)
+    monkeypatch.setattr("raftfast.comparisons.best_fit.explain", lambda *_, **__: None)
     variant("real", method=method)
     fit = json.loads(said("compare", "etcd-3.5", "real.csv", "-n200", "--json")[1])
     assert low_ms < fit["quantiles"][1]["simulated"] < high_ms

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import raftfast
+from raftfast.comparisons.best_fit import Fit
 from raftfast.comparisons.elections import CENSORED, CHANGES, Elections
 from raftfast.comparisons.fit import MeasuredComparison, MeasuredQuantile
 from raftfast.comparisons.misfit import Explanation
@@ -14,7 +15,7 @@ from raftfast.comparisons.result import Compared, PairwiseResult, Side
 from raftfast.output.reports.benchmarks import BenchmarksReport
 from raftfast.output.reports.comparison import ComparisonReport, _price_section
 from raftfast.output.reports.elections import FilesReport
-from raftfast.output.reports.fit import Fit, FitReport
+from raftfast.output.reports.fit import FitReport
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.statistics.quantiles import Sample

@@ -20,9 +20,9 @@ from ...runs.traces.trace import Transcript
 from ...sweeps.analysis.best_points import best_points
 from ...sweeps.results import SweepResult
 from ..formats import table
+from ..reports.benchmarks import report_on_times
 from ..reports.best_points import BestPointsReport
 from ..reports.comparison import ComparisonReport
-from ..reports.elections import FilesReport
 from ..reports.failovers import FailoversReport
 from ..reports.history import HistoryReport
 from ..reports.leaderboard import LeaderboardReport
@@ -49,7 +49,8 @@ _REPORTS: dict[type, Callable[[Any], Report]] = {
 def report(result: Any) -> Report:
     """Return the report that a command would print for this result."""
     if isinstance(result, Compared):
-        return ComparisonReport(result) if result.sides[0].times is None else FilesReport(result)
+        is_simulated = all(side.times is None for side in result.sides)
+        return ComparisonReport(result) if is_simulated else report_on_times(result)
     if isinstance(result, SweepResult):
         return BestPointsReport(result, best_points(result))
     return next((x for kind, x in _REPORTS.items() if isinstance(result, kind)), TuningReport)(

@@ -10,9 +10,11 @@ from typing import Any
 from ..._util.wording import counted, joined
 from ...comparisons.elections import CENSORED, CHANGES, OF_INCIDENTS
 from ...comparisons.metric_rows import Comparison
+from ...comparisons.result import Compared
 from ...readers.elections import default_name
 from .document import Document, Figure, Item, Report, Strong, Table
 from .elections import FilesReport, Measured, change_cells
+from .fit import ChangesReport, FitReport
 
 _WORDS = {"higher": "slower", "lower": "faster", "same": "same", "undecided": "undecided"}
 _OF_FAILURES = {"higher": "more failures", "lower": "fewer failures"}
@@ -118,6 +120,17 @@ class BenchmarksReport(Report):
         )
         if any(report.are_means for report in self.reports.values()):
             yield "For benchmarks that report averages of several iterations, means are compared."
+
+
+def report_on_times(compared: Compared) -> Report:
+    """Return the report for any comparison in which measured times take part."""
+    if compared.fits:
+        shares = [(fit.path, name, x) for fit in compared.fits for name, _, x in fit.shares]
+        return ChangesReport(shares) if shares else FitReport(compared.fits)
+    if compared.benchmarks:
+        reports = {name: FilesReport(part) for name, part in compared.benchmarks.items()}
+        return BenchmarksReport(reports, compared.unmatched or {})
+    return FilesReport(compared)
 
 
 def _verdict(row: Comparison) -> str:

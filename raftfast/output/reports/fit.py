@@ -15,9 +15,9 @@ from .document import CodeText, Document, Item, Report, Strong, Table
 from .words import describe
 
 if TYPE_CHECKING:
+    from ...comparisons.best_fit import Fit
     from ...comparisons.fit import MeasuredComparison, MeasuredQuantile
     from ...comparisons.misfit import Explanation
-    from ...runs.result import Result
     from ...statistics.differences import Difference
 
 _QUANTILE = (
@@ -26,89 +26,76 @@ _QUANTILE = (
 )  # fmt: skip
 
 
-@dataclass(frozen=True)
-class Fit:
-    """The scenarios that were fitted to the times in one file, with their results. The best fit
-    comes first.
+def _words(fit: Fit) -> list[str]:
+    """Return the verdict on the best scenario, as clauses."""
+    _, result, best = fit.fits[0]
+    words = [*findings(best, result.scenario.stop.limit_ms)]
+    if fit.explanation is not None:
+        words.append(_explained(fit.explanation))
+    elif fit.was_searched:
+        words.append("these times do not show why")
+    return words
 
-    Attributes:
-        explanation: A change with which the best scenario fits, if it does not fit as it is.
-        was_searched: Whether such a change was sought.
-    """
 
-    path: str
-    fits: Sequence[tuple[str, Result, MeasuredComparison]]
-    explanation: Explanation | None = None
-    was_searched: bool = False
+def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
+    """Return the sections of `FitReport` for one file."""
+    (name, result, best), *others = fit.fits
+    medians = numbers([x.quantiles[1].simulated for *_, x in fit.fits], 0, 10)
+    ranking = [
+        [name, median, f"{x.statistic:.3f}", _p(x)]
+        for (name, _, x), median in zip(fit.fits, medians, strict=True)
+    ]
+    words = _words(fit)
+    if others:  # Elections without a leader come before everything else.
+        words.insert(int(best.measured_without_leader > 0), f"the best fit is {name}")
+    first: list[Sequence[Item]] = [
+        [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
+        [
+            f"{fit.path} against {name}: {', '.join(describe(result.scenario))}; "
+            f"{result.trials:,} trials, seed {result.seed}"
+        ],
+        [Strong(f"{'. '.join(text[:1].upper() + text[1:] for text in words)}.")],
+    ]
+    header = [CodeText("election_ms"), "measured", "simulated", "difference", "95 % interval"]
+    distance = (
+        f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
+        f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
+    )
+    fewest = min(best.measured, best.simulated)
+    known = [x for x in best.quantiles if x.name != "p99" or fewest >= trials_for(0.99)]
+    # An HTML report must begin with its headline.
+    return [
+        *(first if width else first[::-1]),
+        [Table(header, [*map(_quantile, known)])],
+        [distance],
+    ]
 
-    @property
-    def words(self) -> list[str]:
-        """The verdict on the best scenario, as clauses."""
-        _, result, best = self.fits[0]
-        words = [*findings(best, result.scenario.stop.limit_ms)]
-        if self.explanation is not None:
-            words.append(_explained(self.explanation))
-        elif self.was_searched:
-            words.append("these times do not show why")
-        return words
 
-    def sections(self, width: int | None) -> list[Sequence[Item]]:
-        """Return the sections of `FitReport` for this file."""
-        (name, result, best), *others = self.fits
-        medians = numbers([fit.quantiles[1].simulated for *_, fit in self.fits], 0, 10)
-        ranking = [
-            [name, median, f"{fit.statistic:.3f}", _p(fit)]
-            for (name, _, fit), median in zip(self.fits, medians, strict=True)
+def _to_dict(fit: Fit) -> dict[str, Any]:
+    name, result, best = fit.fits[0]
+    return {
+        "measured_file": fit.path, "scenario": name, "trials": result.trials,
+        "seed": result.seed, "digest": result.digest, **asdict(best), "words": _words(fit),
+        "explanation": fit.explanation and asdict(fit.explanation),
+        "ranking": [
+            {"scenario": name, "statistic": x.statistic, "p": x.p}
+            for name, _, x in fit.fits
+        ],
+    }  # fmt: skip
+
+
+def _rows(fit: Fit) -> list[list[Any]]:
+    """Return a row for each quantile, and a row named "ks" with the Kolmogorov-Smirnov distance
+    and its p-value."""
+    best = fit.fits[0][2]
+    rows: list[list[Any]] = [
+        [
+            q.name, q.measured, *q.measured_ci95, q.simulated, *q.simulated_ci95,
+            q.difference, *q.difference_ci95, None,
         ]
-        words = self.words
-        if others:  # Elections without a leader come before everything else.
-            words.insert(int(best.measured_without_leader > 0), f"the best fit is {name}")
-        first: list[Sequence[Item]] = [
-            [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
-            [
-                f"{self.path} against {name}: {', '.join(describe(result.scenario))}; "
-                f"{result.trials:,} trials, seed {result.seed}"
-            ],
-            [Strong(f"{'. '.join(text[:1].upper() + text[1:] for text in words)}.")],
-        ]
-        header = [CodeText("election_ms"), "measured", "simulated", "difference", "95 % interval"]
-        distance = (
-            f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
-            f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
-        )
-        fewest = min(best.measured, best.simulated)
-        known = [x for x in best.quantiles if x.name != "p99" or fewest >= trials_for(0.99)]
-        # An HTML report must begin with its headline.
-        return [
-            *(first if width else first[::-1]),
-            [Table(header, [*map(_quantile, known)])],
-            [distance],
-        ]
-
-    def to_dict(self) -> dict[str, Any]:
-        name, result, best = self.fits[0]
-        return {
-            "measured_file": self.path, "scenario": name, "trials": result.trials,
-            "seed": result.seed, "digest": result.digest, **asdict(best), "words": self.words,
-            "explanation": self.explanation and asdict(self.explanation),
-            "ranking": [
-                {"scenario": name, "statistic": fit.statistic, "p": fit.p}
-                for name, _, fit in self.fits
-            ],
-        }  # fmt: skip
-
-    def rows(self) -> list[list[Any]]:
-        """Return a row for each quantile, and a row named "ks" with the Kolmogorov-Smirnov distance
-        and its p-value."""
-        best = self.fits[0][2]
-        rows: list[list[Any]] = [
-            [
-                q.name, q.measured, *q.measured_ci95, q.simulated, *q.simulated_ci95,
-                q.difference, *q.difference_ci95, None,
-            ]
-            for q in best.quantiles
-        ]  # fmt: skip
-        return [*rows, ["ks", *[None] * 6, best.statistic, None, None, best.p]]
+        for q in best.quantiles
+    ]  # fmt: skip
+    return [*rows, ["ks", *[None] * 6, best.statistic, None, None, best.p]]
 
 
 @dataclass
@@ -119,17 +106,17 @@ class FitReport(Report):
     fits: Sequence[Fit]
 
     def document(self, width: int | None = None) -> Document:
-        return Document([*(x for fit in self.fits for x in fit.sections(width)), self.repeat()])
+        return Document([*(x for fit in self.fits for x in _sections(fit, width)), self.repeat()])
 
     def json(self) -> object:
         read = {reading.file: [reading.json()] for reading in readings()}
-        documents = [{**fit.to_dict(), "read": read.get(fit.path, [])} for fit in self.fits]
+        documents = [{**_to_dict(fit), "read": read.get(fit.path, [])} for fit in self.fits]
         return documents if len(documents) > 1 else documents[0]
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         if len(self.fits) == 1:
-            return _QUANTILE, self.fits[0].rows()
-        return ("file", *_QUANTILE), [[fit.path, *row] for fit in self.fits for row in fit.rows()]
+            return _QUANTILE, _rows(self.fits[0])
+        return ("file", *_QUANTILE), [[fit.path, *row] for fit in self.fits for row in _rows(fit)]
 
 
 @dataclass

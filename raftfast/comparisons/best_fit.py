@@ -1,0 +1,169 @@
+"""Simulates the experiment behind measured times, and finds the scenario that fits them best."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+import numpy as np
+
+from .._util.aliases import Progress
+from .._util.arguments import reworded
+from .._util.toml import inline
+from ..errors import InputError, Notice
+from ..readers.elections import ElectionTimes
+from ..readers.method import Method
+from ..runs.result import Result, need_samples, run
+from ..scenarios.scenario import Scenario
+from ..statistics.differences import Difference
+from .elections import Elections, compare_benchmarks, elections
+from .files import grouped
+from .fit import (
+    MeasuredComparison,
+    compare_changes,
+    compare_measured,
+    experiment_keys,
+    simulated_ms,
+    single_times,
+)
+from .misfit import Explanation, explain
+from .result import Compared, Side
+from .verdicts import SIGNIFICANT
+
+_SIMULATION = "the simulation"
+_LATENCIES = ("network.latency_ms", "network.matrix_ms", "network.matrix_rtt_ms")
+
+
+@dataclass(frozen=True)
+class Fit:
+    """The scenarios that were simulated for one set of measured times.
+
+    Attributes:
+        fits: The name, the run and the differences of each scenario, with the best fit first.
+        explanation: A change with which the best scenario fits, if it does not fit as it is.
+        was_searched: Whether such a change was sought.
+        shares: If stalls were measured, this replaces `fits`. It compares the shares of the stalls
+            that cost the leadership.
+        overrides: The keys that were added to each scenario to repeat the experiment.
+    """
+
+    path: str
+    fits: Sequence[tuple[str, Result, MeasuredComparison]]
+    explanation: Explanation | None = None
+    was_searched: bool = False
+    shares: Sequence[tuple[str, Result, Difference]] = ()
+    overrides: Mapping[str, Sequence[str]] = field(default_factory=dict)
+
+    @property
+    def results(self) -> dict[str, Result]:
+        return {name: result for name, result, _ in self.fits or self.shares}
+
+
+@dataclass
+class Fitter:
+    """Compares scenarios with measured times. Equal experiments share their runs."""
+
+    scenarios: Mapping[str, Scenario]
+    delay_ms: float
+    jobs: int | None
+    progress: Progress
+    _results: dict[Scenario, Result] = field(default_factory=dict)
+
+    def compare(
+        self, measured: Mapping[str, Elections], band: float, metrics: Sequence[str]
+    ) -> Compared:
+        if len({x.are_stalls for x in measured.values()}) > 1:
+            problem = "only some files have stalls; compare them separately"
+            raise InputError(problem, key="--measured")
+        fits = tuple(self._fit(path, times) for path, times in measured.items())
+        runs = [(fit.path, name, result) for fit in fits for name, result in fit.results.items()]
+        pairs = [
+            {_SIMULATION: self._simulated(result, measured[path].method), path: measured[path]}
+            for path, _, result in runs
+        ]
+        parts = compare_benchmarks(pairs, [_SIMULATION] * len(pairs), band, metrics)
+        sides = {(name, result.digest): Side.of(name, result) for _, name, result in runs}
+        sides |= {(part.sides[1].name, ""): part.sides[1] for part in parts}
+        compared = grouped("scenario", [name for _, name, _ in runs], parts)
+        return replace(compared, sides=(*sides.values(),), fits=fits)
+
+    def _simulated(self, result: Result, method: Method) -> Elections:
+        changes = result.samples["leader_changes"]
+        values = changes if method.stall_ms else simulated_ms(result, method, self.delay_ms)
+        return Elections(elections(values), method=method)
+
+    def _fit(self, path: str, measured: Elections) -> Fit:
+        times, method = measured.sample.by_trial, measured.method
+        overrides = {name: _overrides(name, x, method) for name, x in self.scenarios.items()}
+        results = {name: self._run(name, keys, method) for name, keys in overrides.items()}
+        if method.stall_ms:
+            shares = [(name, x, compare_changes(times, x)) for name, x in results.items()]
+            return Fit(path, (), shares=shares, overrides=overrides)
+        fits = []
+        for name, result in results.items():
+            simulated = simulated_ms(result, method, self.delay_ms)
+            limit_ms = result.scenario.stop.limit_ms
+            fits.append((name, result, compare_measured(times, simulated, limit_ms=limit_ms)))
+        fits.sort(key=lambda fit: fit[2].statistic)
+        _, result, best = fits[0]
+        medians = best.quantiles[1].measured, best.quantiles[1].simulated
+        if best.p >= SIGNIFICANT or None in medians or result.scenario.stop.on == "duration":
+            return Fit(path, fits, overrides=overrides)
+        explanation = explain(
+            times, result, delay_ms=self.delay_ms, is_size_known=method.servers is not None,
+            jobs=self.jobs,
+        )  # fmt: skip
+        return Fit(path, fits, explanation, was_searched=True, overrides=overrides)
+
+    def _run(self, name: str, overrides: Sequence[str], method: Method) -> Result:
+        scenario = self.scenarios[name].overridden(overrides)
+        if method.fault != "start" and scenario.scenario.kind == "cold-start":
+            _note(f"{name} is a cold start; to simulate a failover, add --scenario leader-crash")
+        if scenario not in self._results:
+            need_samples(scenario.trials, self.jobs)
+            done = sum(result.trials for result in self._results.values())
+            total = max(done + scenario.trials, sum(x.trials for x in self.scenarios.values()))
+            self._results[scenario] = run(
+                scenario, jobs=self.jobs, progress=lambda more, _: self.progress(done + more, total)
+            )
+        return self._results[scenario]
+
+
+def _overrides(name: str, scenario: Scenario, method: Method) -> list[str]:
+    """Return the keys of the experiment that a file states, except for those that the user set."""
+    overrides = []
+    if method.servers not in (None, scenario.cluster.nodes):
+        if scenario.is_given("cluster.nodes"):
+            servers = scenario.cluster.nodes
+            _note(f"{name} has {servers} servers, but {method.servers} were measured")
+        else:
+            overrides.append(f"cluster.nodes={method.servers}")
+    has_own_fault, keys = scenario.is_given("scenario.kind"), experiment_keys(method)
+    if has_own_fault and "scenario.event" in keys:
+        problem = f"has a scenario of its own; remove it to simulate the fault {method.fault}"
+        raise InputError(f"{name} {problem}", key="--measured")
+    if scenario.stop.on == "duration" and "scenario.event" not in keys:
+        problem = "needs a scenario that ends with a failover, such as --scenario leader-crash"
+        raise InputError(problem, key="--measured")
+    if has_own_fault or keys.get("scenario.kind") == scenario.scenario.kind:
+        keys.pop("scenario.kind", None)
+    for key, value in keys.items():
+        if given := next(filter(scenario.is_given, _LATENCIES if key in _LATENCIES else [key]), ""):
+            _note(f"{name} sets {given}, so the value of the measurement is not used")
+        else:
+            overrides.append(f"{key}={inline(value)}")
+    return overrides
+
+
+def with_time(name: str, series: Mapping[str, ElectionTimes]) -> Elections:
+    """Return the `single_times` of a file without its empty cells, and say how many there were."""
+    times = single_times(name, "--measured", series)
+    if (empty := np.isnan(times)).any():
+        words = 'have no time and are left out; write "timeout" if no leader was elected'
+        _note(f"{name}: {empty.sum():,} of {times.size:,} elections {words}")
+    return Elections(elections(times[~empty]), method=next(iter(series.values())).method)
+
+
+def _note(text: str) -> None:
+    warnings.warn(reworded(text), Notice, stacklevel=2)

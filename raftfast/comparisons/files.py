@@ -1,0 +1,72 @@
+"""Recognises files of measured times, and compares them with each other."""
+
+from __future__ import annotations
+
+import os
+import tomllib
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from .._util.files import is_special
+from ..errors import InputError
+from ..readers.elections import default_name
+from ..scenarios.preset import names
+from ..sweeps.storage.database import is_database
+from .elections import Elections, compare_benchmarks
+from .result import Compared
+
+_TABLES = (".csv", ".tsv", ".json", ".jsonl", ".ndjson")
+
+
+def is_times_file(side: object) -> bool:
+    """Return whether an argument is a file of measured times, rather than a preset, a scenario file
+    or a results file."""
+    word = os.fspath(side) if isinstance(side, str | os.PathLike) else ""
+    if not word or word in names() or word.endswith((".toml", ".py")):
+        return False
+    try:
+        if is_database(word) or is_special(word):
+            return False
+        if word.endswith(_TABLES):
+            return True
+        # A scenario file may have any name, so check whether the content is TOML.
+        tomllib.loads(Path(word).read_text(encoding="utf-8"))
+    except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError):
+        return True
+    except (OSError, ValueError):
+        pass
+    return False
+
+
+def compare_files(
+    files: Mapping[str, Mapping[str, Elections]], first: str, band: float, metrics: Sequence[str]
+) -> Compared:
+    """Compare the file `first` with every other file, matching their benchmarks by name.
+
+    Raises InputError if the files share no benchmark, and one of them has no main benchmark.
+    """
+    common = [name for name in files[first] if sum(name in x for x in files.values()) > 1]
+    if not common or all(len(series) == 1 for series in files.values()):
+        sides = {}
+        for path, series in files.items():
+            if (name := default_name([*series])) is None:
+                problem = "no benchmark is in another file too; choose one with --column"
+                raise InputError(f"{path}: {problem}: {', '.join(series)[:200]}", key="compare")
+            sides[path] = series[name]
+        return compare_benchmarks([sides], [first], band, metrics)[0]
+    benchmarks = [{path: x[name] for path, x in files.items() if name in x} for name in common]
+    parts = compare_benchmarks(benchmarks, [first] * len(common), band, metrics)
+    unmatched = {path: [x for x in series if x not in common] for path, series in files.items()}
+    return replace(
+        grouped("benchmark", common, parts),
+        benchmarks=dict(zip(common, parts, strict=True)),
+        unmatched={path: names for path, names in unmatched.items() if names},
+    )
+
+
+def grouped(key: str, values: Sequence[str], parts: Sequence[Compared]) -> Compared:
+    """Join comparisons, and mark the pairs of each with its value of `key`."""
+    named = zip(values, parts, strict=True)
+    pairs = tuple(replace(pair, group={key: value}) for value, part in named for pair in part.pairs)
+    return replace(parts[0], pairs=pairs, sides=tuple(x for part in parts for x in part.sides))

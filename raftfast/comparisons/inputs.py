@@ -1,0 +1,174 @@
+"""Sorts the arguments of `compare` into scenarios and measured times, and names them."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from .._util.array_types import Floats
+from .._util.error_messages import Origin
+from .._util.units import unit_length_ms
+from ..errors import InputError
+from ..readers.elections import POOLED, ElectionTimes
+from ..runs.result import Result
+from ..scenarios import preset
+from ..scenarios.scenario import Scenario
+from ..sweeps.storage.database import is_database
+from .best_fit import with_time
+from .elections import Elections, elections_of, joined_elections, read_files
+from .failovers import Failovers
+from .files import is_times_file
+from .strategies import is_strategy, listed
+
+ONE_SWEEP = "pass exactly one sweep result, together with the key to compare by"
+_TIMES = (np.ndarray, list, tuple, range, Failovers)
+
+
+class Inputs:
+    """The sides of a comparison by name: scenarios, runs, times, and the paths of times."""
+
+    def __init__(
+        self,
+        sides: Sequence[Any],
+        measured: Any,
+        strategies: Any,
+        builtin: str | None,
+        names: Sequence[str],
+    ) -> None:
+        items = [x for side in sides for x in _unpacked(side)]
+        if measured or any(isinstance(x, _TIMES) or is_times_file(x) for x in items):
+            items = [_times_of(x) if isinstance(x, Result) else x for x in items]
+        named = [_named(x, i) for i, x in enumerate(items, 1) if not is_strategy(x)]
+        if strategies := [*filter(is_strategy, items), *_as_list(strategies)]:
+            named = _with_strategies(named, strategies)
+            if [*map(is_strategy, items)] == [True, False] and len(named) == 2:
+                named.reverse()  # The first argument is the reference.
+        if builtin is not None:
+            named = [
+                (name, scenario_of(x).under(builtin) if _is_simulated(x) else x)
+                for name, x in named
+            ]
+        own = [name for name, _ in named]
+        if len({*own}) < len(own):
+            own = [(_is_simulated(x) and scenario_of(x).strategy) or name for name, x in named]
+        if not all(_is_simulated(x) for _, x in named):
+            own = [name or "the scenario" for name in own]
+        paths = [*map(os.fspath, _as_list(measured))]
+        labels = _labels([*own, *paths], [*names, *paths] if names else ())
+        loaded: list[Any] = [*(side for _, side in named), *paths]
+        self.sides = dict(zip(labels, loaded, strict=True))
+        self.paths = [side for side in self.sides.values() if isinstance(side, str)]
+        self.has_times = not all(map(_is_simulated, self.sides.values()))
+        self._files: dict[str, dict[str, ElectionTimes]] = {}
+        self._is_grouped = False
+
+    def read(self, column: str | None, unit: str | None, per: str | None, failed_if: Any) -> None:
+        key = "--measured" if any(map(_is_simulated, self.sides.values())) else "compare"
+        self._files = read_files(self.paths, key, column, unit_length_ms(unit), per, failed_if)
+        self._is_grouped = per not in (None, POOLED)
+
+    def scenarios(self, trials: int | None, seed: int | None) -> dict[str, Scenario]:
+        keys = {key: x for key, x in {"trials": trials, "seed": seed}.items() if x is not None}
+        sides = self.sides.items()
+        return {name: x.replace(**keys) for name, x in sides if isinstance(x, Scenario)}
+
+    def benchmarks(self) -> dict[str, dict[str, Elections]]:
+        """Return the elections of each side by benchmark. A single file has its groups as sides."""
+        if len(self.sides) == len(self.paths) == 1:
+            if not self._has_groups(path := self.paths[0]):
+                problem = f"{path}: add another file of measured times, or a scenario"
+                raise InputError(problem, key="compare")
+            return {name: {"": x} for name, x in joined_elections([self._files[path]]).items()}
+        return {
+            name: joined_elections([self._files[x]])
+            if isinstance(x, str)
+            else {"": elections_of(x, name, "compare")}
+            for name, x in self.sides.items()
+        }
+
+    def single_times(self) -> dict[str, Elections]:
+        """Return each set of times with which a scenario can be compared."""
+        times = {}
+        for name, side in self.sides.items():
+            if isinstance(side, str) and (self._is_grouped or self._has_groups(side)):
+                for group, part in self._files[side].items():
+                    times[f"{name} ({group})"] = with_time(f"{name} ({group})", {group: part})
+            elif isinstance(side, str):
+                times[name] = with_time(name, self._files[side])
+            elif not isinstance(side, Scenario):
+                times[name] = elections_of(side, name, "compare")
+        return times
+
+    def _has_groups(self, path: str) -> bool:
+        """Return whether a file has several groups of rows, or several variants of `measure`."""
+        parts = self._files[path].values()
+        return len(parts) > 1 and (self._is_grouped or all(x.method.fault for x in parts))
+
+
+def scenario_of(side: Scenario | Result) -> Scenario:
+    return side.scenario if isinstance(side, Result) else side
+
+
+def _is_simulated(side: object) -> bool:
+    return isinstance(side, Scenario | Result)
+
+
+def _as_list(items: Any) -> list[Any]:
+    return [items] if isinstance(items, str | os.PathLike) or is_strategy(items) else [*items]
+
+
+def _unpacked(side: Any) -> list[Any]:
+    if isinstance(side, list) and side and isinstance(side[0], Failovers):
+        return side
+    return [side.to_numpy() if hasattr(side, "to_numpy") else side]
+
+
+def _named(side: Any, number: int) -> tuple[str, Any]:
+    if isinstance(side, _TIMES):
+        return getattr(side, "name", f"times {number}"), side
+    if is_times_file(side):
+        return os.fspath(side), os.fspath(side)
+    if isinstance(side, str | os.PathLike) and not is_database(side):
+        return preset.label(os.fspath(side)), Scenario.of(side)
+    if isinstance(side, Result | Scenario | dict):
+        loaded = side if isinstance(side, Result) else Scenario.of(side)
+        return scenario_of(loaded).name, loaded
+    if isinstance(side, str | os.PathLike | Mapping):
+        raise InputError(ONE_SWEEP, key="by")
+    raise Origin("sides").wrong(side, "must be a scenario, a strategy, a run or measured times")
+
+
+def _with_strategies(named: list[tuple[str, Any]], strategies: list[Any]) -> list[tuple[str, Any]]:
+    times = [(name, x) for name, x in named if not _is_simulated(x)]
+    bases = [(name, scenario_of(x)) for name, x in named if _is_simulated(x)]
+    name, base = bases[0] if bases else ("", Scenario.of(None))
+    chosen = listed(strategies, is_alone=len(bases) < 2, has_own=base.strategy is not None)
+    if len(chosen) == 1:
+        return [*((name, x.with_strategy(chosen[0])) for name, x in bases), *times]
+    if len(bases) > 1:
+        raise InputError(f"are compared in one scenario, not {len(bases)}", key="strategies")
+    own = [(name or "default", base)] if chosen[0] is None else []
+    variants = map(base.with_strategy, chosen[len(own) :])
+    return [*own, *((str(x.strategy), x) for x in variants), *times]
+
+
+def _times_of(result: Result) -> Floats:
+    return np.nan_to_num(result.samples["election_ms"], nan=np.inf)
+
+
+def _labels(own: Sequence[str], names: Sequence[str]) -> list[str]:
+    """Return labels for the sides: `names` if given, otherwise their own names if distinct."""
+    labels = [*names] or [*own]
+    if not names and (len({*labels}) < len(labels) or not all(labels)):
+        labels = [f"side {i}" for i in range(1, len(own) + 1)]
+    if len(labels) != len(own):
+        raise InputError(
+            f"needs {len(own)} names, one for each side, not {len(labels)}", key="names"
+        )
+    for name in labels:
+        if labels.count(name) > 1:
+            raise InputError(f"{name} is given twice", key="compare")
+    return labels

@@ -1,0 +1,38 @@
+"""Recognises strategies among the arguments of a comparison."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable
+from typing import Any
+
+from .. import callbacks
+from .._util.error_messages import suggestion
+from ..scenarios import preset
+from ..scenarios.named_strategies import CODE_FILE, named
+
+_FORMULA = re.compile(r"(?!.*\.[a-z]+$).*(?:[*+(]|_ms\b(?!=))", re.S)
+
+
+def is_strategy(side: object) -> bool:
+    """A misspelt name counts, so that its error suggests strategies. Presets and files do not."""
+    if not isinstance(side, str):
+        return callable(side) or callbacks.is_python(side)
+    if CODE_FILE.fullmatch(side):
+        return True
+    if os.path.isfile(side) or side.endswith((".toml", ".csv")):
+        return False
+    nearest = suggestion(side, [*preset.names(), *preset.SHORT_NAMES, *named()])
+    return side == "all" or nearest in named() or bool(_FORMULA.match(side))
+
+
+def listed(strategies: Iterable[Any], *, is_alone: bool, has_own: bool) -> list[Any]:
+    """Return the strategies to simulate, with None for the unchanged scenario as the reference.
+
+    A single strategy needs that reference if its scenario `is_alone`. Several strategies get it if
+    the scenario has its own strategy.
+    """
+    every = [x for item in strategies for x in (named() if item == "all" else [item])]
+    every = [x for i, x in enumerate(every) if x not in every[:i]]
+    return [None, *every] if (is_alone if len(every) == 1 else has_own) else every

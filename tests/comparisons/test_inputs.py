@@ -1,0 +1,97 @@
+"""`raftfast.compare` takes what the command takes, and gives the same answer."""
+
+from __future__ import annotations
+
+import json
+import pickle
+from pathlib import Path
+
+import pytest
+
+from raftfast import Failovers, InputError, Notice, compare, run
+from raftfast.cli import main
+from raftfast.comparisons.failovers import Failover
+from raftfast.comparisons.strategies import is_strategy
+from raftfast.readers.method import Method
+from raftfast.scenarios import preset
+from raftfast.scenarios.named_strategies import named
+
+
+@pytest.fixture(autouse=True)
+def files(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("raftfast.comparisons.best_fit.explain", lambda *_, **__: None)
+    for name, ms in (("a.csv", 200), ("b.csv", 400)):
+        rows = (f"{3 + i % 2 * 2},{ms + i % 2 * 90 + i},{'xy'[i > 37]}\n" for i in range(40))
+        Path(name).write_text("nodes,took,mark\n" + "".join(rows))
+    Path("m.csv").write_text("# raftfast measure 1\n# servers: 3\n# fault: kill\nms\n190\n170\n280")
+    Path("mine.py").write_text("def late(draw):\n    return draw.uniform_ms + 50")
+
+
+@pytest.mark.parametrize(
+    ("words", "options"),
+    [
+        ("a.csv b.csv", {"column": "took", "per": "none", "unit": "s", "failed_if": "mark=y"}),
+        ("a.csv b.csv", {"column": "took", "per": "nodes", "reference": "b.csv"}),
+        ("a.csv", {"column": "took", "per": "nodes", "reference": "nodes=5"}),
+        ("paper a.csv", {"column": "took", "per": "nodes", "trials": 50}),
+        ("m.csv etcd paper", {"trials": 50, "seed": 3, "scenario": "slow-disk"}),
+        ("m.csv paper uniform slots", {"trials": 50}),
+    ],
+)
+def test_measured_times_get_the_text_of_the_command(capsys, words, options):
+    flags = [f"--{name.replace('_', '-')}={value}" for name, value in options.items()]
+    assert main(["compare", *words.split(), *flags]) == 0
+    compared = pickle.loads(pickle.dumps(compare(*words.split(), **options)))
+    assert str(compared) == capsys.readouterr().out.partition("\n\nTo repeat")[0]
+    assert compared.rows() and json.dumps(compared.to_dict(), allow_nan=False)
+
+
+@pytest.mark.parametrize(
+    ("words", "names"),
+    [
+        ("uniform slots", "uniform slots"),
+        ("etcd slots", "etcd-3.5 slots"),
+        ("slots paper", "slots paper"),
+        ("paper consul slots", "paper consul"),
+        ("paper mine.py:late wide=low_ms+500*u", "mine.py:late wide"),
+    ],
+)
+def test_strategies_are_arguments(capsys, words, names):
+    assert main(["compare", *words.split(), "-n20", "-j1", "--metrics=mean", "--json"]) == 0
+    compared = compare(*words.split(), trials=20, jobs=1, metrics="mean")
+    assert compared.to_dict() == json.loads(capsys.readouterr().out)
+    assert [side.name for side in compared.sides] == names.split()
+    assert any(side.result.strategy for side in compared.sides)
+
+
+def test_no_preset_file_or_key_is_taken_for_a_strategy():
+    assert all(map(is_strategy, [*named(), "slot", "all", "uniform_ms/2"]))
+    Path("slots").write_text("")
+    others = ["slots", "etcd", "ectd-3.5", "a+b.txt", "fixed.toml", "nodes=3", "latency_ms=5"]
+    assert not any(map(is_strategy, [*preset.names(), *others]))
+
+
+def test_a_preset_repeats_the_experiment_of_a_measurement():
+    rows = tuple(map(Failover, [200.0, 300.0, float("inf")]))
+    real = Failovers("real", "x", Method(servers=3, fault="kill"), 10, failovers=rows)
+    (fit,) = compare("etcd", "paper", [real], trials=50).fits
+    assert [*fit.results] == ["paper", "etcd-3.5"]
+    assert fit.results["paper"].digest == run({"preset": "paper", "cluster.nodes": 3}, 50).digest
+    assert fit.fits[0][2].measured_without_leader == 1
+    with pytest.warns(Notice, match="has 7 servers, but 3 were measured"):
+        compare({"cluster.nodes": 7}, real, trials=50)
+
+
+def test_rows_name_their_benchmark_and_a_column_selects_a_group():
+    for path in map(Path, ("a.csv", "b.csv")):
+        path.write_text(path.read_text().replace("took", "failover_ms"))
+    rows = compare("a.csv", "b.csv", per="nodes").rows()
+    means = {x["benchmark"]: x["value"] for x in rows if x["metric"] == "election_ms.mean"}
+    assert means == {"nodes=3": 419, "nodes=5": 510}
+    (fit,) = compare("a.csv", "paper", per="nodes", column="nodes=5", trials=50).fits
+    assert (fit.path, fit.fits[0][2].measured) == ("a.csv (nodes=5)", 20)
+    with pytest.raises(InputError, match="has no group nodes=4, only nodes=3; nodes=5"):
+        compare("a.csv", "paper", per="nodes", column="nodes=4")
+    with pytest.raises(InputError, match="use per='nodes' to separate them"):
+        compare("a.csv")

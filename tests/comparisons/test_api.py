@@ -235,7 +235,7 @@ def mean_row(first, second, looks):
         ([PAPER, LATER], {"band": float("nan")}, r"^band: nan: must be"),
         ([PAPER, LATER], {"correction": "bonferroni"}, r"^correction: .*one of holm, bh, none"),
         ([PAPER, LATER], {"until": "bored"}, r"^until: bored: must be decided"),
-        ([PAPER, LATER], {"metrics": ["election.p99"]}, r"^metrics: .*did you mean election_ms"),
+        ([PAPER, LATER], {"metrics": ["electon.p99"]}, r"^metrics: .*did you mean election_ms"),
         (
             [PAPER, LATER],
             {"metrics": ["rate.availability"], "trials": 9},

@@ -38,6 +38,11 @@ def markdown_text(text: str) -> str:
     return _MARKUP.sub(r"\\\1", text.strip())
 
 
+def as_argument(path: str) -> str:
+    """Return a path in a form that cannot be mistaken for an option."""
+    return f"./{path}" if path.startswith("-") else path
+
+
 def without_login(text: str) -> str:
     """Remove the user names and passwords from URLs such as https://user:password@host."""
     return _LOGIN.sub("://", text)

@@ -8,6 +8,7 @@ import shlex
 import click
 
 from .._util.files import whole_file
+from .._util.printable import as_argument
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Lines
@@ -46,7 +47,7 @@ def command(path: str | None, check: bool, workflow: bool, measure: bool, force:
             os.makedirs(os.path.dirname(path), exist_ok=True)
     if os.path.exists(path) and not force:
         raise InputError("already exists; use --force to overwrite it", source=path)
-    quoted = shlex.quote(path)
+    quoted = shlex.quote(as_argument(path))
     lines = [f"{path} written. Edit it, then run:"]
     if workflow:
         text = checklist.workflow(folder)

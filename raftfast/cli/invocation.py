@@ -7,37 +7,32 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from .._util import prints
-from .._util.printable import without_login
+from .._util.printable import as_argument, without_login
 
 if TYPE_CHECKING:
     pass
 
 _WITHOUT_EFFECT = (
-    "trials", "seed", "jobs", "form", "samples", "plot", "report", "save", "output", "quiet",
+    "jobs", "form", "samples", "plot", "report", "x", "y", "facet", "save", "output", "quiet",
     "mode",
 )  # fmt: skip
-"""The parameters that `repeat` skips, because they do not affect the result or are always added."""
+"""The parameters that `repeat` skips, because they do not affect the result."""
 TYPED = "raftfast.typed"
 """The key in click's context that holds the arguments exactly as the user typed them."""
-
-
-def as_argument(path: str) -> str:
-    """Return a path in a form that cannot be mistaken for an option."""
-    return f"./{path}" if path.startswith("-") else path
 
 
 def repeat(trials: int | None = None, seed: int | None = None) -> list[str]:
     """Return a command line that reproduces the result of the current command.
 
-    `trials` and `seed` are the values that were used. They are added as options unless they are
-    None.
+    `trials` and `seed` are the values that were used. They replace the typed values.
     """
     ctx = click.get_current_context()
     words = ctx.command_path.split()
     typed, _, _ = ctx.command.make_parser(ctx).parse_args([*ctx.meta[TYPED]])
+    used = {"trials": trials, "seed": seed}
     for param in ctx.command.params:
         name = param.name or ""
-        if name in _WITHOUT_EFFECT or not is_given(name):
+        if name in _WITHOUT_EFFECT or not is_given(name) or used.get(name) is not None:
             continue
         value = typed[name]
         for text in [value] if isinstance(value, str | bool) else value:

@@ -8,13 +8,14 @@ from pathlib import Path
 import click
 
 from .._util.files import is_special, whole_file
+from .._util.printable import as_argument
 from .._util.wording import amount, counted, duration
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Item, Lines, Listing, Table
 from ..output.reports.words import shell
 from ..sweeps.export import FORMATS as EXPORT_FORMATS, export as write_rows
-from .invocation import as_argument, is_given
+from .invocation import is_given
 from .messages import advise
 from .option_types import OUTPUT, whole
 from .options import examples, format_option, where_option

@@ -11,11 +11,11 @@ import click
 
 from .._util.error_messages import suggestions
 from .._util.limits import INT64_MAX
+from .._util.printable import as_argument
 from .._util.wording import joined
 from ..errors import InputError
 from ..scenarios import builtin, preset
 from .invocation import (
-    as_argument,
     asked,
     divert_prints,
 )
@@ -109,7 +109,20 @@ def parse_axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) 
     from ..sweeps.specs.axes import parse_list, parse_range
 
     with of_preset(preset):
-        return [*map(parse_range, ranges), *map(parse_list, lists)]
+        return [
+            *map(parse_range, with_parameters(ranges)),
+            *map(parse_list, with_parameters(lists)),
+        ]
+
+
+def with_parameters(texts: Sequence[str]) -> list[str]:
+    """Expand each KEY=VALUE whose key is a parameter of a formula that --strategy gives."""
+    from ..scenarios.settings import as_parameter
+
+    given = click.get_current_context().params.get("strategy")
+    formulas = given if isinstance(given, tuple) else [given]
+    parts = (text.partition("=") for text in texts)
+    return [as_parameter(key, formulas) + sign + value for key, sign, value in parts]
 
 
 def is_preset_name(argument: str | None) -> bool:
@@ -139,6 +152,7 @@ def _with_values(ctx: click.Context, param: click.Parameter, texts: tuple[str, .
     if texts:
         from ..scenarios.layers import split_override
 
+        texts = (*with_parameters(texts),)
         for key, _ in map(split_override, texts):
             if values.get(key):
                 raise InputError("is already set by its own option", key=key, source="-p")
@@ -191,11 +205,12 @@ def strategy_option(help_text: str = "", **how: Any) -> Decorator:
     """Declare --strategy NAME, which is passed to the command as `strategy`."""
     kinds = (
         "a name from `raftfast strategies`, a formula such as 'low_ms + 20*server + k*u' with "
-        "-p timeouts.parameters.k=5, NAME=FORMULA, or FILE.py:Class."
+        "-p k=5, NAME=FORMULA, or FILE.py:Class."
     )
     text = f"The timeout strategy: {kinds} {help_text}".strip()
     return click.option(
-        "--strategy", metavar="NAME", shell_complete=complete_strategy, help=text, **how,
+        "--strategy", metavar="NAME", shell_complete=complete_strategy, is_eager=True, help=text,
+        **how,
     )  # fmt: skip
 
 

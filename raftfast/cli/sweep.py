@@ -17,6 +17,7 @@ import click
 
 from .._util import cores, prints
 from .._util.interrupts import Background
+from .._util.printable import as_argument
 from .._util.wording import counted, duration
 from ..errors import InputError
 from ..output import formats
@@ -339,8 +340,8 @@ def _check_out(out: str | None) -> None:
         raise InputError("must be the name of a file", key="--out")
     stem, suffix = os.path.splitext(out or "")
     if out and suffix.lower()[1:] in EXPORT_FORMATS:
-        command = shlex.join(["raftfast", "export", f"{stem}.db", "-o", out])
-        meant = f"did you mean -o {stem}.db, and then `{command}`?"
+        command = shlex.join(["raftfast", "export", as_argument(f"{stem}.db"), "-o", out])
+        meant = f"did you mean -o {shlex.quote(stem)}.db, and then `{command}`?"
         advise(f"{out} will be an SQLite database; {meant}")
 
 

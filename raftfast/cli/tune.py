@@ -9,12 +9,12 @@ from typing import Any
 import click
 
 from .._util.files import whole_file
-from .._util.printable import in_line
+from .._util.printable import as_argument, in_line
 from .._util.units import DAY_S, MONTH_DAYS
 from ..output import formats
 from ..scenarios.preset import SHORT_NAMES
 from ..tuning.places import PLACES
-from .invocation import as_argument, divert_prints, repeat
+from .invocation import divert_prints, repeat
 from .option_types import OUTPUT, rate, rate_or_zero, seconds
 from .options import (
     clients_option,

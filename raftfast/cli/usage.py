@@ -70,18 +70,18 @@ def _meant(error: click.NoSuchOption) -> str:
     known = [name for param in params for name in param.opts if isinstance(param, click.Option)]
     if error.option_name == "--by" and "--shard" in known:
         return f"; did you mean {_NAME} top RESULTS.db --by COLUMN, after the sweep?"
-    if "-p" in known and (keys := _keys_called(error.option_name)):
-        return f"; did you mean {' or '.join(f'-p {key}=VALUE' for key in keys)}?"
+    if "-p" in known and (key := _key_called(error.option_name)):
+        return f"; did you mean -p {key}=VALUE?"
     meant = hint(error.option_name, (name for name in known if name.startswith("--")))
     return meant and f"; {meant}"
 
 
-def _keys_called(option: str) -> list[str]:
-    """Return the scenario keys whose full name or last component matches an option's name."""
+def _key_called(option: str) -> str | None:
+    """Return the setting or the scenario key for which an option's name is short."""
     from ..scenarios.schema import KEYS
     from ..scenarios.settings import known
+    from ..scenarios.short_keys import key_among
 
     if (name := option.lstrip("-")) in known():
-        return [name]
-    name = "clients.lease" if name == "clients" else name.replace("-", "_")
-    return [key for key in KEYS if name in (key, key.rpartition(".")[2])]
+        return name
+    return key_among("lease" if name == "clients" else name.replace("-", "_"), KEYS)

@@ -52,8 +52,8 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
 
 
 def _remedy(wanted: Wanted, edit: str) -> str:
-    option = "" if wanted.is_latency else " or add --failed-if none"
-    return f"to count the row, {edit}{option}, and otherwise delete it"
+    option = 'rows = "all"' if wanted.is_latency else "--failed-if none"
+    return f"to count the row, {edit} or add {option}, and otherwise delete it"
 
 
 def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:

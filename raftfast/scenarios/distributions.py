@@ -24,7 +24,7 @@ _PAIRS = {
 _SINGLES = ("constant", "exponential")
 FILES = ("samples", "ping")
 """The kinds of distribution whose values are read from a file."""
-_FILE_OPTIONS = {"column": "samples", "unit": "samples", "host": "ping"}
+_FILE_OPTIONS = {"column": "samples", "unit": "samples", "rows": "samples", "host": "ping"}
 FILE_KEYS = (*FILES, *_FILE_OPTIONS)
 """The keys of a distribution whose string values are never converted to numbers."""
 _NAMES = (*_SINGLES, *_PAIRS, "mixture", *FILES)
@@ -189,7 +189,10 @@ def _of_samples(spec: Mapping[object, object], at: Origin, folder: PurePath) -> 
     if unit is not None and str(unit).lower() not in TIMES_MS:
         raise at.part("unit").mismatch(unit, '"ns", "us", "ms" or "s"')
     heading = None if column is None else str(column)
-    wanted = Wanted(LATENCIES, heading, TIMES_MS.get(str(unit).lower()))
+    if spec.get("rows", "all") != "all":
+        raise at.part("rows").mismatch(spec["rows"], '"all"')
+    rules = ("none",) if "rows" in spec else ()
+    wanted = Wanted(LATENCIES, heading, TIMES_MS.get(str(unit).lower()), failed_if=rules)
     values_ms = read_samples(spec["samples"], at.part("samples"), folder, wanted)
     return Distribution("samples", (), values_ms=values_ms)
 

@@ -47,6 +47,7 @@ _MISPLACED: Mapping[str, str] = {
 }
 """Advice for each key that belongs in some other kind of file, not in a scenario file."""
 
+_UNKNOWN = "unknown key; `raftfast presets default` shows the keys"
 _TOP_NAMES = (*filter(None, TABLES), SETTINGS, "preset")
 _POINT = re.compile(r"[+-]?\.[0-9]+(?:[eE][+-]?[0-9]+)?")
 _TOKEN = re.compile(r""" "(?:\\.|[^"\\])*" | '[^']*' | [^\s,\[\]{}="']+ """, re.VERBOSE)
@@ -142,7 +143,7 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
             kind = ("such as { factor = 1.5 }", ()) if key == PARAMETERS else ("a range", PARTS)
             for part, number in Origin(key, source).table(value, *kind).items():
                 yield f"{key}.{part}", in_numbers(f"{key}.{part}", plain(number))
-        elif key in KEYS:
+        elif key in KEYS or named_strategies.is_parameter(key):
             yield key, in_numbers(key, plain(value))
         elif not table and (whole := settings.whole_key(key)) != key:
             yield whole, settings.in_numbers(whole.partition(".")[2], plain(value))
@@ -245,13 +246,14 @@ def _unknown(table: str, name: str, value: object) -> str:
     siblings = {key.rpartition(".")[2]: key for key in KEYS if key.rpartition(".")[0] == table}
     others: dict[str, str] = {}
     if not table:
-        siblings |= {known: f"[{known}]" for known in tables} | {"preset": "preset"}
+        siblings["preset"] = "preset"
         others = {key.rpartition(".")[2]: key for key in KEYS}
         others |= {known: known for known in settings.known()}
+        others |= dict.fromkeys(("timeout", "election_timeout"), "timeouts.election_ms")
     known = others | siblings
     if near := suggestion(name, known):
         return f"unknown key; did you mean {known[near]}?"
-    problem = unknown_key(name, siblings, f"[{table}]" if table else "a scenario")
+    problem = unknown_key(name, siblings, f"[{table}]") if table else _UNKNOWN
     if not table and type(value) in (int, float) and name.isidentifier():
         problem += f"; a parameter of a strategy is written {PARAMETERS}.{name}"
     return problem

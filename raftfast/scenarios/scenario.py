@@ -202,6 +202,8 @@ class Scenario(Simulated):
             >>> Scenario.preset("paper").replace(nodes=7, latency=10).cluster.nodes
             7
         """
+        formulas = [keys.get("strategy"), keys.get("formula"), self.timeouts.formula]
+        keys = {settings.as_parameter(key, formulas): value for key, value in keys.items()}
         return self.layered(plain_data(keys), source=_REPLACED, folder=".")
 
     def overridden(self, overrides: Sequence[str]) -> Scenario:

@@ -26,8 +26,8 @@ from ..errors import InputError, UnknownKeyError
 from . import notation, preset
 from .given import SETTINGS, Given, Layer
 from .range_parts import PART_KEYS, RANGES
-from .schema import KEYS, STRATEGY, TABLES, checked
-from .short_keys import full_key
+from .schema import KEYS, PARAMETERS, STRATEGY, TABLES, checked
+from .short_keys import full_key, key_among
 from .value_types import rounded
 
 _DOT = f"{SETTINGS}."
@@ -182,6 +182,13 @@ def whole_key(key: str) -> str:
         return key
     name = key if key in known() else _own_names().get(key.lower(), key)
     return _DOT + name if name in known() else key
+
+
+def as_parameter(key: str, formulas: Iterable[object]) -> str:
+    """Expand a word of one of the formulas to timeouts.parameters.NAME, unless it is a key."""
+    is_used = any(key in re.findall(r"\w+", x) for x in formulas if isinstance(x, str))
+    is_free = is_used and key_among(key, (*KEYS, *_TABLES, *known())) is None
+    return f"{PARAMETERS}.{key}" if is_free else key
 
 
 def read(tables: object, source: str | None) -> dict[str, Setting]:

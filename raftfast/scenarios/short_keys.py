@@ -8,8 +8,9 @@ from functools import lru_cache
 
 from .._util.wording import joined
 from ..errors import InputError
+from .named_strategies import named
 from .range_parts import PART_KEYS
-from .schema import KEYS, TABLES
+from .schema import KEYS, PARAMETERS, TABLES
 
 _UNIT = re.compile(r"_ms\b")
 _SYNONYMS = {"servers": "nodes"}
@@ -46,4 +47,7 @@ def full_key(name: str) -> str:
             break
         if key := key_among(start, (*KEYS, *PART_KEYS)):
             return ".".join([key, *parts[length:]])
+    else:
+        parameters = {f"{PARAMETERS}.{x}" for one in named().values() for x in one.parameters}
+        return key_among(name, parameters) or name
     return name

@@ -23,17 +23,20 @@ FULL = {
     "over_2s": "election_ms.over_2s",
     "mean": "unavailable_ms.mean",
     "multi_term": "rate.multi_term",
+    "step": "timeouts.parameters.step",
+    "share": "timeouts.parameters.share",
     "low": "timeouts.election_ms.low",
 }
 FILES = {
     "one.toml": 'preset = "@etcd"\n@nodes = 3\n@latency.uniform = [1, 9]\n@election.low = 900',
     "many.toml": """
+        trials = 4
         base = { preset = "@etcd", @heartbeat = 200, under = "rolling-restart" }
         sweep = { @nodes = [3, 5] }
         zip = [{ @latency = [1, 2], preset = ["@etcd", "consul"] }]
         exclude = [{ @nodes = 3, preset = "@etcd" }]
         point = [{ @nodes = 7 }]
-        sample = { points = 2, keys = { @loss = { uniform = [0, 0.01] } } }
+        sample = { points = 2, keys = { @loss = { low = 0, high = 0.01 } } }
         adaptive = { metric = "@mean", max_trials = 8 }""",
     "check.toml": """
         thresholds = { @mean = "<= 1" }
@@ -67,12 +70,15 @@ def outputs(folder, commands, spell):
         "run one.toml --preset @etcd -p @pre_vote=false -n 50",
         "trace one.toml --trial 0 -p @candidate=[900,1000]",
         "presets @etcd",
+        "run -p @step=5 --strategy 'low_ms + step*server' -n 50",
+        "compare -L @share=0.1,0.3 -p strategy=slots -n 50",
+        "sweep -P @step=5..6 --strategy 'low_ms + step*server' -n 50 -o s.db; top s.db --per @step",
         "compare paper @etcd --reference @etcd --metrics @p99,@multi_term -n 50",
         "compare -L preset=paper,@etcd --reference @etcd -n 50",
-        "compare -L @nodes=3,5 --reference @nodes=5 -p @on=duration --metrics @mean -n9",
+        "compare -L @loss=.1,0 --reference @loss=0 --scenario rolling-restart --metrics @mean -n9",
         "compare a.csv b.csv --metrics @over_2s",
         "history a.csv b.csv --metrics @over_2s",
-        "check check.toml -n 20",
+        pytest.param("check check.toml -n 20", marks=SLOW),
         "check times.toml --measured b.csv",
         "sweep many.toml -n 4 -o s.db; top s.db --by @mean",
         f"{SWEEP}; top s.db --by @p99 --per @latency,@low --where '@nodes=3 and @over_2s<50%'",
@@ -132,6 +138,12 @@ def test_a_file_beats_the_short_name_of_a_preset(tmp_path, monkeypatch):
 def test_the_options_of_measure_work_in_simulations(text, value):
     done = raftfast("run", "--servers", "3", "--latency-ms", text, "-n9", "--json")
     assert api.run({"nodes": 3, "latency": value}, 9).digest in done.stdout
+
+
+def test_python_takes_the_parameters_of_strategies():
+    assert api.Scenario.of({"strategy": "slots", "share": 0.3}).parameters == {"share": 0.3}
+    own = api.Scenario.of(None).replace(strategy="low_ms + width*u", width=5)
+    assert own.replace(width=7).parameters == {"width": 7}
 
 
 def test_python_takes_short_names():

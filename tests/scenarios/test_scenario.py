@@ -271,8 +271,8 @@ BAD = [
     ("cluster", "5", "must be a table, [cluster], not a number"),
     ("network.nodes", "5", "did you mean cluster.nodes?"),
     ("clutser", "{ nodes = 5 }", "did you mean [cluster]?"),
-    ("timeout", "5", "did you mean [timeouts]?"),
-    ("qqq", "5", "a scenario has name, seed, trials, cluster"),
+    ("timeout", "5", "did you mean timeouts.election_ms?"),
+    ("qqq", "5", "`raftfast presets default` shows the keys"),
 ]  # fmt: skip
 
 

@@ -6,18 +6,16 @@ import math
 import os
 import sys
 import textwrap
-from collections.abc import Iterable
 from itertools import count, pairwise
 from shutil import get_terminal_size
 
 import click
 
 from ..._util.printable import in_line
-from ..._util.wording import decimals, joined, shorten
+from ..._util.wording import decimals, joined
 from ..reports.document import (
     Aside,
     Chart,
-    CodeText,
     Heading,
     Item,
     Lines,
@@ -26,11 +24,12 @@ from ..reports.document import (
     Table,
     Topic,
 )
+from ..reports.table_width import PROSE_MIN, columns_of, fit
 from ..reports.words import WIDTH
 
-_WIDTH_MIN, _NAME_MIN = 40, 12
+_WIDTH_MIN = 40
 _NAMED_MAX = 4
-_PROSE_MIN, _PROSE_MAX = 15, 120
+_PROSE_MAX = 120
 
 
 def text(report: Report) -> str:
@@ -72,15 +71,10 @@ def _styled(line: str, kind: type[str]) -> str:
 
 def _table(table: Table, width: int) -> list[str]:
     """Return the lines of a table, with shorter names and fewer columns if it is too wide."""
-    heads = [
-        ("", *head.split(".", 1))[-2:] if isinstance(head, CodeText) else ("", head)
-        for head in table.header
-    ]
-    top = [row for row in zip(*heads, strict=True) if any(row)]
-    columns = [[*map(in_line, x)] for x in zip(*top, *table.rows, strict=True)]
+    columns, header_lines = columns_of(table)
     if not columns:
         return []
-    dropped = _fit(table, columns, width)
+    dropped = fit(table, columns, width)
     kept = [k for k in range(len(columns)) if k not in dropped]
     rows = [[*row] for row in zip(*(columns[k] for k in kept), strict=True)]
     if table.is_prose:
@@ -88,7 +82,7 @@ def _table(table: Table, width: int) -> list[str]:
         rows = [
             [*(cell if i == 0 else "" for cell in row[:-1]), f" {line}"]
             for row in rows
-            for i, line in enumerate(textwrap.wrap(row[-1], max(_PROSE_MIN, left)) or [""])
+            for i, line in enumerate(textwrap.wrap(row[-1], max(PROSE_MIN, left)) or [""])
         ]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     words = {*range(next(k for k in count() if k not in table.left))}
@@ -98,7 +92,9 @@ def _table(table: Table, width: int) -> list[str]:
         cells = zip(kept, row, widths, strict=True)
         line = (" " * table.gap).join(f"{x:{'<' if k in words else '>'}{n}}" for k, x, n in cells)
         # An indented row belongs to the one above.
-        lines.append(_styled(line.rstrip(), Aside if i < len(top) or row[0][:2] == "  " else str))
+        lines.append(
+            _styled(line.rstrip(), Aside if i < header_lines or row[0][:2] == "  " else str)
+        )
     if names := [x for k in sorted(dropped) if table.header and (x := table.header[k].strip())]:
         some = (
             joined([f'"{x}"' if " " in x else x for x in names])
@@ -107,45 +103,6 @@ def _table(table: Table, width: int) -> list[str]:
         )
         lines += _lines(Aside(f"To see {some}, add --format md."), width)
     return lines
-
-
-def _fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
-    """Shorten the columns of text in place, and return the columns that must be dropped."""
-    last = len(columns) - 1
-    dropped: list[int] = []
-
-    def excess() -> int:
-        sizes = [max(map(len, x)) for k, x in enumerate(columns) if k not in dropped]
-        if table.is_prose:
-            sizes[-1] = min(sizes[-1], _PROSE_MIN) + 1
-        return sum(sizes) + table.gap * (len(sizes) - 1) - width
-
-    def shorten_texts(least: int) -> None:
-        texts = {k % len(columns) for k in table.left} - ({last} if table.is_prose else set())
-        for k in sorted(texts - {*dropped}, reverse=True):
-            longest = max(map(len, columns[k]))
-            for most in range(max(least, longest - excess()), longest):
-                # Names that differ must still differ.
-                if len({*(short := [shorten(x, most) for x in columns[k]])}) == len({*columns[k]}):
-                    columns[k] = short
-                    break
-
-    shorten_texts(width // 3)
-
-    def drop(candidates: Iterable[int]) -> None:
-        for k in candidates:
-            if excess() > 0 and k not in dropped:
-                dropped.append(k)
-
-    drop(table.spare)
-    # Very short names are worth their price only if they save all the other columns.
-    whole = [*columns]
-    shorten_texts(_NAME_MIN)
-    if excess() > 0:
-        columns[:] = whole
-        drop(range(last - 1 if table.is_prose else last, 1, -1))
-    shorten_texts(_NAME_MIN)
-    return dropped
 
 
 def _bars(chart: Chart) -> list[str]:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import between, counted, decimals, joined, plural, typed
 from ...comparisons.metrics import is_rate
+from ...scenarios.range_parts import PART_KEYS
 from ...statistics.columns import TIMES
 from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow
@@ -20,6 +21,7 @@ from ...sweeps.export import as_text
 from . import importance
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .metrics import listed, value as metric_value
+from .table_width import visible_cells
 from .words import describe
 
 if TYPE_CHECKING:
@@ -114,15 +116,15 @@ def _common(spec: Spec) -> list[str]:
     return [fact for fact in first if fact and all(fact in other for other in others)]
 
 
-def _notes(ranking: BestPoints) -> list[str]:
-    """Return notes on the marks in the table, and on the points that it leaves out."""
+def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
+    """Return notes on the marks in the visible cells, and on the points that are left out."""
     notes: list[str] = _few_trials(ranking)
     if empty := [values_of(group) for group in ranking.groups if not group.rows]:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
         notes.append(Strong(f"No point qualifies with {'; '.join(empty[:_EMPTY_SHOWN])}{more}."))
-    if any(_unsure_rows(ranking)):
+    if any(_unsure_rows(ranking)) and any(_UNSURE in cell for cell in cells):
         notes.append(_UNSURE_NOTE)
-    if _has_rivals(ranking):
+    if _RIVALS in cells:
         notes.append(
             f'"{_RIVALS}" is the number of other points that may be as good as the best, because '
             "their intervals overlap. Use -n to see them, or add trials to tell them apart."
@@ -193,7 +195,9 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     if _has_rivals(ranking):
         columns.append((_RIVALS, [f"{x.rivals:,}" for x in ranking.groups if x.rows]))
     others = [] if ranking.ends else [ranking.by]
-    others += [*filter(None, [ranking.frontier]), *ranking.more]
+    others += filter(None, [ranking.frontier])
+    shown = {*others, *ranking.keys, *(name for name, _ in columns)}
+    others += (x for x in dict.fromkeys([*ranking.filtered, *ranking.more]) if x not in shown)
     return columns + [(CodeText(name), [text(row[name], name) for row in rows]) for name in others]
 
 
@@ -389,7 +393,8 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
             "or --where."
         )
     header = [*map(CodeText, (*ranking.per, *keys)), "points", last]
-    table = Table(header, rows, (), spare=[len(header) - 2])
+    vital = [*range(len(ranking.per)), len(header) - 1]
+    table = Table(header, rows, (), spare=[len(header) - 2], vital=vital)
     return [[Strong(regions_sentence(ranking))], [table], [*_few_trials(ranking), note]]
 
 
@@ -413,7 +418,7 @@ def sections(
     if common:
         title.append(f"all with {', '.join(f'{key} = {text(first[key])}' for key in common)}")
     columns = [(name, texts) for name, texts in _columns(ranking) if name not in common]
-    needed = len(columns) - (0 if ranking.needed else len(ranking.more))
+    needed = len(columns) - (0 if ranking.needed else len({*ranking.more} - {*ranking.filtered}))
     widths = [max(map(len, (*name.split(".", 1), *texts))) + _GAP for name, texts in columns]
     fitting = sum(end - _GAP <= width for end in accumulate(widths))
     shown = columns[: fitting if fitting >= needed else needed + _FEW]
@@ -430,10 +435,13 @@ def sections(
         words = [i for i, name in enumerate(names) if isinstance(first.get(name), str)]
         spare = [i for i, x in enumerate(names) if x in (_RIVALS, _INTERVAL)][::-1]
         spare += [i for i, x in enumerate(names) if x in ranking.settings][::-1]
-        table = Table(names, [*zip(*cells, strict=True)], words, _GAP, spare=spare)
+        asked = {ranking.by, ranking.frontier, *ranking.per, *ranking.filtered}
+        asked |= {PART_KEYS[key][0] for key in ranking.filtered if key in PART_KEYS}
+        kept = [i for i, x in enumerate(names) if x in asked]
+        table = Table(names, [*zip(*cells, strict=True)], words, _GAP, spare=spare, vital=kept)
     else:
         head, *rows = ((name, *texts) for name, texts in shown)
         table = Table(["", *(f"point {x}" for x in head[1:])], rows)
     left_out = ", ".join(name for name, _ in columns[len(shown) :])
     note = [f"These columns are not shown: {left_out}. {advice}"] if advice and left_out else []
-    return [title, [table], note, _notes(ranking)]
+    return [title, [table], note, _notes(ranking, visible_cells(table, width))]

@@ -54,6 +54,9 @@ class CheckReport(Report):
             saved, source = self._saved(self.saved), self.report.checklist.source
             words = ["raftfast", "check", *([] if source == "raftfast.toml" else [source])]
             words += ["--measured", "after.csv"] if self.report.measured else []
+            words = [*self.command] or words
+            if "--against" in words:
+                del words[words.index("--against") : words.index("--against") + 2]
             command = Lines(shell([*words, "--against", self.saved]))
             sections.append([f"{saved}. To check against it:", command] if width else [f"{saved}."])
         return Document(sections, [self._title()])

@@ -85,7 +85,7 @@ class ComparisonReport(Report):
             # A scenario that is spared its fault looks best, so this must come before the verdict.
             text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
             sections.insert(0, [Strong(f"{text} what that fault costs.")])
-        sections += [self._left_out(width), [Topic("Notes"), *self._notes()], self.repeat()]
+        sections += [self._left_out(width), [Topic("Notes"), *self._notes(width)], self.repeat()]
         return Document(sections, [*self.about, self._pairing()])
 
     def json(self) -> object:
@@ -277,8 +277,8 @@ class ComparisonReport(Report):
             "with --samples"
         )
 
-    def _notes(self) -> list[str]:
-        """Return notes on how to read the tables, and on how to settle undecided verdicts."""
+    def _legend(self) -> list[str]:
+        """Explain the verdicts and the p-values."""
         compared = self.compared
         tests = compared.tests
         band = f"{100 * compared.band:g} %"
@@ -294,7 +294,15 @@ class ComparisonReport(Report):
             method = _CORRECTIONS[compared.correction]
             parts.append(f"The p-values are corrected for {tests:,} tests ({method}).")
             if len(self.groups) > 1:
-                parts.append("Those of the averages are corrected separately.")
+                parts.append("The p-values of the averages are corrected separately.")
+        return parts
+
+    def _notes(self, width: int | None) -> list[str]:
+        """Return notes on how to read the tables, and on how to settle undecided verdicts."""
+        compared = self.compared
+        shown = [row for pair in compared.pairs for row in compared.shown_rows(pair)]
+        has_details = compared.by is not None or not (width and self._left_out(width))
+        parts = self._legend() if has_details else []
         if any(is_rate(row.metric) for row in shown):
             parts.append("Rates are in per cent.")
         every = {row.metric for pair in compared.pairs for row in pair.rows}

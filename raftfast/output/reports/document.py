@@ -46,6 +46,7 @@ class Table(NamedTuple):
         gap: The number of spaces between columns on a terminal.
         is_prose: Whether the last column holds sentences, which may be wrapped.
         spare: The columns that a narrow terminal drops first. The others follow from the right.
+        vital: The columns that are never dropped, even if the table is then too wide.
     """
 
     header: Sequence[str]
@@ -54,6 +55,7 @@ class Table(NamedTuple):
     gap: int = 2
     is_prose: bool = False
     spare: Sequence[int] = ()
+    vital: Collection[int] = ()
 
 
 class Chart(NamedTuple):

@@ -13,6 +13,7 @@ from ...comparisons.verdicts import direction, percent
 from ...statistics.differences import Difference
 from ...statistics.metric import RATE, Metric
 from .document import Aside, CodeText, Item, Strong, Table
+from .table_width import visible_cells
 
 BEST, MAYBE = "*", "~"
 
@@ -264,11 +265,10 @@ class SideTable:
         header = ["", *map(CodeText, heads)]
         spare = [i for i, x in enumerate(self.metrics, 1) if x.startswith("unavailable_ms.p")]
         spare += (i for i, x in enumerate(self.metrics, 1) if Metric.of(x).statistic == "p99.9")
-        items: list[Item] = [Table(header, [rows[i] for i in self.order], spare=spare)]
-        if BEST in self.marked:
-            maybe = f", {MAYBE} may be as good" if MAYBE in self.marked else ""
-            items.append(Aside(f"{BEST} best{maybe}"))
-        return items
+        table = Table(header, [rows[i] for i in self.order], spare=spare, vital=[1])
+        marks = self.marked & {cell[:1] for cell in visible_cells(table, width)}
+        maybe = f", {MAYBE} may be as good" if MAYBE in marks else ""
+        return [table, Aside(f"{BEST} best{maybe}")] if BEST in marks else [table]
 
 
 def _superlatives(metrics: Sequence[str]) -> str:

@@ -29,7 +29,7 @@ from ...statistics.histograms.on_request import Estimate
 from ...statistics.metric import Metric
 from ...statistics.summary import rate
 from .document import Aside, Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
-from .words import WIDTH, describe
+from .words import WIDTH, assumptions, describe
 
 _BARS, _SERVERS_MAX = 10, 9
 _BEYOND_MIN = 10
@@ -89,7 +89,7 @@ class RunReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         result, scenario = self.result, self.result.scenario
-        about, began = self._facts(), time.perf_counter()
+        about, began = [*self._facts(), assumptions(scenario)], time.perf_counter()
         leases, histogram = self._leases(), self._histogram()
         elapsed_s = self.summary["elapsed_s"] + time.perf_counter() - began
         effort = (
@@ -110,7 +110,7 @@ class RunReport(Report):
             histogram,
             [*self._long_run(), effort, *self.repeat()],
         ]
-        return Document(sections, about if width else [", ".join(about)])
+        return Document(sections, about if width else [", ".join(about[:-1]), about[-1]])
 
     def json(self) -> object:
         partly = {} if self.wanted is None else {"interrupted": True, "trials_wanted": self.wanted}

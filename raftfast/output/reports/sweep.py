@@ -11,6 +11,7 @@ from functools import cached_property
 from itertools import chain
 from typing import TYPE_CHECKING
 
+from ..._util.printable import as_argument
 from ..._util.wording import amount
 from ...errors import InputError
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points, spread
@@ -137,7 +138,7 @@ class SweepReport(BestPointsReport):
         keys = [key for effect in self.importance.effects for key in effect.keys]
         # Points can be compared only if they differ in a single key.
         alone = (key for key in keys or self.result.keys_swept if key not in together)
-        path = shlex.quote(self.path)
+        path = shlex.quote(as_argument(self.path))
         lines = [f"raftfast top {path}"]
         if self._environments:
             lines.insert(0, f"raftfast top {path} --per {','.join(self._environments.per)}")

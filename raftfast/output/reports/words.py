@@ -6,11 +6,12 @@ import shlex
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ..._util.wording import duration, joined, plural
+from ..._util.wording import counted, duration, joined, plural
 from ...scenarios.caveats import begins_too_late
 
 if TYPE_CHECKING:
     from ...runs.obstacles import Obstacle
+    from ...scenarios.distributions import Distribution
     from ...scenarios.scenario import Scenario
 
 WIDTH = 80
@@ -69,6 +70,29 @@ def describe(scenario: Scenario) -> list[str]:
     if scenario.timeouts.scale not in (None, 1):
         facts.append(f"timeouts multiplied by {scenario.timeouts.scale:g}")
     return facts
+
+
+def assumptions(scenario: Scenario) -> str:
+    """Describe the latency and the heartbeat, which most users leave at their defaults."""
+    network = scenario.network
+    latency = "from a matrix" if network.latency_ms is None else _times(network.latency_ms)
+    if any(link.latency_ms for link in network.link):
+        latency += " (some links have their own)"
+    every = "at first every" if scenario.timeouts.detector == "dynatune" else "every"
+    return f"one-way latency {latency}, heartbeat {every} {scenario.timeouts.heartbeat_ms:g} ms"
+
+
+def _times(times: Distribution) -> str:
+    numbers = [*map(parameter, times.parameters)]
+    if times.kind in ("constant", "uniform"):
+        text = f"{' to '.join(numbers)} ms"
+    elif times.kind == "samples":
+        text = f"{min(times.values_ms):g} to {max(times.values_ms):g} ms as measured"
+    elif times.kind == "mixture":
+        text = f"from a mixture of {counted(len(numbers), 'distribution')}"
+    else:
+        text = f"{times.kind}({', '.join(numbers)}) ms"
+    return f"{text} plus {times.plus_ms:g} ms" if times.plus_ms else text
 
 
 def parameter(value: float | tuple[float, ...]) -> str:

@@ -107,6 +107,8 @@ class BestPoints:
     has_limits: bool = False
     regions: Sequence[str] = ()
     trials_needed: int = 0
+    filtered: Sequence[str] = ()
+    """The columns that the conditions name."""
 
     @property
     def binned(self) -> list[str]:
@@ -172,7 +174,7 @@ def best_points(
     ranges = dict.fromkeys(PART_KEYS[key][0] for key in swept if key in PART_KEYS)
     shown = ("point", by, frontier, *swept, *ranges)
     others = [x for x in dict.fromkeys(map(result.column, names)) if x not in shown]
-    every = filter(None, (by, *result.interval_of(by), frontier, *per, *ranges, *others))
+    every = filter(None, (by, *result.interval_of(by), frontier, *per, *ranges, *others, *compared))
     derived = [name for name in every if name not in result.columns]
     on_keys = [x for x in result.conditions(where) if x.column in (*swept, *DERIVED)]
     has_limits = len(on_keys) < len(compared)
@@ -219,7 +221,7 @@ def best_points(
         by, largest, where, per, frontier, groups, left_out, keys,
         [key for key in ranges if key not in swept], result.interval_of(by), others,
         needed=more is not None, has_limits=has_limits,
-        trials_needed=_trials_needed(result, where),
+        trials_needed=_trials_needed(result, where), filtered=compared,
         regions=regions if any(group.region for group in groups) else (),
         edges={} if frontier else _edges(result, groups, [x for x in keys if x in timeouts]),
     )  # fmt: skip

@@ -1,0 +1,68 @@
+"""Decides which columns of a table fit into a terminal."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+
+from ..._util.printable import in_line
+from ..._util.wording import shorten
+from .document import CodeText, Table
+
+PROSE_MIN, _NAME_MIN = 15, 12
+
+
+def visible_cells(table: Table, width: float | None) -> list[str]:
+    """Return the headings and cells that fit, so that a legend can explain only those."""
+    columns, _ = columns_of(table)
+    dropped = fit(table, columns, int(width)) if width and width < math.inf else []
+    return [cell for k, column in enumerate(columns) if k not in dropped for cell in column]
+
+
+def columns_of(table: Table) -> tuple[list[list[str]], int]:
+    """Return the columns with their headings, and the number of lines that the headings take."""
+    heads = [
+        ("", *head.split(".", 1))[-2:] if isinstance(head, CodeText) else ("", head)
+        for head in table.header
+    ]
+    top = [row for row in zip(*heads, strict=True) if any(row)]
+    return [[*map(in_line, x)] for x in zip(*top, *table.rows, strict=True)], len(top)
+
+
+def fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
+    """Shorten the columns of text in place, and return the columns that must be dropped."""
+    last = len(columns) - 1
+    dropped: list[int] = []
+
+    def excess() -> int:
+        sizes = [max(map(len, x)) for k, x in enumerate(columns) if k not in dropped]
+        if table.is_prose:
+            sizes[-1] = min(sizes[-1], PROSE_MIN) + 1
+        return sum(sizes) + table.gap * (len(sizes) - 1) - width
+
+    def shorten_texts(least: int) -> None:
+        texts = {k % len(columns) for k in table.left} - ({last} if table.is_prose else set())
+        for k in sorted(texts - {*dropped}, reverse=True):
+            longest = max(map(len, columns[k]))
+            for most in range(max(least, longest - excess()), longest):
+                # Names that differ must still differ.
+                if len({*(short := [shorten(x, most) for x in columns[k]])}) == len({*columns[k]}):
+                    columns[k] = short
+                    break
+
+    shorten_texts(width // 3)
+
+    def drop(candidates: Iterable[int]) -> None:
+        for k in candidates:
+            if excess() > 0 and k not in (*dropped, *table.vital):
+                dropped.append(k)
+
+    drop(table.spare)
+    # Very short names are worth their price only if they save all the other columns.
+    whole = [*columns]
+    shorten_texts(_NAME_MIN)
+    if excess() > 0:
+        columns[:] = whole
+        drop(range(last - 1 if table.is_prose else last, 1, -1))
+    shorten_texts(_NAME_MIN)
+    return dropped

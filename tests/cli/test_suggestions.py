@@ -1,0 +1,86 @@
+"""The commands that a message suggests work when they are pasted."""
+
+import re
+import shlex
+
+import pytest
+
+from tests.support.checks import shorten_turns
+from tests.support.command import raftfast
+
+NAME = "-it's $a (b)"
+FILES = {
+    ".toml": 'preset = "etcd"',
+    ".check": '[[scenario]]\nname = "a"',
+    ".csv": "took;idle\n" + "\n".join(f"{n};{3 * n}" for n in range(200, 260)),
+    ".log": "election_ms\n" + "\n".join(map(str, range(200, 260))),
+}
+OWN = "--servers 3 --latency-ms 1..3 -p 'election=[900, 1000]' -n 50"
+FORMULA = "--strategy 'mine=low_ms + step*server' -p step=7"
+SWEEP = "sweep -L latency=1,9 -L nodes=3,5 -n 50 -o @.db"
+
+
+def slow(command):
+    return pytest.param(command, marks=pytest.mark.slow)
+
+
+@pytest.fixture
+def follow(tmp_path, monkeypatch, rough_rates):
+    """Return a function that runs commands, and then all that the last command suggests."""
+    shorten_turns(monkeypatch)
+    for suffix, text in FILES.items():
+        (tmp_path / f"{NAME}{suffix}").write_text(text)
+
+    def run(commands):
+        for command in commands.split("; "):
+            done = raftfast(*(x.replace("@", NAME) for x in shlex.split(command)), cwd=tmp_path)
+        text = (done.stdout + done.stderr).replace("\\\n", "")
+        lines = re.findall(r"^ +raftfast (.*)", text, re.MULTILINE)
+        assert lines, text
+        return done, [raftfast(*shlex.split(line), cwd=tmp_path) for line in lines]
+
+    return run
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [
+        f"run {OWN} {FORMULA} -- @.toml",
+        f"compare {OWN} -- @.toml consul",
+        f"compare {OWN} {FORMULA} -L loss=0,1%",
+        slow(f"compare etcd {OWN} --measured @.csv --column took"),
+        f"{SWEEP}; run --point 2 -p heartbeat=20 -- @.db",
+        f"{SWEEP}; compare --by nodes --where 'latency<5' -- @.db",
+        slow(f"{SWEEP}; top --plot @.svg --x nodes --format md -- @.db"),
+        slow(f"rank {OWN} {FORMULA} --fixed-parameters --no-verify -- @.toml"),
+    ],
+)
+def test_a_repeated_command_gives_the_same_result(follow, commands):
+    first, (*_, again) = follow(commands)
+    assert again.returncode == 0, again.stderr
+    before, after = (re.sub(r"trials in .*/s|\./|\s|\\", "", x.stdout) for x in (first, again))
+    assert before == after or "--format" in commands
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [
+        SWEEP,
+        f"{SWEEP} --shard 1/2; top -- @.db",
+        "check --save @.json --strategy slots -n 50 -s 9 -- @.check",
+        "check --save @.json --measured @.csv --column took --unit us",
+        "check --save a.json --measured @.log; check --against a.json --save b --measured @.log",
+        slow("init -- @.new"),
+        slow("init --check -- @.new"),
+        slow("tune etcd --servers 3 --stalls 1/day --stall-ms 1s..2s --save @.saved"),
+    ],
+)
+def test_the_next_steps_succeed(follow, commands):
+    for done in follow(commands)[1]:
+        assert done.returncode == 0, done.stderr
+
+
+def test_a_violation_can_be_replayed(follow):
+    _, (*_, traced) = follow("run --servers 4 --latency-ms 80 -p quorum=2 -n 200")
+    assert traced.args[0] == "trace"
+    assert "violat" in traced.stdout + traced.stderr

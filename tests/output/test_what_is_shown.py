@@ -1,0 +1,50 @@
+"""An output names its assumptions, keeps the vital columns, and explains only what it shows."""
+
+import pytest
+
+import raftfast
+from raftfast.output.reports.best_points import sections
+from raftfast.output.reports.document import Table
+from raftfast.output.reports.table_width import visible_cells
+from raftfast.sweeps.analysis.best_points import best_points
+
+
+@pytest.mark.parametrize(
+    ("latency", "text"),
+    [
+        (7, "7 ms"),
+        ({"uniform": [1, 5], "plus": 2}, "1 to 5 ms plus 2 ms"),
+        ({"lognormal": [2, 0.5]}, "lognormal(2, 0.5) ms"),
+    ],
+)
+def test_a_run_names_its_latency_and_heartbeat(latency, text):
+    result = raftfast.run({"latency": latency, "heartbeat": 30}, 20)
+    assert f"one-way latency {text}, heartbeat every 30 ms" in str(result)
+
+
+@pytest.mark.parametrize("more", [None, ["messages"]])
+def test_no_width_hides_a_column_that_sorts_or_filters(more):
+    axes = {"latency": [*range(1, 13)], "nodes": [3, 5], "heartbeat": [20, 50], "timer": ["keep"]}
+    where = ["over_2s<50%", "multi_term<99%"]
+    with raftfast.sweep({"trials": 200, "sweep": axes}) as points:
+        best = best_points(points, "p50", more=more, where=where, per=["latency"])
+    for width in range(30, 140, 5):
+        items = [item for section in sections(best, width) for item in section]
+        cells = visible_cells(next(x for x in items if isinstance(x, Table)), width)
+        assert {"latency_ms", "p50", "over_2s", "multi_term"} <= {*cells}
+        assert ("as good" in cells) == any(str(x).startswith('"as good"') for x in items)
+
+
+def test_p_values_are_explained_only_beside_their_table():
+    sides = [{"name": f"{n} servers", "nodes": n} for n in range(3, 12)]
+    assert "p-values" in str(raftfast.compare(*sides[:2], trials=50))
+    assert "p-values" not in str(raftfast.compare(*sides, trials=50))
+
+
+def test_a_doubtful_row_of_latencies_can_be_counted(tmp_path):
+    path = tmp_path / "latencies.txt"
+    path.write_text("1.25\n2.5\n3.75\n4.5\n5.25\n6.5\n23.75\n")
+    with pytest.raises(raftfast.InputError, match='add rows = "all"'):
+        raftfast.run({"latency": {"samples": path}})
+    result = raftfast.run({"latency": {"samples": path, "rows": "all"}}, 20)
+    assert "1.25 to 23.75 ms as measured" in str(result)

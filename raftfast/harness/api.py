@@ -143,7 +143,7 @@ def measure(  # type: ignore[misc]
         os.makedirs(logs, exist_ok=True)
 
     variants: list[Failovers] = []
-    session = Session([*named.values()], clusters)
+    session = Session(named, clusters)
 
     def so_far() -> tuple[Failovers, ...]:
         each = (sorted(itertools.chain(*rows), key=lambda x: x.at_s) for rows in session.rows)

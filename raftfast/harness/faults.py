@@ -17,6 +17,8 @@ _FULL_SETTLINGS, _SETTLINGS_MAX = 8, 20
 """If this many leaders in a row do not last for `settle_s`, the wait is shortened, or given up."""
 _PATIENCE_FAILOVERS, _PATIENCE_HOLDS = 3, 12
 """The wait for a line that may never come is the longer of this many failovers and holds."""
+_WATCHED_HOLDS = 4
+"""The next fault spares a new leader for this many holds, so that short waits hide no flapping."""
 
 
 class Injector:
@@ -75,6 +77,8 @@ class Injector:
             cluster.close()
             return
         cluster.sleep(began_s + self.method.for_ms / 1000 - time.monotonic())
+        watched_s = _WATCHED_HOLDS * self.history.hold_s - self.system.settle_s[0]
+        cluster.sleep(cluster.elected_s + watched_s - time.monotonic())
         self.history.joined.discard(old)
         self._watch_return(self._repair(old) - began_s)
         self._await_agreement()

@@ -14,6 +14,8 @@ AT_ONCE_S = 0.02
 """Two real elections do not end this close together."""
 _OVERTAKEN_S = 0.1
 """A follower's line can arrive this long before the line of its leader."""
+_VACANCY_FAILOVERS = 3
+"""Within this many of the longest failover, the followers replace a leader that has given up."""
 
 
 class HistoryEntry(NamedTuple):
@@ -89,6 +91,7 @@ class ClusterHistory:
         self._unconfirmed: HistoryEntry | None = None
         """A repeated `leads` that counts as an election once all followers react to it."""
         self._reports_changes = False
+        self._longest_failover_s = self._longest_calm_s = 0.0
         self._echoes: list[int] = []
         """How often each leader of a calm cluster had matched `follows`, as etcd's leader does."""
 
@@ -110,6 +113,7 @@ class ClusterHistory:
                 episode.repaired_s = entry.at_s
             case "calm" if self.leader:
                 self._echoes.append(len(self.leader.follows_s))
+                self._longest_calm_s = max(self._longest_calm_s, entry.at_s - self.leader.at_s)
             case "fault" | "force":
                 self.episodes.append(Episode(entry, self.leader))
             case "boot":
@@ -169,16 +173,19 @@ class ClusterHistory:
             # Lines that are printed together with `leads` do not report a loss of leadership.
             later_s = [at_s for at_s in own.follows_s if at_s > own.at_s + AT_ONCE_S]
             has_gap = bool(later_s) and later_s[0] < entry.at_s - AT_ONCE_S
-            may_be_new = has_gap and entry.at_s - own.at_s > self.hold_s
+            age_s = entry.at_s - own.at_s
+            # A periodic line would also have appeared in a longer time of calm.
+            is_irregular = age_s < self._longest_calm_s
+            may_be_new = age_s > self.hold_s and (has_gap or is_irregular or own.is_hit)
             self._unconfirmed = entry if may_be_new and not self._repeats_leads else None
             self._repeats_both |= bool(later_s)
         self._repeats_leads = True
 
     def _confirm(self) -> None:
         if entry := self._unconfirmed:
-            followings = self.episodes[-1].followings
+            followings, victim = self.episodes[-1].followings, self.episodes[-1].act.server
             reacted = {x.server for x in followings if abs(x.at_s - entry.at_s) < _OVERTAKEN_S}
-            if reacted and reacted >= self.joined - {entry.server}:
+            if reacted and reacted >= self.joined - {entry.server, victim}:
                 self._repeats_leads = self._repeats_both = False
                 self._elect(entry)
 
@@ -192,7 +199,10 @@ class ClusterHistory:
                 return
         self.leader = self.claims[entry.server] = claim
         self.joined.add(entry.server)
-        self.episodes[-1].claims.append(claim)
+        episode = self.episodes[-1]
+        if episode.act.kind in ("fault", "force") and not episode.claims:
+            self._longest_failover_s = max(self._longest_failover_s, claim.at_s - episode.act.at_s)
+        episode.claims.append(claim)
 
     def _is_election(self, entry: HistoryEntry, own: Claim) -> bool:
         """Return whether a server that matches `leads` again has won another election."""
@@ -205,10 +215,14 @@ class ClusterHistory:
             if self._repeats_both and self.leader:
                 follows_s = [x for x in follows_s if self.leader.at_s < x < entry.at_s - AT_ONCE_S]
             return bool(follows_s) and (self.is_probed or own is not self.leader)
-        if own.is_hit or own is not self.leader:
+        is_victim = own.is_hit and self.episodes[-1].act.server in (0, own.server)
+        if is_victim or own is not self.leader:
             return True
         # Only a calm cluster shows what a healthy leader prints.
-        return bool(self._echoes) and self.given_up_s(own) < entry.at_s - AT_ONCE_S
+        given_up_s = self.given_up_s(own) if self._echoes else math.inf
+        vacancy_max_s = _VACANCY_FAILOVERS * self._longest_failover_s or math.inf
+        is_void, vacancy_s = given_up_s - own.at_s <= self.hold_s, entry.at_s - given_up_s
+        return vacancy_s > AT_ONCE_S and (is_void or vacancy_s < vacancy_max_s)
 
     def _rivals(self) -> tuple[Claim, ...]:
         """Return an earlier claim that should have been given up by now, and the latest claim."""

@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import re
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
 from .._util.interrupts import POLL_S, Background
 from ..comparisons.failovers import Failover
+from ..errors import RunError
 from ..readers.method import Method
-from .cluster import RealCluster
+from .cluster import RealCluster, ServerError
 from .faults import Injector
 from .processes import ProcessGroups, StoppedError
 from .server import environment_of, last_lines
 from .system import System
+
+
+class WorseVariantError(RunError):
+    """The error for a variant whose servers broke down in a row that the first variant finished."""
 
 
 class Session:
@@ -25,14 +30,14 @@ class Session:
         rows: For each system, the rows of each of its clusters.
     """
 
-    def __init__(self, systems: Sequence[System], clusters: int) -> None:
+    def __init__(self, systems: Mapping[str, System], clusters: int) -> None:
         self.rows: list[list[list[Failover]]] = [[[] for _ in range(clusters)] for _ in systems]
-        self._systems, self._clusters = systems, clusters
+        self._names, self._systems, self._clusters = [*systems], [*systems.values()], clusters
         self._changed = threading.Condition()
         self._threads: list[Background[None]] = []
         self._size = 0
         # Waiting for each other would hide the effect of a different `settle_s`.
-        self._is_in_step = len({system.settle_s for system in systems}) == 1
+        self._is_in_step = len({system.settle_s for system in self._systems}) == 1
 
     def __enter__(self) -> Session:
         self._processes = ProcessGroups()
@@ -82,6 +87,10 @@ class Session:
                             record(variant, row)
                             self.rows[variant][index].append(row)
                             self._changed.notify_all()
+            except ServerError as error:
+                if variant and cluster.faults:
+                    raise self._worse(variant, index, error) from None
+                raise
             finally:
                 cluster.close()
 
@@ -107,6 +116,16 @@ class Session:
                 progress(done, total)
             if done == total:
                 return
+
+    def _worse(self, variant: int, index: int, cause: ServerError) -> WorseVariantError:
+        """Wait for the same row of the first variant, whose own error would take precedence."""
+        done = len(self.rows[variant][index])
+        with self._changed:
+            while len(self.rows[0][index]) <= done and not self._processes.is_closed:
+                self._changed.wait(POLL_S)
+        error = WorseVariantError(f"{self._names[variant]} broke down: {cause}")
+        error.__notes__ = getattr(cause, "__notes__", [])
+        return error
 
     def _await_turn(self, variant: int, index: int) -> None:
         """Wait until a cluster may begin its next row.

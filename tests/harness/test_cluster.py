@@ -142,6 +142,14 @@ def test_a_row_waits_for_a_leader_that_lasts_and_for_its_followers(script):
     assert (row.election_ms, row.failover_ms, row.followed_ms) == (300, 3000, 5000)
 
 
+def test_a_short_wait_does_not_hide_a_leader_that_soon_gives_up(script):
+    script.instead["SIGKILL 1"] = [
+        (2, "leads", 0.1), (3, "follows", 0.1), (2, "follows", 1), (3, "leads", 1.1)
+    ]  # fmt: skip
+    trial = script.prepare(settle_s=[0, 0.1])
+    assert (trial().unplanned, trial().old_leader) == (1, 3)
+
+
 def test_a_server_that_does_not_join_is_restarted_and_counted(script):
     trial = script.prepare()
     trial()

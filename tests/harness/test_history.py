@@ -44,6 +44,14 @@ def played(script, is_probed=False):
         (REPEATS, "900 follows 1, 1000 leads 1", {"unplanned": 1}),
         (TERMS, "310 follows 2, 900 leads 2 6, 950 leads 3 5", {"terms": 2}),
         (TERMS, "900 leads 2 7", {"terms": 2, "unplanned": 1}),
+        # The followers' reaction confirms a repeated line, unless the line may be periodic.
+        (KILL, "900 leads 2, 901 follows 3", {"unplanned": 1, "followed_ms": 901}),
+        (KILL, "2400 leads 2, 2401 follows 3", {"followed_ms": 2401}),
+        # The followers would have reacted to a vacancy of several failovers.
+        (KILL, "3000 follows 2, 6000 leads 2, 9000 follows 2, 9500 leads 2", {}),
+        (KILL, "310 follows 3, 3000 follows 2, 6000 leads 2, 6001 follows 3",
+         {"followed_ms": 310, "unplanned": 1}),
+        (KILL, "310 follows 2, 3000 leads 2", {"failover_ms": 3000}),
         # A silent former leader is a rival only if the silence is suspicious.
         (KILL, "900 leads 3", {"unplanned": 1}),
         (KILL, "400 leads 3",
@@ -66,7 +74,7 @@ def test_a_row_tells_what_happened_after_the_first_claim(start, rest, expected):
 @pytest.mark.parametrize("followers_repeat", [False, True])
 @pytest.mark.parametrize(
     ("period_ms", "lag_ms"), [(100, 1), (100, 50), (600, 1), (600, 300), (600, 599), (2500, 1),
-                              (2500, 2499)],
+                              (2500, 2499), (5000, 2500)],
 )  # fmt: skip
 def test_a_leader_that_keeps_matching_both_patterns_does_not_flap(
     period_ms, lag_ms, followers_repeat
@@ -100,6 +108,13 @@ def test_two_leaders_of_one_term_violate_safety_unless_the_cluster_is_new():
 def test_a_probe_finds_a_leader_that_is_elected_again_after_an_outage(answer, time_ms):
     history = played(f"{BOOT}, 0 fault, 900 {answer} 1, 4000 repair, 4700 leads 1", is_probed=True)
     assert judge(history, Method(servers=3, fault="outage")).election_ms == time_ms
+
+
+@pytest.mark.parametrize("reaction", ["", ", 3001 follows 3"])
+def test_a_repeated_line_alone_is_no_election_while_a_follower_is_away(reaction):
+    history = played(f"{BOOT}, 0 calm, 0 fault 2, 3000 leads 1{reaction}, 9000 repair 2")
+    row = judge(history, Method(servers=3, fault="kill", who="follower", stall_ms=(9000, 9000)))
+    assert row.leader_changed == bool(reaction)
 
 
 def test_a_leader_that_steps_down_for_good_has_not_survived_a_cut():

@@ -88,6 +88,17 @@ def test_a_failure_names_the_key_and_shows_the_log(tmp_path, keys, habit, said):
     assert re.search(said, done.stderr), done.stderr
 
 
+@pytest.mark.parametrize(
+    ("habits", "options", "code"),
+    [("plain,crashes", ["--check"], 3), ("plain,crashes", [], 1), ("plain,exits", ["--check"], 1),
+     ("crashes,crashes", ["--check"], 1)],
+)  # fmt: skip
+def test_a_breakdown_of_only_a_later_variant_fails_the_gate(tmp_path, habits, options, code):
+    done = command("measure", str(write_system(tmp_path)), "-L", f"habit={habits}", *options)
+    assert done.returncode == code
+    assert ("habit=crashes broke down" in done.stderr) == (habits == "plain,crashes")
+
+
 def test_a_failover_without_a_leader_is_a_row_and_the_cluster_starts_anew(tmp_path, monkeypatch):
     wait = RealCluster.wait  # Shorten only the wait that is meant to fail.
     monkeypatch.setattr(

@@ -17,11 +17,10 @@ class Queue:
     combines the delivery's sequence number with the term of the message (sequence * TERM_LIMIT +
     term).
 
-    Up to WINDOW deliveries are kept in an unsorted array, called the window. `pop` scans the window
-    without branching on the times, because a mispredicted branch costs more than the scan. When a
-    push would exceed WINDOW, all deliveries move to a binary heap, which is then used until it is
-    empty. The heap holds `capacity` deliveries. A push to a full heap is ignored and sets
-    `overflowed`.
+    The earliest deliveries, up to WINDOW, are kept in an unsorted array, called the window. `pop`
+    scans the window without branching on the times, because a mispredicted branch costs more than
+    the scan. All deliveries from `heap_next_at` on are kept in a binary heap, which holds
+    `capacity` deliveries. A push to a full heap is ignored and sets `overflowed`.
     """
 
     def __init__(self, capacity: int) -> None:
@@ -39,6 +38,7 @@ class Queue:
     def clear(self) -> None:
         """Remove all deliveries, in constant time."""
         self.next_at = NEVER
+        self.heap_next_at = NEVER
         self.window_size = 0
         self.size = 0
         self.sequence = 0
@@ -47,15 +47,14 @@ class Queue:
     @inline
     def push(self, at: int, packet: int, term: int) -> None:
         """Add a delivery at the time `at` (ns)."""
-        tag = self.sequence + term
-        self.sequence += TERM_LIMIT
         i = self.window_size
-        if self.size > 0 or i == WINDOW:
-            self.push_to_heap(at, packet, tag)
+        if unlikely(at >= self.heap_next_at or i == WINDOW):
+            self.schedule(at, packet, term)
             return
         self.window_at[i] = at
         self.window_packet[i] = packet
-        self.window_tag[i] = tag
+        self.window_tag[i] = self.sequence + term
+        self.sequence += TERM_LIMIT
         self.window_size = i + 1
         first = self.first
         earliest = self.next_at
@@ -63,15 +62,20 @@ class Queue:
         self.next_at = at if at < earliest else earliest
 
     def schedule(self, at: int, packet: int, term: int) -> None:
-        """Add a delivery. Unlike `push`, this method is not inlined, so use it for rare events."""
-        self.push(at, packet, term)
+        """Add a delivery to the heap. Use this for distant events, which would slow every scan."""
+        if at < self.heap_next_at:
+            self.empty_window()
+        self.push_heap(at, packet, self.sequence + term)
+        self.sequence += TERM_LIMIT
+        self.heap_next_at = self.heap_at[0]
+        self.next_at = min(self.next_at, self.heap_next_at)
 
     def pop(self) -> int:
         """Remove the next delivery and return its packet. The queue must not be empty.
 
         The `term` attribute holds this delivery's term until the next call to `pop`.
         """
-        if self.size > 0:
+        if self.window_size == 0:
             return self.pop_heap()
         i = self.first
         last = self.window_size - 1
@@ -88,7 +92,7 @@ class Queue:
     def find_in_window(self) -> None:
         """Find the earliest delivery in the window."""
         first = 0
-        earliest = NEVER
+        earliest = self.heap_next_at
         for i in range(self.window_size):
             at = self.window_at[i]
             if unlikely(at == earliest) and self.window_tag[i] < self.window_tag[first]:
@@ -104,14 +108,7 @@ class Queue:
         If `server` is NONE, this method removes the faults that are flagged in `cancelled`. Unless
         `link` is also NONE, it removes only the faults on that link (see `link_of`).
         """
-        kept = 0
-        for i in range(self.window_size):
-            if not self.is_removed(self.window_packet[i], server, cancelled, link):
-                self.window_at[kept] = self.window_at[i]
-                self.window_packet[kept] = self.window_packet[i]
-                self.window_tag[kept] = self.window_tag[i]
-                kept += 1
-        self.window_size = kept
+        self.empty_window()
         size = self.size
         self.size = 0
         for i in range(size):
@@ -119,23 +116,18 @@ class Queue:
                 self.push_heap(self.heap_at[i], self.heap_packet[i], self.heap_tag[i])
         self.find_next()
 
+    @inline
     def find_next(self) -> None:
-        """Find the next delivery after the queue has changed."""
-        if self.size > 0:
-            self.next_at = self.heap_at[0]
-            return
-        self.find_in_window()
+        """Find the next delivery after the heap has changed. The window must be empty."""
+        self.heap_next_at = self.heap_at[0] if self.size > 0 else NEVER
+        self.next_at = self.heap_next_at
 
     def deliver_waiting(self, link: int, at: int) -> None:
         """Deliver all messages awaiting retransmission on a link at time `at`.
 
         `link` identifies the sender and the receiver, as returned by `link_of`.
         """
-        for i in range(self.window_size):
-            packet = self.window_packet[i]
-            if packet & TO_SEND and packet & DUPLICATE and link_of(packet) == link:
-                self.window_at[i] = at
-                self.window_packet[i] = packet - TO_SEND - DUPLICATE
+        self.empty_window()
         size = self.size
         self.size = 0
         for i in range(size):
@@ -165,10 +157,10 @@ class Queue:
 
     def packet_at(self, i: int) -> int:
         """Return one of the `window_size + size` packets, which are in no particular order."""
-        return self.heap_packet[i] if self.size > 0 else self.window_packet[i]
+        return self.heap_packet[i] if i < self.size else self.window_packet[i - self.size]
 
     def time_at(self, i: int) -> int:
-        return self.heap_at[i] if self.size > 0 else self.window_at[i]
+        return self.heap_at[i] if i < self.size else self.window_at[i - self.size]
 
     def is_message(self, packet: int) -> int:
         """Return whether a packet is something other than a fault or a client write."""
@@ -186,13 +178,11 @@ class Queue:
                 return 1
         return 0
 
-    def push_to_heap(self, at: int, packet: int, tag: int) -> None:
-        """Move all deliveries from the window to the heap, and add one more."""
+    def empty_window(self) -> None:
+        """Move all deliveries from the window to the heap."""
         for i in range(self.window_size):
             self.push_heap(self.window_at[i], self.window_packet[i], self.window_tag[i])
         self.window_size = 0
-        self.push_heap(at, packet, tag)
-        self.next_at = self.heap_at[0]
 
     def push_heap(self, at: int, packet: int, tag: int) -> None:
         """Insert a delivery into the binary heap. If the heap is full, set `overflowed` instead."""
@@ -238,5 +228,5 @@ class Queue:
         self.heap_at[i] = at
         self.heap_packet[i] = self.heap_packet[last]
         self.heap_tag[i] = tag
-        self.next_at = self.heap_at[0] if last > 0 else NEVER
+        self.find_next()
         return packet

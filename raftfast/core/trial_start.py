@@ -65,8 +65,8 @@ class TrialStart:
         self.ranks_change = int(self.ranked and self.logs_change)
 
     @inline
-    def start(self, is_fresh: int) -> None:
-        """Begin a trial. `is_fresh` is 1 if the servers are still in their initial state."""
+    def start(self) -> None:
+        """Begin a trial."""
         self.raft.forget_entries()
         if self.distinct_logs:
             self.shuffle_logs()
@@ -78,15 +78,12 @@ class TrialStart:
         if self.crash or self.steady:
             self.start_with_leader()
         else:
-            self.start_cold(is_fresh)
+            self.start_cold()
 
-    def start_cold(self, is_fresh: int) -> None:
+    def start_cold(self) -> None:
         """Start all servers as followers that have not voted, and start their timers at t = 0."""
-        # If the last trial's result was computed without simulating events, the servers are still
-        # in their initial state.
-        if not is_fresh:
-            for i in range(self.nodes):
-                self.enter(i, self.first_terms[i], NONE, NONE, 0)
+        for i in range(self.nodes):
+            self.enter(i, self.first_terms[i], NONE, NONE, 0)
         if self.ranked:
             self.rank_logs(NONE)
         self.first_timers.start_all()

@@ -62,7 +62,6 @@ KEYS = {
     "writes.interval": "scenario.writes_per_s",
     "stop_on": "stop.on",
     "limit_ns": "stop.limit_ms",
-    "lease.deadline_ns": "clients.lease",
 }
 """For each field of `EngineConfig` that can turn a shortcut off, the keys that determine it."""
 

@@ -29,7 +29,8 @@ def check_order(engine: str, steps, capacity: int = 4096) -> None:
         if action == "push":
             for i in range(more):
                 at = (number * 7 + i * 11) % 31
-                queue.push(at, 1000 + pushed, pushed % constants.TERM_LIMIT)
+                add = queue.schedule if (number + i) % 23 == 0 else queue.push
+                add(at, 1000 + pushed, pushed % constants.TERM_LIMIT)
                 heapq.heappush(expected, (at, pushed, 1000 + pushed, pushed % constants.TERM_LIMIT))
                 pushed += 1
         else:

@@ -200,3 +200,11 @@ def test_detectors_with_random_heartbeats(engine: str, count: int) -> None:
     # 1.5 times the smallest gap that more than 99 % of the gaps do not exceed.
     quantile = next(gap for gap in sorted(last) if (last <= gap).mean() > 0.99)
     assert silences[2] == int(quantile) * 3 // 2
+
+
+def test_a_fast_clock_elects_nobody_before_the_crash():
+    # Heartbeats wait for the tick at 15 ms, and a timeout of 4 ticks can be over after 13.5 ms.
+    keys = ["timeouts.election_ms=[20, 40]", "timeouts.heartbeat_ms=13", "timeouts.tick_ms=5"]
+    keys += ["node.drift_ppm=1e5", "network.latency_ms=0", "protocol.catch_up_ms=150"]
+    scenario = Scenario.preset("default", [*keys, "scenario.kind=leader-crash"])
+    assert raftfast.run(scenario, 300).samples["election_ms"].min() == 0

@@ -123,13 +123,13 @@ def test_a_reconfigured_worker_runs_as_a_new_one(engine, change):
     assert np.array_equal(after, Worker(second, engine).run(2, 5, 20)[0])
 
 
-def test_a_reconfigured_worker_settles_campaigns_only_without_loss():
-    configs = [engine_config(Scenario.from_dict({"network": {"loss": x}})) for x in (0.1, 0, 0.1)]
+def test_a_reconfigured_worker_uses_lanes_only_without_duplicates():
+    configs = [engine_config(Scenario.from_dict({"network.duplicate": x})) for x in (0.1, 0, 0.1)]
     worker = Worker(configs[0], "python")
     # With the same server fields, only the network is reconfigured.
     for config, settles in zip(configs, (0, 1, 0), strict=True):
         worker.reconfigure(replace(configs[0], probabilities=config.probabilities))
-        assert worker.ensemble.settles_campaigns == settles
+        assert (worker.lanes is not None) == settles
 
 
 def test_workers_do_not_change_the_result(engine, monkeypatch):

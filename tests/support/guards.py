@@ -68,22 +68,11 @@ _OTHERS = {
         "self.is_clean(rounds)": "1",
         "self.is_clean(rounds - 1)": "1",
     },
-    "undisturbed.configure": {"restarts > 0": "1"},
     "network.is_reliable": {
         "duplicate == 0.0": "1",
         "self.is_blocked(pair)": "0",
         "self.connections.failing_since[pair] != NEVER": "0",
     },
-    "network.delivers_all": {
-        "self.lossy": "0",
-        "self.link_loss[pair] > 0.0": "0",
-        "self.link_duplicate[pair] > 0.0": "0",
-        "self.ordered": "0",
-        "self.idle_timeout_ns": "0",
-    },
-    "ensemble.enable_undisturbed": {"self.timeouts.free_running": "0", "self.backoff.enabled": "0"},
-    "ensemble.run_trial": {"self.trace_buffer.enabled": "0"},
-    "ensemble.apply_effects": {"self.trace_buffer.enabled": "0"},
     "lane_election.pass_lost_pre_votes": {
         "rounds >= LANE_PRE_CAMPAIGNS": "0",
     },
@@ -150,9 +139,7 @@ def _guards_of_events(node: ast.AST) -> Iterator[tuple[ast.expr, str]]:
             ast.Return(ast.BoolOp(ast.And(), operands))
             | ast.Assign(value=ast.Call(ast.Name("int"), [ast.BoolOp(ast.And(), operands)]))
         ):
-            # A method with one of these names is the work that the other operands guard.
-            work = ("self.decide(", "self.win(", "self.lose_pre_vote(")
-            yield from ((x, "1") for x in operands if not ast.unparse(x).startswith(work))
+            yield from ((operand, "1") for operand in operands)
         case ast.Assign([ast.Name("misses")], ast.Call(ast.Name("min"), [_, limit])):
             yield limit, "MISSES_MAX"
         case ast.Assign([ast.Name("obstacles")], ast.Dict(values=values)):
@@ -164,7 +151,7 @@ def guards() -> dict[str, Guard]:
     """All guards, by name."""
     found = [Guard(f"{x}: {field}", x) for x in TABLES for field in getattr(lane_config, x)]
     searched = [*sorted(CORE.glob("shortcuts/*.py")), CORE / "world/past_heartbeats.py"]
-    for path in (*searched, CORE / "world/network.py", CORE / "ensemble.py"):
+    for path in (*searched, CORE / "world/network.py"):
         module = ".".join(path.relative_to(CORE.parents[1]).with_suffix("").parts)
         search = _guards_of_lanes if path.stem.startswith(("lane", "round")) else _guards_of_events
         classes = [x for x in ast.parse(path.read_text("utf-8")).body if type(x) is ast.ClassDef]

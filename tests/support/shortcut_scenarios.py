@@ -57,7 +57,6 @@ def _unsupported(rng: random.Random, nodes: int) -> dict:
         "cluster.witnesses": [server],
         "cluster.learners": [server],
         "cluster.quorum": choice([1, max(1, nodes // 2)]),
-        "clients.lease": "kubernetes",
         "network.duplicate": 0.2,
         "network.link": [{"from": 0, "to": 1, "duplicate": 0.3}],
         "network.ordered": True,
@@ -149,6 +148,7 @@ def election(rng: random.Random) -> dict:
         "timeouts.first_ms": (0.05, [10, 20]),
         "stop.limit_ms": (1, choice([170, 300, 1200, *[5000, 20_000] * 6])),
         "stop.on": (1, "leader"),
+        "clients.lease": (0.2, choice(["kubernetes", "patroni", "pd", "cockroachdb"])),
     }
     if rng.random() < 0.25:
         # All times are multiples of the tick, so that every kind of event coincides with others.

@@ -78,6 +78,7 @@ class Availability:
         if (self.find_leader() != NONE) != self.available:
             self.update(now)
 
+    @inline
     def set_misses(self, server: int, misses: int, now: int) -> None:
         supported = self.misses[server] <= self.misses_max
         self.misses[server] = misses
@@ -147,8 +148,10 @@ class Availability:
         """Return the highest-term leader that can commit entries, or NONE."""
         leader = NONE
         for i in range(self.raft.nodes):
+            if self.raft.role[i] != ROLE_LEADER:
+                continue
             is_newer = leader == NONE or self.raft.term[i] > self.raft.term[leader]
-            if self.raft.role[i] == ROLE_LEADER and is_newer and self.can_commit(i):
+            if is_newer and self.can_commit(i):
                 leader = i
         return leader
 
@@ -162,6 +165,8 @@ class Availability:
             return 0
         count = 1
         for i in range(self.raft.nodes):
+            if count == self.raft.quorum:
+                break
             if self.raft.term[i] <= self.raft.term[leader] and self.misses[i] <= self.misses_max:
                 count += self.reaches_voter(leader, i)
         return count >= self.raft.quorum and not self.queue.is_leader_pending(leader)

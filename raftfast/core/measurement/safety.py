@@ -140,11 +140,6 @@ class Safety:
         ):
             self.report(UNSAFE_ROLE)
 
-    def set_votes(self, candidate: int, term: int, votes: int) -> None:
-        """Set how many servers have voted for `candidate` in `term`, including itself."""
-        self.vote_term[candidate] = term
-        self.vote_count[candidate] = votes
-
     def check_vote(self, server: int, term: int, voted_for: int) -> None:
         """Report a second vote in one term by a server that has forgotten its first vote.
 

@@ -96,9 +96,7 @@ class RaftServers:
             log &= TRANSFER_FLAG - 1
         is_free = self.voted_for[server] == NONE or self.voted_for[server] == sender
         is_up_to_date = log >= self.log[server]
-        # A vote from an earlier term does not bind. The term is still higher only if undisturbed.py
-        # asks in advance; a voter that keeps its term has refused above, or refuses for the log.
-        return is_up_to_date and (is_free or term > self.term[server])
+        return is_free and is_up_to_date
 
     def record_vote(self, server: int, candidate: int) -> None:
         self.timer_events |= ON_VOTE_GRANTED

@@ -79,7 +79,7 @@ class LeaseHolder:
         if self.former != NONE:
             self.back_at = min(self.back_at, at)
         elif self.until > at:
-            self.elected_at = at  # undisturbed.py does not report the leader that ends the trial.
+            self.elected_at = at
         self.until = min(self.until, at)
         if self.is_pending:
             self.count_outage()

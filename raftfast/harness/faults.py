@@ -81,6 +81,7 @@ class Injector:
         cluster.sleep(cluster.elected_s + watched_s - time.monotonic())
         self.history.joined.discard(old)
         self._watch_return(self._repair(old) - began_s)
+        self._has_change(0.0)  # An election that has already begun belongs to this row.
         self._await_agreement()
 
     def _disturb(self, length_s: float) -> None:

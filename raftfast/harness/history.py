@@ -139,6 +139,8 @@ class ClusterHistory:
     def lasting(self, claims: list[Claim]) -> Claim:
         """Return the first of some consecutive claims that is not void."""
         for claim, successor in pairwise(claims):
+            if any(claim in episode.rivals for episode in self.episodes):
+                return claim  # A rival has not given up.
             if min(self.given_up_s(claim), successor.at_s) - claim.at_s > self.hold_s:
                 return claim
         return claims[-1]

@@ -55,7 +55,7 @@ def played(script, is_probed=False):
         # A silent former leader is a rival only if the silence is suspicious.
         (KILL, "900 leads 3", {"unplanned": 1}),
         (KILL, "400 leads 3",
-         {"failover_ms": 400, "rivals": ("server 2: 300 leads 2", "server 3: 400 leads 3")}),
+         {"unplanned": 1, "rivals": ("server 2: 300 leads 2", "server 3: 400 leads 3")}),
         (KILL, "310 follows 3, 800 start 1, 900 leads 1",
          {"followed_ms": 310, "unplanned": 1,
           "rivals": ("server 2: 300 leads 2", "server 1: 900 leads 1")}),

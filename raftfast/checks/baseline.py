@@ -277,7 +277,15 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
                 raise NoBaselineYetError(f"{source}: {error.problem}") from None
             except InputError as error:
                 raise BaselineError(f"{source}: no such baseline; {error.problem}") from None
-            return cls.parse(content, source)
+            try:
+                return cls.parse(content, source)
+            except InputError:
+                if read_times is None:
+                    raise
+                with git.temporary_copy(source, content) as copy:
+                    if _OWN_KEY.search(beginning(copy)):
+                        raise
+                    return cls.of(read_times(copy), source)
         if not os.path.exists(path):
             problem = f"{source}: no such baseline; save one with --save {shlex.quote(source)}"
             raise BaselineError(problem)

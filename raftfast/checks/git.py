@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import os
 import subprocess
+import tempfile
 import warnings
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
 from typing import NamedTuple
 
 from ..errors import InputError, Notice
@@ -117,6 +120,19 @@ def content(name: str, most_mib: int) -> bytes:
     if size > most_mib * 2**20:
         raise InputError(f"is over {most_mib} MiB", source=name)
     return _git(".", "cat-file", "blob", name, source=name)
+
+
+@contextmanager
+def temporary_copy(name: str, data: bytes) -> Iterator[str]:
+    """Yield the path of a file with the content of REVISION:PATH. Errors show `name` instead."""
+    with tempfile.TemporaryDirectory(prefix="from-git-") as folder:
+        path = Path(folder, Path(name.rpartition(":")[2]).name)
+        path.write_bytes(data)
+        try:
+            yield str(path)
+        except InputError as error:
+            problem = error.problem.replace(str(path), name)
+            raise InputError(problem, key=error.key, source=error.source) from None
 
 
 def is_shallow(folder: str) -> bool:

@@ -15,6 +15,8 @@ from .option_types import OUTPUT, lengths_ms, quantity, whole
 from .options import band_option, examples, format_option, progress_option, quiet_option
 from .output import picture_options, show
 
+_BREACHED = 3
+
 
 def _duration_ms(text: str) -> float:
     if (length_ms := quantity(text, TIMES_MS, bare=None)) and length_ms > 0:
@@ -159,6 +161,7 @@ def command(
     from ..checks.thresholds import table_of
     from ..comparisons.api import compare
     from ..harness.api import MeasurementInterrupted, measure
+    from ..harness.session import WorseVariantError
     from ..output.reports.elections import VariantsReport
     from ..output.reports.failovers import FailoversReport
     from .progress import reporting
@@ -177,6 +180,10 @@ def command(
             measured = measure(*systems, trials=failovers, progress=progress, **options)
         except MeasurementInterrupted as interrupt:
             measured, is_partial = interrupt.measured, True
+        except WorseVariantError as error:
+            if is_gate:
+                error.exit_code = _BREACHED
+            raise
     variants = measured if isinstance(measured, tuple) else (measured,)
     if len(variants) == 1:
         show(FailoversReport(variants[0], is_partial))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -108,6 +109,20 @@ def test_a_check_notices_another_experiment(fact):
     assert raftfast.check(measured=variant("old", method=fact), against="old.csv")
     with pytest.raises(raftfast.BaselineError, match=f"differs in {min(fact)}"):
         raftfast.check(measured=variant("new"), against="old.csv")
+
+
+def test_a_file_of_times_in_git_serves_as_a_baseline(tmp_path):
+    raftfast.check(measured=variant("times"), save="cut.json")
+    (tmp_path / "cut.json").write_text((tmp_path / "cut.json").read_text()[:200])
+    (tmp_path / "empty.csv").touch()
+    for line in "init", "add .", "-c user.name=a -c user.email=a@example.org commit -m times":
+        subprocess.run(["git", *line.split()], check=True, capture_output=True)
+    assert raftfast.check(measured="times.csv", against="HEAD:times.csv")
+    variant("times", unplanned=1)
+    assert said("check", "--measured", "times.csv", "--against", "HEAD:times.csv")[0] == 3
+    for name, words in ("cut.json", "damaged"), ("empty.csv", "is empty"):
+        with pytest.raises(raftfast.InputError, match=f"HEAD:{name}: .*{words}"):
+            raftfast.check(measured="times.csv", against=f"HEAD:{name}")
 
 
 def test_the_output_of_a_benchmark_tool_serves_as_a_baseline_but_a_damaged_one_does_not(tmp_path):

@@ -131,6 +131,14 @@ class History:
             self._log(member, at_s + after_s, message)
         self._counts[member, "leader_changes_seen"].append(at_s)
 
+    def campaign(self, at_s: float, member: int, for_s: float) -> None:
+        """Let a member lose its leader, and ask for pre-votes in vain."""
+        id_, term = IDS[member], f"at term {self.term}"
+        self._log(member, at_s, f"raft.node: {id_} lost leader {IDS[self.leader]} {term}")
+        for after_s in np.linspace(0, for_s, 2 + int(for_s / 10)):
+            self._log(member, at_s + after_s, f"{id_} became pre-candidate {term}")
+        self._counts[member, "leaderless"] += [at_s, at_s + for_s + 1]
+
     def rejoin(self, at_s: float, member: int) -> None:
         """Let a follower without pre-vote campaign alone, and then depose the leader."""
         for after_s in range(3):
@@ -168,6 +176,8 @@ class History:
         leads = leaders[np.searchsorted(changes_s, at_s) - 1] == member
         yield "etcd_server_id", {"server_id": IDS[member]}, np.ones_like(at_s)
         yield "etcd_server_is_leader", {}, leads
+        turns = np.searchsorted(self._counts[member, "leaderless"], at_s)
+        yield "etcd_server_has_leader", {}, turns % 2 == 0
         yield "process_start_time_seconds", {}, START_S + since_s
         yield "go_memstats_last_gc_time_seconds", {}, START_S + at_s
         for name in ("heartbeat_send_failures", "leader_changes_seen"):

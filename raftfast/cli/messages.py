@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from .._util.printable import in_line, without_commands
-from ..readers.reading import readings
+from ..readers.reading import in_brief, readings
 from .invocation import (
     asked,
 )
@@ -40,7 +40,9 @@ def advise_readings() -> None:
     """
     if context := click.get_current_context(silent=True):
         read = readings()
-        advise_once(map(str, read[context.meta.get(_READINGS_TOLD, 0) :]))
+        new = read[context.meta.get(_READINGS_TOLD, 0) :]
+        # A cluster has many files, in which no column or unit must be guessed.
+        advise_once(in_brief(new) if context.command.name == "tune" else map(str, new))
         context.meta[_READINGS_TOLD] = len(read)
 
 

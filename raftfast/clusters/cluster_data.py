@@ -104,6 +104,18 @@ class Election:
         return self.cause in ("rejoin", "quorum", "connection", "unknown")
 
 
+@dataclass(frozen=True)
+class Outage:
+    """A period without a leader, in Unix time. Its two ends are equal if they are unknown."""
+
+    start_s: float
+    end_s: float
+    members: tuple[str, ...]
+    """The members without a leader. It is empty if the whole cluster had no leader."""
+    is_ongoing: bool
+    """Whether the outage lasted until the end of the data."""
+
+
 def needless(elections: Sequence[Election]) -> tuple[int, int]:
     """Return how many needless elections a known stall explains, and how many are unexplained."""
     explained = sum(election.cause == "stall" for election in elections)
@@ -204,6 +216,8 @@ class ClusterData:
         timeouts_ms: The election timeout of each member, by its label, if the members differ.
         expired_leases: The number of times that PD's leader stepped down as its lease had expired.
         slowest_trips_ms: The highest 99th percentile of the round trips between two members.
+        outages: The periods without a leader that were much longer than an election.
+        lost_leases: The number of times that a Kubernetes controller logged the loss of its lease.
     """
 
     members: tuple[Member, ...]
@@ -236,11 +250,18 @@ class ClusterData:
     timeouts_ms: Mapping[str, float] = field(default_factory=dict, hash=False)
     expired_leases: int = 0
     slowest_trips_ms: float = 0.0
+    outages: tuple[Outage, ...] = ()
+    lost_leases: int = 0
 
     @property
     def interval_ms(self) -> float:
         """The heartbeat interval in ms, or the system's default if the interval is unknown."""
         return self.heartbeat_ms or self.default_heartbeat_ms
+
+    @property
+    def lacks_leader(self) -> bool:
+        """Whether the cluster, or one of its members, has no leader at the end of the data."""
+        return any(outage.is_ongoing for outage in self.outages)
 
     @property
     def needless(self) -> tuple[int, int]:

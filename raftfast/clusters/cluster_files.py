@@ -92,8 +92,7 @@ class Files:
     disks: list[Histogram] = field(default_factory=list)
     logs: list[EtcdLog] = field(default_factory=list)
     pages: list[Page] = field(default_factory=list)
-    pings_ms: list[float] = field(default_factory=list)
-    """The median round-trip time in ms to each host in each ping output."""
+    links: list[pings.PingedHost] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     _clusters: list[tuple[str, set[str]]] = field(default_factory=list)
     """The name and member ids of each file that lists all the members of its cluster."""
@@ -111,11 +110,12 @@ class Files:
         """Return the facts, with the preset `system` instead of the one that was detected."""
         system, present = system or self.system, present or {}
         disk = max(self.disks, key=lambda disk: disk.quantile_ms(0.99), default=None)
+        pings_ms = [2 * median(ms for _, ms in x.replies) for x in self.links if x.replies]
         if self.hashicorp_logs and system is not None:
-            rtt_ms, election_ms = max(self.pings_ms, default=None), present.get("election-timeout")
+            rtt_ms, election_ms = max(pings_ms, default=None), present.get("election-timeout")
             data = summarise(self.hashicorp_logs, system, election_ms, rtt_ms, disk)
         else:
-            data = EtcdSummary(self.logs, self.pages, self.pings_ms, present, system, disk).data()
+            data = EtcdSummary(self.logs, self.pages, pings_ms, present, system, disk).data()
         return replace(data, notes=(*self.notes, *data.notes))
 
     def read(self, path: str) -> None:
@@ -181,16 +181,16 @@ class Files:
         if file.ping_lines and (file.is_ping or log.is_etcd or used):
             reading = self._add_pings(path, file.ping_lines)
             used, notes = {**used, **reading.used}, reading.notes
-        if not used or (log.is_etcd and log.span):
+        is_log = not used or bool(log.is_etcd and log.span)
+        is_routine = is_log and not notes
+        if is_log:
             self._add_log(log, file.start)
             used = {"log line": file.log_lines, **used}
             notes = (f"{counted(log.read, 'line')} about stalls or elections", *notes)
             left_out["unreadable line"] = [""] * log.unread
-        else:
-            notes += (
-                (f"{counted(file.log_lines, 'other line')} left out",) if file.log_lines else ()
-            )
-        announce(Reading(path, used, notes=notes, left_out=left_out))
+        elif file.log_lines:
+            notes += (f"{counted(file.log_lines, 'other line')} left out",)
+        announce(Reading(path, used, notes=notes, left_out=left_out, is_routine=is_routine))
 
     def _add_hashicorp_log(self, log: HashicorpLog, lines: int) -> None:
         log.finish()
@@ -202,7 +202,11 @@ class Files:
         self.hashicorp_logs.append(log)
         notes = (f"{counted(len(log.events), 'line')} about stalls or elections",)
         left_out = {"unreadable line": [""] * log.unread}
-        announce(Reading(log.source, {"log line": lines}, notes=notes, left_out=left_out))
+        announce(
+            Reading(
+                log.source, {"log line": lines}, notes=notes, left_out=left_out, is_routine=True
+            )
+        )
 
     def add_pages(self, source: str, pages: Sequence[Page]) -> dict[str, int]:
         """Add members' metrics, and return the value count and member count for the report."""
@@ -222,7 +226,7 @@ class Files:
 
     def _add_pings(self, path: str, lines: Sequence[str]) -> Reading:
         links, reading = pings.read_links(TextFile(path, Origin("", None), tuple(lines)))
-        self.pings_ms += [2 * median(ms for _, ms in x.replies) for x in links if x.replies]
+        self.links += links
         return reading
 
     def _add_log(self, log: EtcdLog, start: bytes) -> None:

@@ -14,6 +14,8 @@ from .log_lines import LogEntry, entries
 from .log_times import LogClock
 
 _HEX = rb"([0-9a-f]{1,16})"
+_LOST_LEASE = b"leaderelection lost"
+"""A Kubernetes controller logs this before it exits. k3s and RKE2 share their log with etcd."""
 # Every relevant line contains one of these strings. Searching for them is much faster than parsing
 # every line.
 _MARKS = (
@@ -46,6 +48,7 @@ _MARKS = (
     b"removed remote peer",
     b"since quorum is not active",
     b"because lease has expired",
+    _LOST_LEASE,
     # The journal stores a message with control characters as a list of byte values.
     b'"MESSAGE":[',
     b'"MESSAGE": [',
@@ -198,6 +201,8 @@ class EtcdLog:
     other_ids: set[str] = field(default_factory=set)
     raft: list[RaftEvent] = field(default_factory=list)
     campaigns: set[LoggedCampaign] = field(default_factory=set)
+    campaigns_s: list[tuple[float, str]] = field(default_factory=list)
+    """The Unix time and the candidate's id for each campaign."""
     pauses: list[Pause] = field(default_factory=list)
     lost_peers: list[tuple[float, str]] = field(default_factory=list)
     """The Unix time and the peer's id for each broken connection to another member."""
@@ -210,6 +215,7 @@ class EtcdLog:
     step_downs: list[tuple[float, str]] = field(default_factory=list)
     """The Unix time and the leader's id for each loss of the quorum."""
     expiries_s: list[float] = field(default_factory=list)
+    lost_leases_s: list[float] = field(default_factory=list)
     has_info: bool = False
     names: dict[str, str] = field(default_factory=dict)
     settings: dict[str, list[tuple[float, Any]]] = field(default_factory=dict)
@@ -227,6 +233,7 @@ class EtcdLog:
     read: int = 0
     example: str = ""
     _writers: dict[bytes, str] = field(default_factory=dict)
+    _previous_s: float = 0.0
     _undated: tuple[float, float] | None = None
 
     @property
@@ -270,6 +277,8 @@ class EtcdLog:
         self.pauses = [replace(pause, end_s=settled(pause.end_s)) for pause in self.pauses]
         self.lost_peers = [(settled(at_s), peer) for at_s, peer in self.lost_peers]
         self.step_downs = [(settled(at_s), member) for at_s, member in self.step_downs]
+        self.campaigns_s = [(settled(at_s), member) for at_s, member in self.campaigns_s]
+        self.lost_leases_s = [*map(settled, self.lost_leases_s)]
         self.expiries_s = [*map(settled, self.expiries_s)]
         if self.voters:
             self.voters = (settled(self.voters[0]), self.voters[1])
@@ -306,7 +315,11 @@ class EtcdLog:
 
     def _add_entry(self, entry: LogEntry) -> None:
         understood = False
-        if entry.time:
+        if _LOST_LEASE in entry.text:
+            # Controllers have their own format of time, so fall back on etcd's previous line.
+            self.lost_leases_s.append(entry.time.at_s if entry.time else self._previous_s)
+        elif entry.time:
+            self._previous_s = entry.time.at_s
             self._cover(entry.time.at_s)
             self.is_etcd = self.is_etcd or self.system == "pd" or bool(_ETCD.search(entry.text))
             understood = self._add_line(entry, entry.text[:_LINE_MAX], entry.time.at_s)
@@ -348,7 +361,7 @@ class EtcdLog:
                 self.voters = (at_s, voters)
             self.all_voters |= voters
         else:
-            self._add_campaign(line)
+            self._add_campaign(line, at_s)
             self._add_settings(entry, line, at_s)
             return False
         return True
@@ -380,12 +393,14 @@ class EtcdLog:
                 return
         self.pauses.append(pause)
 
-    def _add_campaign(self, line: bytes) -> None:
+    def _add_campaign(self, line: bytes, at_s: float) -> None:
         if not (match := _CAMPAIGN.search(line)):
             return
         if match[1]:
             kind: Literal["pre-vote", "vote"] = "pre-vote" if match[2] else "vote"
             self.campaigns.add(LoggedCampaign(kind, match[1].decode(), int(match[3])))
+            self.campaigns_s.append((at_s, match[1].decode()))
+            self.own_ids.add(match[1].decode())
         else:
             self.campaigns.add(LoggedCampaign("response", match[4].decode(), int(match[5])))
 

@@ -27,11 +27,12 @@ LATE = "etcd_server_heartbeat_send_failures_total"
 interval late."""
 LEADERS = "etcd_server_leader_changes_seen_total"
 IS_LEADER = "etcd_server_is_leader"
+HAS_LEADER = "etcd_server_has_leader"
 STARTED = "process_start_time_seconds"
 READ = "scrape_duration_seconds"
 """The metric for the time that Prometheus waited for a /metrics page. A stalled member responds
 late."""
-_KEPT = (LATE, LEADERS, IS_LEADER, STARTED, READ)
+_KEPT = (LATE, LEADERS, IS_LEADER, HAS_LEADER, STARTED, READ)
 _SLOW_S = 0.25
 """History is kept only for disk-sync buckets whose limit exceeds this many seconds."""
 _SLOW_PING_S = 0.05

@@ -10,18 +10,19 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import chain
-from typing import Any
+from typing import Any, Literal
 
 from .._util.units import DAY_S
 from .._util.wording import counted, joined
 from ..scenarios import preset
 from ..scenarios.scenario import Scenario
-from .cluster_data import ClusterData, Election, Histogram, Member, Stall, needless
+from .cluster_data import ClusterData, Election, Histogram, Member, Outage, Stall, needless
 from .etcd_log import EtcdLog, Pause
 from .etcd_metrics import LATE, LEADERS, MEMBER, STARTED, Page
 from .member_facts import described, with_logs, with_metrics
 from .member_series import Spans, by_member, removed_members
 from .metric_history import LONGER, MetricHistory, history_of
+from .outages import COLLECTED_S, Sign, after_first_election, in_history, in_last_pages, outages
 from .term_history import TermHistory
 
 _ETCD = "etcd-3.5"
@@ -33,6 +34,13 @@ _BEFORE_START_S = 3600
 that startup are treated as unknown."""
 _SHOWN = 0.9
 """Logs hide elections unless those with info lines cover at least this share of the time."""
+_PAGE_LAG_S = 120
+"""A page may have been read this many seconds after its `taken_s`."""
+_EXIT_S = 10
+"""Controllers that lose their leases within this many seconds count as one loss."""
+_SIGNS: Mapping[str, Literal["lacks", "found", "start"]] = {
+    "lost": "lacks", "elected": "found", "led": "found", "started": "start",
+}  # fmt: skip
 _UNNAMED = "leader"
 """The placeholder id for a leader whose real id is unknown."""
 
@@ -147,9 +155,13 @@ class EtcdSummary:
         stalls = timeline.stalls(pauses)
         members = [with_logs(x, timeline, self.covered, pauses, stalls) for x in self._members()]
         timeouts, elections = self._elections(timeline, stalls, interval_ms, current_ms)
-        leader_days = timeline.leader_seconds(self.covered) / DAY_S
         logged = Spans(chain(*self.covered.values()))
         leader, days = timeline.leader_at(math.inf), _days(logged.spans)
+        leader_days = timeline.leader_seconds(self.covered) / DAY_S
+        found = self._outages(elections, current_ms)
+        quiet_s = logged.end_s - Spans(self.covered.get(leader or "", ())).end_s
+        if leader_days and quiet_s < COLLECTED_S and not found:
+            leader_days += quiet_s / DAY_S  # A healthy leader logs little.
         share = _share_with(timeouts, current_ms, logged)
         is_changed = any(timeout_ms != current_ms for _, timeout_ms in timeouts)
         shown = Spans(log.span for log in self.logs if log.span and log.has_info)
@@ -167,6 +179,7 @@ class EtcdSummary:
         is_mixed = len({*timeouts_ms.values()}) > 1 and "election-timeout" not in self.present
         trips = (x.histogram() for page in self.pages for x in page.round_trips.values())
         fsyncs, fsyncs_per_s = self._fsyncs()
+        exits = Spans((at_s, at_s + _EXIT_S) for log in self.logs for at_s in log.lost_leases_s)
         data = ClusterData(
             members=tuple(members),
             leader=leader,
@@ -197,8 +210,27 @@ class EtcdSummary:
             timeouts_ms=timeouts_ms if is_mixed else {},
             expired_leases=len({at_s for log in self.logs for at_s in log.expiries_s}),
             slowest_trips_ms=max((x.quantile_ms(0.99) for x in trips if x), default=0.0),
+            outages=found,
+            lost_leases=len(exits.spans),
         )
         return replace(data, notes=(*data.notes, *self._missing(data)))
+
+    def _outages(self, elections: Sequence[Election], timeout_ms: float) -> tuple[Outage, ...]:
+        """Return the outages in the logs, and the further outages that only metrics show."""
+        signs: list[Sign] = []
+        for log in self.logs:
+            signs += (Sign(at_s, member, "lacks") for at_s, member in log.campaigns_s)
+            signs += (Sign(x.at_s, x.member, _SIGNS[x.kind]) for x in log.raft if x.kind in _SIGNS)
+        covered = {x: Spans(spans) for x, spans in self.covered.items() if x not in self.removed}
+        pages, size = [x for x in self.all_pages if x.member not in self.removed], len(self.ids)
+        found = [*outages(signs, covered, size, timeout_ms)]
+        logged = Spans((x.start_s, x.end_s) for x in found)
+        measured = in_history(pages, size, timeout_ms)
+        found += (x for x in measured if not logged.between(x.start_s, x.end_s).spans)
+        found = after_first_election(found, elections)
+        if not any(outage.is_ongoing for outage in found):
+            found += in_last_pages(pages, size, max((x.at_s for x in elections), default=0.0))
+        return tuple(found)
 
     def _assumed_ms(self, heartbeat_ms: float) -> float:
         is_default = heartbeat_ms == self.default_heartbeat_ms
@@ -390,6 +422,8 @@ class EtcdSummary:
                 continue
             histograms.append(histogram)
             until_s = page.taken_s or last_s
+            if until_s and last_s and 0 < last_s - until_s < _PAGE_LAG_S:
+                until_s = last_s
             if page.started_s and until_s and until_s > page.started_s:
                 count += page.fsyncs.total
                 seconds += until_s - page.started_s

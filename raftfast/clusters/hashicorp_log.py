@@ -17,16 +17,17 @@ import os
 import re
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import pairwise
 from typing import NamedTuple
 
 from .._util.units import DAY_S, compound_ms
 from ..errors import InputError
 from ..scenarios.scenario import Scenario
-from .cluster_data import Cause, ClusterData, Election, Histogram, Member, Stall
+from .cluster_data import Cause, ClusterData, Election, Histogram, Member, Outage, Stall
 from .log_times import LogClock
 from .member_series import Spans
+from .outages import GAP_S, Sign, after_first_election, outages
 
 # Identifies the system by the name of its logger or, in older versions, by its port.
 _SYSTEM = re.compile(
@@ -37,12 +38,17 @@ _EVENT = re.compile(
     rb"(?P<quorum>failed to contact quorum)|(?P<contact>failed to contact\b)"
     rb"|(?P<leader>entering leader state)|(?P<start>initial configuration)"
     rb"|(?P<follower>entering follower state)|(?P<newer>has newer term)"
+    rb"|(?P<campaign>entering candidate state|election timeout reached)"
     rb"|(?P<transfer>transferring leadership|leadership transfer)",
     re.IGNORECASE,
 )
 _CONTACT = re.compile(
     rb"server-id=(\S+) time=\W?([\d.]+[^\s\"\\]+)|ailed to contact (\S+) in ([\d.]+[^\s\"\\]+)"
 )
+# Matches the peer that has a newer term, in text, in JSON and in versions without server ids.
+_NEWER = re.compile(rb'oter ([^\s}]+) [^\s}]+\}|\bID\W+([^\s"\\]+)|peer (\S+) has newer')
+_FOLLOWER_TIMEOUTS = 4
+"""A follower without a leader campaigns within this many election timeouts."""
 _NS_PER_MS = 1e6
 _AT_ONCE_S = 0.05
 """The longest time in seconds between log lines that belong to the same lease check."""
@@ -99,6 +105,10 @@ class HashicorpLog:
     def _add_event(self, kind: str, line: bytes) -> None:
         time = self._clock.read(line)
         peer, silent_ms = _contact(line) if kind == "contact" else ("", 0.0)
+        if kind == "newer" and (match := _NEWER.search(line)):
+            peer = match[match.lastindex or 1].decode(errors="replace")
+        if time is None and kind == "campaign":
+            return
         if time is None or (kind == "contact" and not silent_ms):
             self.unread += 1
         else:
@@ -111,6 +121,21 @@ class HashicorpLog:
         roles.sort(key=lambda event: (event.at_s, event.kind == "follower"))
         roles.append(_Event(max(self.times_s, default=0.0), "end"))
         return (pair for pair in pairwise(roles) if pair[0].kind == "leader")
+
+    def signs(self, campaigning: Spans) -> Iterator[Sign]:
+        """Yield the signs of an outage. `campaigning` has the times shortly before any campaign."""
+        has_campaigned = False
+        for at_s, kind, *_ in self.events:
+            # A candidate also becomes a follower to vote for another, who may fail in turn.
+            follows = kind == "follower" and not (has_campaigned and campaigning.has(at_s))
+            if kind == "campaign":
+                has_campaigned = True
+                yield Sign(at_s, self.source, "lacks")
+            elif kind == "start":
+                yield Sign(at_s, self.source, "start")
+            elif kind == "leader" or follows:
+                has_campaigned = False
+                yield Sign(at_s, self.source, "found")
 
     def step_downs(self, lease_ms: float) -> tuple[list[Stall], list[float]]:
         """Return the stalls of known length, and the times at which the member stepped down."""
@@ -182,7 +207,7 @@ def summarise(
         downs_s += own_downs_s
     stalls = sorted({stall.end_s: stall for stall in stalls}.values(), key=lambda x: x.end_s)
     elections = _elections(logs, stalls, sorted({*downs_s}), logged_ms)
-    peers = max(len({x.peer for x in log.events if x.peer}) for log in logs)
+    peers = max(len({x.peer for x in log.events if x.kind == "contact"}) for log in logs)
     nodes = max(_MEMBERS_MIN, peers + 1) | 1
     if len(logs) < nodes:
         notes.append("A log shows only its own member's stalls; give the logs of all members.")
@@ -197,7 +222,22 @@ def summarise(
         share_at_timeout=float(logged_ms >= current_ms), timeout_changed=logged_ms != current_ms,
         lease_ms=lease_ms, unmeasured_stalls=len({*downs_s}) - measured,
         hides_elections=not any(log.has_info for log in logs),
+        outages=(*after_first_election(_outages(logs, nodes, logged_ms), elections),),
     )  # fmt: skip
+
+
+def _outages(logs: Sequence[HashicorpLog], nodes: int, timeout_ms: float) -> Iterator[Outage]:
+    patience_s = _FOLLOWER_TIMEOUTS * timeout_ms / 1000
+    campaigns_s = [x.at_s for log in logs for x in log.events if x.kind == "campaign"]
+    # Another campaign may follow the end of the logs.
+    campaigns_s.append(max(at_s for log in logs for at_s in log.times_s))
+    campaigning = Spans((at_s - patience_s, at_s) for at_s in campaigns_s)
+    signs = [sign for log in logs for sign in log.signs(campaigning)]
+    covered = {x.source: Spans([(min(x.times_s), max(x.times_s))]) for x in logs if x.times_s}
+    # Without info lines, only a pause in the campaigns shows that a leader was found.
+    gap_s = GAP_S if all(log.has_info for log in logs) else patience_s
+    for outage in outages(signs, covered, nodes, timeout_ms, gap_s):
+        yield replace(outage, members=(*map(os.path.basename, outage.members),))
 
 
 def _logged_timeout_ms(
@@ -235,24 +275,40 @@ def _elections(
     )
     starts = sorted({(x.at_s, log.source) for log in logs for x in log.events if x.kind == "start"})
     reigns = {event: end for log in logs for event, end in log.reigns()}
+    rejoins = [x for x in _rejoins(logs) if not (quorums.has(x.at_s) or transfers.has(x.at_s))]
+    causes += ((x.at_s, "rejoin", x.peer or "a follower") for x in rejoins)
+    elected = sorted(reigns)
+    rejoined_s = {bisect_left(elected, (x.at_s,)): x.at_s for x in rejoins}
     # The leader at the beginning of the logs is the first member that is deposed or restarted.
     end = next((x for x in events if x.kind in ("start", "newer")), None)
-    for event in (elected := sorted(reigns)):
+    for index, event in enumerate(elected):
         first, last = (bisect_left(starts, (event.at_s + s, "")) for s in (-_FOLLOWS_S, 0))
         started = {source for _, source in starts[first:last]}
         cause: Cause = "unknown"
-        if len(started) == len(logs) > 1 and event == elected[0]:
+        if len(started) == len(logs) > 1 and index == 0:
             cause = "first"
         elif transfers.has(event.at_s):
             cause = "transfer"
-        elif end and end.kind == "newer" and end.at_s <= event.at_s and started:
-            cause = "rejoin"
         elif end and end.kind in ("start", "end") and -_FOLLOWS_S < end.at_s - event.at_s < _DOWN_S:
             cause = "restart"
-        if not quorums.has(event.at_s):
-            causes.append((event.at_s, cause, starts[last - 1][1] if cause == "rejoin" else ""))
+        follows_rejoin = event.at_s < rejoined_s.get(index, -math.inf) + _FOLLOWS_S
+        if not (quorums.has(event.at_s) or follows_rejoin):
+            causes.append((event.at_s, cause, ""))
         end = reigns[event]
     return tuple(
-        Election(at_s, number, None, "", cause, timeout_ms, os.path.basename(source) or None)
-        for number, (at_s, cause, source) in enumerate(sorted(causes), 1)
+        Election(at_s, number, None, "", cause, timeout_ms, returned or None)
+        for number, (at_s, cause, returned) in enumerate(sorted(causes), 1)
     )
+
+
+def _rejoins(logs: Sequence[HashicorpLog]) -> Iterator[_Event]:
+    """Yield each newer term that deposed a leader, unless that leader was already replaced."""
+    events = sorted((x, log.source) for log in logs for x in log.events)
+    latest_s, latest_kind, writer = -math.inf, "", ""
+    for event, source in events:
+        is_leader = (latest_kind, writer) == ("leader", source)
+        if event.kind == "newer" and (is_leader or event.at_s > latest_s + _FOLLOWS_S):
+            yield event
+        elif event.kind != "leader":
+            continue
+        latest_s, latest_kind, writer = event.at_s, event.kind, source

@@ -47,6 +47,7 @@ class Spans:
             else:
                 self.spans.append((start_s, end_s))
         self.seconds = sum(end_s - start_s for start_s, end_s in self.spans)
+        self.end_s = self.spans[-1][1] if self.spans else -math.inf
 
     def between(self, start_s: float, end_s: float) -> Spans:
         parts = ((max(first, start_s), min(last, end_s)) for first, last in self.spans)

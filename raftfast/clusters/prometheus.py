@@ -14,6 +14,7 @@ from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 from .._util.printable import without_login
 from ..errors import InputError
 from .etcd_metrics import (
+    HAS_LEADER,
     IS_LEADER,
     LATE,
     LEADERS,
@@ -54,7 +55,7 @@ _NOW = (
 )
 _MEMBERS = 'count(etcd_server_id{job!=""LABELS})'
 _OVER_TIME = (
-    f'{{__name__=~"etcd_server_id|{LATE}|{LEADERS}|{IS_LEADER}"LABELS}}',
+    f'{{__name__=~"etcd_server_id|{LATE}|{LEADERS}|{IS_LEADER}|{HAS_LEADER}"LABELS}}',
     "etcd_disk_wal_fsync_duration_seconds_bucket"
     '{le=~"0.256|0.512|1.024|2.048|4.096|8.192|[+]Inf"LABELS}',
     # Every program exports its start time, so restrict the query to etcd.

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
-from .._util.wording import counted
+from .._util.wording import counted, joined
 
+_NAMES = 10
 _EXAMPLES = 4
 _EXAMPLE_WIDTH = 30
 
@@ -25,6 +26,7 @@ class Reading(NamedTuple):
         notes: Remarks on how the values were interpreted.
         left_out: The labels of the unused parts of the file, keyed by the kind of part, such as
             "row". A label may be empty.
+        is_routine: Whether the notes need no attention.
     """
 
     file: str
@@ -33,6 +35,7 @@ class Reading(NamedTuple):
     unit: str | None = None
     notes: tuple[str, ...] = ()
     left_out: Mapping[str, list[str]] = {}
+    is_routine: bool = False
 
     def __str__(self) -> str:
         # "Read 10 times" would be ambiguous.
@@ -52,7 +55,24 @@ class Reading(NamedTuple):
             for noun, labels in self.left_out.items()
             if labels
         ]
-        return {**self._asdict(), "used": dict(self.used), "left_out": left_out}
+        fields = {**self._asdict(), "used": dict(self.used), "left_out": left_out}
+        del fields["is_routine"]
+        return fields
+
+
+def in_brief(read: Sequence[Reading]) -> list[str]:
+    """Return one line for all files that were read in full, and a line for each other file."""
+    plain = [x for x in read if (x.is_routine or not x.notes) and not any(x.left_out.values())]
+    if len(plain) < 2:
+        return [*map(str, read)]
+    folder = os.path.dirname(os.path.commonprefix([x.file for x in plain]))
+    names = [x.file.removeprefix(folder + os.sep) if folder else x.file for x in plain]
+    if len(names) > _NAMES:
+        names[_NAMES - 1 :] = [f"{len(names) - _NAMES + 1:,} more"]
+    return [
+        f"read {len(plain):,} files{folder and f' in {folder}'}: {joined(names)}",
+        *(str(x) for x in read if x not in plain),
+    ]
 
 
 def _examples(labels: Iterable[str]) -> list[str]:

@@ -71,6 +71,8 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
         advised_min_ms: The shortest election timeout that `raftfast tune` recommends. The real
             system accepts a shorter timeout only if you also change a setting that the preset does
             not model.
+        advised_min_by: The name of that other setting. If it is given, `advised_min_ms` is its
+            default, which the timeout must exceed by a tick.
         flag: The template for giving the value on the command line. In a template, {} stands for
             the value, and {2} for twice the value.
         environment: The template for giving the value in an environment variable.
@@ -101,6 +103,7 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
     part: Literal["", "high", "width"] = ""
     caps: dict[str, float] = {}
     documented_max: int = _VALUE_MAX
+    advised_min_by: str = ""
 
     @property
     def unit_ms(self) -> float:
@@ -319,7 +322,12 @@ def keys_behind(layers: Iterable[Layer]) -> dict[str, str]:
 
 def without_advice(declared: Any) -> dict[str, Setting]:
     """Return the declarations after resetting the fields that only `raftfast tune` uses."""
-    defaults = {"advised_min_ms": 0.0, "documented_max": _VALUE_MAX, "apply": ""}
+    defaults = {
+        "advised_min_ms": 0.0,
+        "advised_min_by": "",
+        "documented_max": _VALUE_MAX,
+        "apply": "",
+    }
     return {name: structs.replace(setting, **defaults) for name, setting in declared.items()}
 
 

@@ -49,6 +49,7 @@ class Choices:
         current: The current value, which need not be one of `values`.
         lowest: The lower bound of the search.
         highest: The upper bound of the search.
+        limited_by: The name of the setting that determines `lowest`, or None.
         changes: Other settings that a long round trip forces to change, whichever value is chosen.
         must_change: The rule that the current settings violate, or None.
     """
@@ -111,7 +112,8 @@ class Choices:
         now_ms = default_ms = scenario.timeouts.election_ms[0]
         advised_ms = 0.0
         if self._has_setting:
-            advised_ms = scenario.declared_settings[self.name].advised_min_ms
+            own = scenario.declared_settings[self.name]
+            advised_ms = own.advised_min_ms + (self._unit_ms if own.advised_min_by else 0.0)
             if scenario.system in preset.names():
                 default_ms = Scenario.preset(scenario.system).timeouts.election_ms[0]
         is_fine = not self._has_setting and now_ms < _FINE_BELOW_MS
@@ -119,8 +121,9 @@ class Choices:
         step = accepted.step * max(1, round(step_ms / self._unit_ms / accepted.step))
         heartbeats = Bound(HEARTBEATS * scenario.timeouts.heartbeat_ms, "heartbeats")
         lowest = max(
+            Bound(advised_ms, "system"),
             min(heartbeats, Bound(min(default_ms, now_ms), "present")),
-            Bound(max(advised_ms, self._in_ms(accepted[0])), "system"),
+            Bound(self._in_ms(accepted[0]), "system"),
             Bound(ROUND_TRIPS * round_trip_ms, "round trips"),
             key=lambda bound: round(bound.timeout_ms, 3),
         )
@@ -132,6 +135,15 @@ class Choices:
         self.values = range(start, max(start, math.floor(last + 1e-6)) + 1, step)
         self.lowest = lowest._replace(timeout_ms=self._in_ms(self.values[0]))
         self.highest = highest._replace(timeout_ms=self._in_ms(self.values[-1]))
+        self.limited_by = self._setting_behind(lowest, advised_ms) if self._has_setting else None
+
+    def _setting_behind(self, lowest: Bound, advised_ms: float) -> str | None:
+        declared = self._scenario.declared_settings
+        if lowest.rule in ("heartbeats", "present"):
+            return settings.heartbeat_setting(declared)
+        if lowest == (advised_ms, "system"):
+            return declared[self.name].advised_min_by or None
+        return None
 
     @property
     def varied(self) -> tuple[str, ...]:
@@ -166,6 +178,7 @@ class Profiles(Choices):
         is_limited = len(permitted) < len(PROFILES)
         self.lowest = Bound(self.values[0], "round trips" if is_limited else "profiles")
         self.highest = Bound(self.values[-1], "profiles")
+        self.limited_by = None
         if self.settings_of(scenario) not in PROFILES.values():
             self.must_change = "profiles"
         elif self.current not in self.values:

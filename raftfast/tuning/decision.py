@@ -28,6 +28,7 @@ Reason = Literal[
     "longer", "shorter", "chosen", "round trips", "profiles", "leases", "longer for leases", "keep",
     "lower bound", "few days", "stalls", "unexplained", "chance", "changed", "cause", "unseen",
     "incident", "no rate", "counters", "hidden", "misfit", "unknown change", "too small",
+    "no leader", "unknown timeout",
 ]  # fmt: skip
 """The reason why a timeout is recommended.
 
@@ -59,8 +60,13 @@ Reasons for keeping the current timeout:
 - "misfit": The simulation of the current timeout disagrees with the observed elections.
 - "unknown change": The timeout is not shortened, because stalls do not explain some elections.
 - "too small": The cluster has too few members to replace a leader.
+- "no leader": The cluster, or one of its members, has no leader at the end of the data.
+- "unknown timeout": The data rule out the default timeout, but do not show the real timeout.
 """
-WITHOUT_RATES = ("incident", "no rate", "counters", "hidden", "misfit", "too small")
+WITHOUT_RATES = (
+    "incident", "no rate", "counters", "hidden", "misfit", "too small", "no leader",
+    "unknown timeout",
+)  # fmt: skip
 """The reasons with which the simulated rates say nothing about the cluster."""
 
 Shortfall = Literal["few days", "upper bound", "no rate"]
@@ -90,6 +96,8 @@ _MORE, _MORE_CHANCE = 2.5, 0.001
 multiple of the simulated rate. The margin is wide, because many stalls leave no line in a log."""
 _FEWER, _FEWER_CHANCE = 0.8, 0.01
 """The same for too few elections."""
+_SURVIVED_MIN = 3
+"""A leader can survive a few long stalls, because its followers may have stalled with it."""
 INCIDENTS_MIN = 2
 
 
@@ -113,6 +121,7 @@ class Evidence:
         incidents: The number of separate incidents in which a stall of known length was long
             enough to cause an election. It is infinite if the user gave the stalls.
         hides_elections: Whether there may have been elections that the data cannot show.
+        survived: The number of stalls that should certainly have caused an election, but did not.
     """
 
     days: float = math.inf
@@ -125,6 +134,7 @@ class Evidence:
     against_shorter: Reason | None = None
     incidents: float = math.inf
     hides_elections: bool = False
+    survived: int = 0
 
     @property
     def months(self) -> float:
@@ -146,7 +156,12 @@ class Evidence:
 
     def tells_rate(self, accepted: float) -> bool:
         """Return whether the rate of stalls is known well enough to check a monthly limit."""
-        return self.days > 0 and not (self.is_incident and accepted * self.days / MONTH_DAYS < 1)
+        is_excerpt = self.is_incident or (self.days < 1 and not self.shows_trouble)
+        return self.days > 0 and not (is_excerpt and accepted * self.days / MONTH_DAYS < 1)
+
+    def is_too_short(self, accepted: float) -> bool:
+        """Return whether a rate would rest only on a guess about stalls that are yet to come."""
+        return not self.shows_trouble and self.reliable_per_month > max(1.0, accepted)
 
     def per_month(self, elections: int) -> float:
         return elections / self.months if elections and self.months else 0.0
@@ -158,8 +173,15 @@ class Evidence:
         expected, observed = simulated_per_month * self.months, self.elections
         if poisson_tail(observed, _MORE * expected + 1) < _MORE_CHANCE:
             return True
+        if self.survived >= _SURVIVED_MIN and not observed:
+            return True
         fewer = 1 - poisson_tail(observed + 1, _FEWER * expected)
         return fewer < _FEWER_CHANCE and not self.hides_elections
+
+
+def are_far_more(observed: int, expected: float) -> bool:
+    """Return whether the logs show far more events than the simulation expects in that time."""
+    return observed > 0 and poisson_tail(observed, _MORE * expected) < _CHANCE
 
 
 class Decision(NamedTuple):
@@ -199,7 +221,7 @@ def decide(
         return values[index] if index < len(values) else None
 
     if not evidence.tells_rate(accepted):
-        return Decision(current, "incident" if evidence.days else "no rate")
+        return Decision(current, _why_no_rate(evidence))
     if evidence.contradicts(expected := needless(current)):
         return Decision(current, evidence.unless_unexplained("misfit"))
     if evidence.shows_trouble and not is_at_most(current, SLACK * accepted):
@@ -214,6 +236,16 @@ def decide(
     if evidence.hides_elections:
         return Decision(current, "hidden")
     return _shorter(shortest(accepted), values[0], current, accepted, evidence)
+
+
+def _why_no_rate(evidence: Evidence) -> Reason:
+    if evidence.is_incident:
+        return "incident"
+    if evidence.elections:
+        return "unexplained"
+    if evidence.hides_elections:
+        return "hidden"
+    return "few days" if evidence.days else "no rate"
 
 
 def _longer(

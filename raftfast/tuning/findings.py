@@ -9,12 +9,16 @@ from dataclasses import dataclass
 from typing import Literal
 
 from .._util.units import MONTH_DAYS
-from ..clusters.cluster_data import ClusterData, Histogram, Member, changes
+from ..clusters.cluster_data import ClusterData, Histogram, Member, Outage, changes
 from ..clusters.etcd_summary import version_numbers
+from ..readers.pings import PingedHost
 from ..statistics.counts import binomial_tail
 
 SYNC_P99_MS = 10.0
 """The limit in ms that etcd's FAQ recommends for the 99th percentile of write-ahead log syncs."""
+_INTERPOLATED_SHARE = 0.015
+"""etcd has no bucket that ends at that limit. Interpolating within a bucket overstates a falling
+tail, so an interpolated share of slower syncs must be clearly above 1 %."""
 _STALLS_CHANCE = 0.04
 """The accepted probability of blaming a member for its stalls when all members behave alike."""
 _OTHER_CHANCE = 0.002
@@ -30,10 +34,13 @@ _CRASHES_MIN, _CRASHES_PER_MONTH = 3, 2
 """Crashes are reported if there were this many separate ones, and more than this many a month."""
 _INCIDENT_GAP_S, _INCIDENT_MAX_S = 3600, 6 * 3600
 """An incident ends with the first pause of this length, or when it has lasted this long."""
+_LOST_PINGS_MIN, _LOST_SHARE_MIN = 2, 0.001
+"""Fewer lost pings are not reported. Interrupting `ping` can lose its last reply."""
 
 Kind = Literal[
     "slow disk", "slow syncs", "member stalls", "member loses leader", "no pre-vote", "crashes",
-    "members differ", "expired leases", "slow link", "lost quorum",
+    "members differ", "expired leases", "slow link", "lost quorum", "no leader", "lost leases",
+    "lost pings",
 ]  # fmt: skip
 
 
@@ -43,9 +50,12 @@ class Finding:
 
     The keys of `evidence` depend on the kind of finding:
 
+    - "no leader": The cluster, or only the members, had no leader `count` times, for `total_ms` in
+      all. The longest outage began at the Unix time `start_s`, and lasted `longest_ms`. These three
+      keys are missing if they are unknown. `is_ongoing` is 1 if the data end without a leader.
     - "slow disk": `p50_ms` and `p99_ms` are percentiles of the syncs on the slowest disk.
     - "slow syncs": `count` syncs took from `shortest_ms` to `longest_ms`. If `is_bound` is 1, these
-      are the lower limits of a histogram's buckets.
+      are the lower limits of a histogram's buckets. Other members had `others` of these syncs.
     - "member stalls": The member had `count` of the `total` stalls, although its share of the time
       as leader was only `share`.
     - "member loses leader": The member lost its leader `count` times in `days` days. No other
@@ -54,6 +64,8 @@ class Finding:
       `has_flag` is 1 if the version is known to have --pre-vote, and 0 if it is known to lack it.
     - "crashes", "lost quorum" and "expired leases": In `days` days, the leader stopped, was cut off
       or, as the leader of PD, lost its lease `count` times.
+    - "lost leases": In `days` days, Kubernetes controllers lost their lease `count` times.
+    - "lost pings": Of the `total` pings to the host in `members`, `count` got no reply.
     - "members differ": The members have a timeout of `shortest_ms`, but others have `longest_ms`.
     - "slow link": `p99_ms` is a percentile of the round trips on the slowest link.
 
@@ -61,20 +73,25 @@ class Finding:
         kind: The kind of cause, which is one of the strings above.
         members: The names of the affected members. It is empty if no member stands out.
         evidence: The numbers that support the finding.
+        seen_on: The members that logged slow syncs, unless all members did.
     """
 
     kind: Kind
     members: tuple[str, ...]
     evidence: Mapping[str, float]
+    seen_on: tuple[str, ...] = ()
 
 
-def findings(data: ClusterData | None, disk: Histogram | None) -> tuple[Finding, ...]:
-    """Return the findings, the most specific first. fio's `disk` is used only without `data`."""
+def findings(
+    data: ClusterData | None, disk: Histogram | None, links: Sequence[PingedHost] = ()
+) -> tuple[Finding, ...]:
+    """Return the findings, the most urgent first. fio's `disk` is used only without `data`."""
     if data is None:
-        return (*_slow_disks((), disk),)
+        return (*_lost_pings(links), *_slow_disks((), disk))
     return (
-        *_mixed_timeouts(data.timeouts_ms), *_lost_leaders(data), *_rejoins(data),
-        *_lone_losses(data.members), *_stalling(data.members), *_slow_links(data),
+        *_outages(data), *_mixed_timeouts(data.timeouts_ms), *_lost_leaders(data), *_rejoins(data),
+        *_lone_losses(data.members), *_stalling(data.members), *_lost_pings(links),
+        *_slow_links(data),
         *_slow_disks(data.members, data.fsyncs), *([*_slow_syncs(data)] or _slow_buckets(data)),
     )  # fmt: skip
 
@@ -89,6 +106,30 @@ def incidents(times_s: Iterable[float]) -> list[tuple[float, float]]:
         else:
             spans.append((at_s, at_s))
     return spans
+
+
+def _labels(data: ClusterData, ids: Iterable[str]) -> tuple[str, ...]:
+    labels = {member.id: member.label for member in data.members}
+    return tuple(labels.get(id_, id_) for id_ in ids)
+
+
+def _outages(data: ClusterData) -> Iterator[Finding]:
+    groups: dict[tuple[bool, tuple[str, ...]], list[Outage]] = {}
+    for outage in sorted(data.outages, key=lambda x: (not x.is_ongoing, x.members)):
+        groups.setdefault((outage.is_ongoing, outage.members), []).append(outage)
+    for (is_ongoing, members), group in groups.items():
+        evidence: dict[str, float] = {"count": len(group), "is_ongoing": int(is_ongoing)}
+        if total_s := sum(x.end_s - x.start_s for x in group):
+            longest_s, start_s = max((x.end_s - x.start_s, x.start_s) for x in group)
+            evidence.update(total_ms=1000 * total_s, longest_ms=1000 * longest_s, start_s=start_s)
+        yield Finding("no leader", _labels(data, members), evidence)
+
+
+def _lost_pings(links: Sequence[PingedHost]) -> Iterator[Finding]:
+    for host, _, sent, answered in links:
+        if sent - answered >= max(_LOST_PINGS_MIN, _LOST_SHARE_MIN * sent):
+            evidence = {"count": sent - answered, "total": sent}
+            yield Finding("lost pings", (host,) if host else (), evidence)
 
 
 def _mixed_timeouts(timeouts_ms: Mapping[str, float]) -> Iterator[Finding]:
@@ -107,6 +148,8 @@ def _lost_leaders(data: ClusterData) -> Iterator[Finding]:
         yield Finding("lost quorum", (), {"count": count, "days": days})
     if data.expired_leases:
         yield Finding("expired leases", (), {"count": data.expired_leases, "days": days})
+    if data.lost_leases:
+        yield Finding("lost leases", (), {"count": data.lost_leases, "days": days})
 
 
 def _slow_links(data: ClusterData) -> Iterator[Finding]:
@@ -126,9 +169,11 @@ def _slow_buckets(data: ClusterData) -> Iterator[Finding]:
 
 
 def _is_slow(syncs: Histogram | None) -> bool:
-    # Include the boundary. The percentiles from fio become bucket limits, so exactly 1 % of the
-    # syncs can lie above the 99th percentile.
-    return syncs is not None and syncs.share_above(SYNC_P99_MS) >= 0.01 - 1e-9
+    if syncs is None:
+        return False
+    # Include the boundary, because the percentiles from fio become the limits of buckets.
+    is_certain = syncs.share_above(SYNC_P99_MS) >= 0.01 - 1e-9
+    return is_certain or syncs.quantile_ms(1 - _INTERPOLATED_SHARE) >= SYNC_P99_MS
 
 
 def _slow_disks(members: Sequence[Member], pooled: Histogram | None) -> Iterator[Finding]:
@@ -153,15 +198,18 @@ def _slow_syncs(data: ClusterData) -> Iterator[Finding]:
     if not lengths_ms:
         return
     counts = [len(member.slow_syncs_ms) for member in members]
-    # Every member logs slow syncs, but leaders write more. A member's rate must therefore stand out
-    # both per day logged and per day as leader.
-    times = ([x.days or 0.0 for x in members], [x.leader_days or 0.0 for x in members])
-    blamed = {_outlier(counts, days, _OTHER_CHANCE) for days in times if any(days)}
-    names = [members[i].label for i in blamed if i is not None and len(blamed) == 1]
-    if not data.leader_days:  # Without a leader's log, name every member with slow syncs.
-        names = [member.label for member in members if member.slow_syncs_ms]
     evidence = {"count": sum(counts), "shortest_ms": min(lengths_ms), "longest_ms": max(lengths_ms)}
-    yield Finding("slow syncs", (*names,), evidence)
+    seen_on = tuple(member.label for member in members if member.slow_syncs_ms)
+    names = () if data.leader_days else seen_on
+    if (index := _outlier(counts, [x.days or 0.0 for x in members], _OTHER_CHANCE)) is not None:
+        # Leaders write more, so a member that led at times must also stand out per day as leader.
+        led = [member.leader_days or 0.0 for member in members]
+        if led[index] in (0, sum(led)) or _outlier(counts, led, _OTHER_CHANCE) == index:
+            names = (members[index].label,)
+            evidence |= {"others": sum(counts) - counts[index]} if seen_on[1:] else {}
+    yield Finding(
+        "slow syncs", names, evidence, seen_on if len(seen_on) < len(data.members) else ()
+    )
 
 
 def _stalling(members: Sequence[Member]) -> Iterator[Finding]:
@@ -185,12 +233,10 @@ def _lone_losses(members: Sequence[Member]) -> Iterator[Finding]:
 def _rejoins(data: ClusterData) -> Iterator[Finding]:
     returned = Counter(election.returned for election in data.elections if election.returned)
     if returned and not data.pre_vote:
-        labels = {member.id: member.label for member in data.members}
-        names = tuple(labels.get(id_, id_) for id_ in returned)
         evidence = {"count": returned.total(), "total": sum(data.needless)}
         if data.version or data.lease_ms:
             evidence["has_flag"] = int(version_numbers(data.version or "") >= (3, 4))
-        yield Finding("no pre-vote", names, evidence)
+        yield Finding("no pre-vote", _labels(data, returned), evidence)
 
 
 def _outlier(counts: Sequence[int], times: Sequence[float], chance: float) -> int | None:

@@ -19,6 +19,7 @@ from .._util.error_messages import Origin
 from .._util.units import MONTH_DAYS
 from ..clusters.cluster_data import ClusterData, Histogram, changes, needless
 from ..clusters.cluster_files import Files, read_files
+from ..clusters.member_series import Spans
 from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
 from ..readers import fio, pings
@@ -39,7 +40,7 @@ from ..scenarios.layers import from_overrides, split_override
 from ..scenarios.scenario import Scenario
 from . import places
 from .choices import ELECTION, HEARTBEATS
-from .decision import Evidence, Reason
+from .decision import Evidence, Reason, are_far_more
 from .findings import Finding, findings, incidents
 from .stall_rates import NEAR, SHORTEST, of_cluster
 
@@ -78,6 +79,7 @@ class TunedCluster:
         is_kubernetes: Whether the cluster is known to store Kubernetes leases.
         data: The facts from logs and metrics, or None if there are no logs or metrics.
         disk: The disk syncs that fio measured, if `data` is None.
+        links: The pings to each host.
     """
 
     scenario: Scenario
@@ -89,6 +91,7 @@ class TunedCluster:
     is_kubernetes: bool = False
     data: ClusterData | None = None
     disk: Histogram | None = None
+    links: Sequence[pings.PingedHost] = ()
 
     @property
     def voters(self) -> int:
@@ -112,7 +115,14 @@ class TunedCluster:
 
     @property
     def findings(self) -> tuple[Finding, ...]:
-        return findings(self.data, self.disk)
+        return findings(self.data, self.disk, self.links)
+
+    def loses_more_leases(self, simulated_per_month: float | None) -> bool:
+        """Return whether the logs contradict a simulated rate of lost leases."""
+        if self.data is None:
+            return False
+        expected = (simulated_per_month or 0.0) * (self.data.days or 0.0) / MONTH_DAYS
+        return are_far_more(self.data.lost_leases + self.data.expired_leases, expected)
 
     @property
     def round_trip_ms(self) -> float:
@@ -164,15 +174,15 @@ def read(
             problem = f"can only be combined with the output of ping or fio, not with {other}"
             raise InputError(problem, source=scenarios[0])
         contents = read_files(others, prometheus, since_days)
-        return _of_files(contents, preset, overrides, stalls, place)
+        return replace(_of_files(contents, preset, overrides, stalls, place), links=contents.links)
     if scenarios:
         scenario = Scenario.load(scenarios[0], (), preset)
     else:
         scenario = Scenario.preset(preset or (place if place in places.WITH_PRESET else _ETCD))
-    scenario, disk = _with_measurements(scenario, others)
+    scenario, disk, links = _with_measurements(scenario, others)
     needs_stalls = bool(scenarios) and not others
     cluster = of_steady(scenario.overridden(overrides), stalls, place, needs_stalls=needs_stalls)
-    return replace(cluster, disk=disk)
+    return replace(cluster, disk=disk, links=links)
 
 
 def _is_measurement(path: str) -> bool:
@@ -182,9 +192,11 @@ def _is_measurement(path: str) -> bool:
     return is_ping or fio.is_fio(start)
 
 
-def _with_measurements(scenario: Scenario, paths: list[str]) -> tuple[Scenario, Histogram | None]:
-    """Apply ping's latencies and fio's slowest disk to a scenario, and return that disk too."""
-    links, disks = [], []
+def _with_measurements(
+    scenario: Scenario, paths: list[str]
+) -> tuple[Scenario, Histogram | None, list[pings.PingedHost]]:
+    """Apply ping's latencies and fio's slowest disk to a scenario, and return both as well."""
+    links, disks, pinged = [], [], []
     for path in map(os.path.abspath, paths):
         file = load(locate(path, Origin(None), Path()))
         if fio.is_fio(beginning(path)):
@@ -192,15 +204,16 @@ def _with_measurements(scenario: Scenario, paths: list[str]) -> tuple[Scenario, 
             disks.append((disk.quantile_ms(0.99), path, disk))
             continue
         hosts, _ = pings.read_links(file)
+        pinged += hosts
         named = [{"ping": path, "host": link.host} for link in hosts if link.replies]
         links += [{"ping": path}] if len(hosts) == 1 else named
     if links:
         mixture = {"mixture": [[1 / len(links), link] for link in links]}
         scenario = scenario.replace(**{"network.latency_ms": mixture if links[1:] else links[0]})
     if not disks:
-        return scenario, None
+        return scenario, None, pinged
     _, path, disk = max(disks, key=lambda entry: entry[:2])
-    return scenario.replace(**{"node.persist_ms": {"samples": path}}), disk
+    return scenario.replace(**{"node.persist_ms": {"samples": path}}), disk, pinged
 
 
 def _of_files(
@@ -365,7 +378,20 @@ def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
         against_shorter=against_shorter,
         incidents=_supporting(data, long_s),
         hides_elections=data.hides_elections,
+        survived=len(survived_ms(data, timeout_ms)),
     )
+
+
+def survived_ms(data: ClusterData, timeout_ms: float) -> list[float]:
+    """Return the lengths of the stalls that outlasted every follower's timer without an election.
+
+    A follower's timer runs for less than twice the election timeout.
+    """
+    if data.hides_elections or data.timeout_changed or data.stalls_from != "logs":
+        return []
+    elected = Spans((x.at_s - _AT_ONCE_S, x.at_s + _AT_ONCE_S) for x in data.elections)
+    long = (x for x in data.stalls if x.known_from != "lease" and x.length_ms > 2 * timeout_ms)
+    return [x.length_ms for x in long if not (elected.has(x.start_s) or elected.has(x.end_s))]
 
 
 def long_stalls_s(data: ClusterData, timeout_ms: float) -> list[float]:
@@ -391,4 +417,6 @@ def _supporting(data: ClusterData, long_s: Sequence[float]) -> int:
 def _against_shorter(data: ClusterData) -> Reason | None:
     if data.hides_elections:
         return "hidden"
+    if data.stalls_from == "metrics" and data.leader is None and not data.has_only_counters:
+        return "unknown change"  # The last leader has vanished from the metrics.
     return "unknown change" if data.needless[1] else None

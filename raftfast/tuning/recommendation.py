@@ -62,6 +62,8 @@ election timeout is accepted if it loses at most this factor more leases than th
 plus one lease a year."""
 _FAR_FEWER = 10
 """With only a few days of logs, the timeout is shortened if that divides lost leases by this."""
+_WITHOUT_FIGURES = ("too small", "no leader", "unknown timeout")
+"""The reasons with which not even the simulated failovers say anything about the cluster."""
 _NOTHING = Expectation(math.nan, math.nan, math.nan, math.nan)
 
 
@@ -128,6 +130,7 @@ class Recommendation(Displayed):
         lowest: The lower bound of the search.
         highest: The upper bound of the search.
         is_possible: Whether any timeout meets the limit on needless elections.
+        limited_by: The name of the setting that determines `lowest`, or None.
 
     Example:
         >>> tune(demo=True).reason
@@ -145,6 +148,7 @@ class Recommendation(Displayed):
     lowest: Bound
     highest: Bound
     is_possible: bool
+    limited_by: str | None = None
 
     def __repr__(self) -> str:
         """Return one line with the recommended settings and their expected results."""
@@ -154,6 +158,8 @@ class Recommendation(Displayed):
             f", {best.needless_per_month:.2g} needless elections a month" if self.has_rates else ""
         )
         failover = f"failover {best.failover_ms:.0f} ms"
+        if self.reason in _WITHOUT_FIGURES:
+            return f"<Recommendation for {self.preset!r}: no change ({self.reason})>"
         return f"<Recommendation for {self.preset!r}: {settings}, {failover}{needless}>"
 
     @property
@@ -174,8 +180,7 @@ class Recommendation(Displayed):
     @property
     def has_rates(self) -> bool:
         """Whether the rate of stalls is known. Otherwise, the options' rates are meaningless."""
-        tells_rate = self.cluster.evidence.tells_rate(self.objective.needless_per_month)
-        return tells_rate and not {self.reason, self.decision.shortfall} & {*WITHOUT_RATES}
+        return _has_rates(self.cluster.evidence, self.objective, self.decision)
 
     @property
     def is_shortest(self) -> bool:
@@ -258,12 +263,19 @@ class Recommendation(Displayed):
         return rows
 
     def expected(self, option: Option) -> dict[str, float | None]:
-        """Return the fields of an option's `Expectation`, with None for rates unless
-        `has_rates`."""
-        values = vars(option.expectation).items()
-        if self.cluster.is_too_small:
-            return dict.fromkeys(vars(option.expectation))
-        return {k: x if self.has_rates or "_per_month" not in k else None for k, x in values}
+        """Return the fields of an option's `Expectation`, with None unless `supports` holds."""
+        return {k: x if self.supports(k) else None for k, x in vars(option.expectation).items()}
+
+    def supports(self, name: str) -> bool:
+        """Return whether the data suffice for a field of `Expectation`, and agree with it."""
+        if "_per_month" not in name:
+            return self.reason not in _WITHOUT_FIGURES
+        if "lease" in name:
+            lost = self.current.expectation.lost_leases_per_month
+            return self.has_rates and not self.cluster.loses_more_leases(lost)
+        if name == "outage_ms_per_month" and self.data:
+            return self.has_rates and all(outage.members for outage in self.data.outages)
+        return self.has_rates
 
     @property
     def text(self) -> dict[str, str]:
@@ -301,7 +313,9 @@ class _Search:
         self.evidence = cluster.evidence
         # These problems cause elections that are not simulated, or show that the cluster is
         # already beyond its limits.
-        if {finding.kind for finding in cluster.findings} - {"crashes", "member stalls"}:
+        kinds = {finding.kind for finding in cluster.findings}
+        self._misses_leases = "lost leases" in kinds and cluster.loses_more_leases(self._lost(None))
+        if self._misses_leases or kinds - {"crashes", "member stalls", "lost leases"}:
             self.evidence = replace(self.evidence, against_shorter="cause")
 
     def _key(self, value: int | None) -> int | None:
@@ -368,11 +382,22 @@ class _Search:
             return current
         return values[min(bisect_left(values, current), len(values) - 1)]
 
+    def _reason_to_wait(self) -> Reason | None:
+        """Return the reason, if any, why not even a rule for round trips may change a setting."""
+        cluster, evidence = self.cluster, self.evidence
+        if cluster.data and cluster.data.lacks_leader:
+            return "no leader"
+        if cluster.is_too_small:
+            return "too small"
+        is_ruled_out = evidence.survived > evidence.by_stalls and not evidence.is_incident
+        return "unknown timeout" if cluster.source == "default" and is_ruled_out else None
+
     def decision(self, jobs: int | None) -> Decision:
         """Return the decision for the goal, ignoring its effect on client leases."""
         values, evidence, data = self.choices.values, self.evidence, self.cluster.data
-        if self.cluster.is_too_small:
-            return Decision(self.choices.current, "too small")
+        if reason := self._reason_to_wait():
+            self.choices.must_change = None
+            return Decision(self.choices.current, reason)
         if self.choices.must_change:
             evidence = replace(evidence, against_shorter="keep")
         accepted = self.objective.needless_per_month
@@ -383,7 +408,10 @@ class _Search:
             leases = Evidence(evidence.days, data.expired_leases, hides_elections=True)
             if leases.contradicts(self._lost(self.start)):
                 decision = Decision(self.start, "misfit")
-        if self.objective.goal == "availability" and _is_explained(decision):
+        has_rates = _has_rates(evidence, self.objective, decision)
+        if has_rates and self._misses_leases and self.objective.lost_leases_per_month < math.inf:
+            decision = Decision(self.start, "misfit")
+        if self.objective.goal == "availability" and has_rates and _is_explained(decision):
             return Decision(self._most_available(jobs), "chosen")
         if self.choices.must_change and decision.value == self.start:
             lack: Shortfall | None = None if _is_explained(decision) else "no rate"
@@ -435,7 +463,7 @@ class _Search:
                 return decision if value == decision.value else Decision(value, reason)
         return decision
 
-    def _lost(self, value: int) -> float:
+    def _lost(self, value: int | None) -> float:
         return self.option(value).expectation.lost_leases_per_month or 0.0
 
     def _towards(self, value: int, end: int) -> int:
@@ -447,8 +475,8 @@ class _Search:
         """Return the values to show in addition to the current and recommended values."""
         choices, value = self.choices, decision.value
         values = choices.values
-        tells_rate = self.evidence.tells_rate(self.objective.needless_per_month)
-        if decision.reason != "counters" and (decision.reason in WITHOUT_RATES or not tells_rate):
+        has_rates = _has_rates(self.evidence, self.objective, decision)
+        if decision.reason != "counters" and not has_rates:
             return set()
         at = bisect_left(values, value)
         is_one_of_few = len(values) <= _FEW
@@ -464,6 +492,15 @@ class _Search:
         if decision.reason == "stalls" or decision.shortfall == "upper bound":
             others.add(values[-1])
         return others - {value, choices.current}
+
+
+def _has_rates(evidence: Evidence, objective: Objective, decision: Decision) -> bool:
+    accepted = objective.needless_per_month
+    # A change for the sake of leases states its price, as a cautious estimate.
+    if evidence.is_too_short(accepted) and decision.reason != "leases":
+        return False
+    is_void = decision.reason in WITHOUT_RATES or decision.shortfall == "no rate"
+    return evidence.tells_rate(accepted) and not is_void
 
 
 def _is_explained(decision: Decision) -> bool:
@@ -505,6 +542,7 @@ def recommend(
         wanted=search.option(unlimited.value) if wanted else None,
         lowest=choices.lowest,
         highest=choices.highest,
+        limited_by=choices.limited_by,
         is_possible=cluster.is_too_small
         or search.is_at_most(choices.values[-1], objective.needless_per_month),
     )

@@ -86,7 +86,7 @@ def test_metrics_tell_the_speed_of_disks_and_network() -> None:
     assert sum(data.fsyncs.counts) == 1209
     assert data.fsyncs.counts[:3] == (777, 256, 119)
     assert data.fsyncs.limits_ms[:3] == (1, 2, 4)
-    assert data.fsyncs_per_s == pytest.approx(57, abs=1)  # there were 60 writes a second
+    assert data.fsyncs_per_s == pytest.approx(1209 / 30.7, rel=0.01)  # until the logs end
     assert all(0 < data.rtt_ms[a][b] == data.rtt_ms[b][a] < 1 for a, b in ((0, 1), (0, 2), (1, 2)))
     assert data.notes == ()
 

@@ -106,7 +106,14 @@ def test_json_has_what_was_observed():
 @pytest.mark.parametrize(
     ("kind", "more", "expected"),
     [
-        ("slow disk", {}, "The disk of a is ... median sync takes 11 ms and the 99th percentile 1"),
+        ("slow disk", {}, "The disk of a is ... median sync takes 11 ms ... percentile about 190"),
+        ("slow syncs", {"others": 2}, "7 syncs, 5 of them on a, took"),
+        ("no leader", {"is_ongoing": 1}, "a had no leader when the metrics were read"),
+        (
+            "no leader",
+            {"is_ongoing": 0, "total_ms": 9000, "start_s": 60},
+            "7 times, for 9 s ... 3 s",
+        ),
         ("slow syncs", {}, "7 syncs on a took 2 to 3 s"),
         ("slow syncs", {"is_bound": 1}, "took over 2 s, the longest over 3 s"),
         ("member stalls", {"share": 0.3}, "7 of the 9 stalls, but led for only 30 %"),

@@ -171,7 +171,7 @@ def test_one_bad_quarter_of_an_hour_is_no_rate(tmp_path, background_ms):
 def test_long_stalls_without_elections_contradict_the_timeout(tmp_path):
     history = stalling([2500] * 10, History(timeout_ms=5000))
     history.transfer(25 * DAY_S, 1)
-    advice = tune(*history.write_logs(tmp_path, 30))
+    advice = tune(*history.write_logs(tmp_path, 30), "-p", "election-timeout=1000")
     assert (advice["reason"], is_kept(advice), advice["reached"]) == ("misfit", True, False)
 
 

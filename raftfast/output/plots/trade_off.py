@@ -68,7 +68,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     """
     options = advice.options
     x = [max(_LEAST, option.expectation.needless_per_month) for option in options]
-    is_failover = advice.objective.goal == "failover"
+    is_failover = advice.objective.goal == "failover" or not advice.supports("outage_ms_per_month")
 
     def gain_s(option: Option) -> float:
         what = option.expectation

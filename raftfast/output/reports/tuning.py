@@ -11,7 +11,7 @@ from typing import Any
 from ..._util.toml import inline
 from ..._util.wording import time
 from ...clusters.cluster_data import ClusterData, changes
-from ...errors import InputError
+from ...tuning.findings import Finding
 from ...tuning.places import PROFILES
 from ...tuning.recommendation import Option, Recommendation
 from .document import Document, Figure, Item, Lines, Report, Strong, Table
@@ -78,6 +78,7 @@ class TuningReport(Report):
             ],
             "reason": advice.reason,
             "bounds": {"lowest": advice.lowest._asdict(), "highest": advice.highest._asdict()},
+            "limited_by": advice.limited_by,
             "current": {**entry(advice.current), "source": advice.cluster.source},
             "changes": changes(data.elections) if data and account(data) else None,
             "crashes": {
@@ -92,13 +93,12 @@ class TuningReport(Report):
         return [*rows[0]], cells
 
     def figure(self) -> Figure:
+        from ..plots.cluster_events import draw_events
         from ..plots.trade_off import draw_tuning
 
         advice, data = self.advice, self.advice.data
         if not advice.has_rates:
-            raise InputError(
-                "needs to know how often leaders stall, from logs or --stalls", key="plot"
-            )
+            return draw_events(data, answer(advice), " ".join(_causes(advice)[:1]))
         if data is None or advice.cluster.logs is None:
             facts = often(advice.stalls_per_month, "stall")
         else:
@@ -110,18 +110,27 @@ class TuningReport(Report):
 
 
 def _causes(advice: Recommendation) -> list[str]:
-    """Return paragraphs on the changes of leader and on the findings, with each remedy once."""
-    texts = [account(advice.data)] if advice.data and not advice.cluster.is_too_small else []
+    """Return paragraphs on the outages, the changes of leader and the other findings."""
+    outages = [finding for finding in advice.findings if finding.kind == "no leader"]
+    others = [finding for finding in advice.findings if finding not in outages]
+    changed = account(advice.data) if advice.data and not advice.cluster.is_too_small else ""
+    return [*_paragraphs(outages), *filter(None, [changed]), *_paragraphs(others)]
+
+
+def _paragraphs(findings: Sequence[Finding]) -> list[str]:
+    """Return a paragraph for each remedy."""
     evidence: dict[str, list[str]] = {}
-    for found in map(diagnosis, advice.findings):
+    for found in map(diagnosis, findings):
         evidence.setdefault(found.remedy, []).append(found.evidence)
-    return [*filter(None, texts), *(" ".join([*x, remedy]) for remedy, x in evidence.items())]
+    return [" ".join([*texts, remedy]) for remedy, texts in evidence.items()]
 
 
 def _table(advice: Recommendation, width: int | None) -> Table:
     # The stalls themselves account for most of the time without a leader, whatever the timeout.
-    shows_outage = advice.has_rates and advice.objective.goal == "availability"
-    shows_leases = advice.has_rates and advice.best.expectation.lost_leases_per_month is not None
+    shows_outage = (
+        advice.supports("outage_ms_per_month") and advice.objective.goal == "availability"
+    )
+    shows_leases = advice.expected(advice.best)["lost_leases_per_month"] is not None
     is_openshift = advice.cluster.place == "openshift"
     varied = advice.varied[-1:] if is_openshift else advice.varied
     needless = "needless elections" if len("".join(varied)) < _NAME_MAX else "needless"

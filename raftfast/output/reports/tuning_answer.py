@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from ..._util.units import MONTH_DAYS
@@ -13,10 +12,10 @@ from ..._util.wording import counted, duration, time, time_range
 from ...tuning.choices import ELECTION, HEARTBEATS, ROUND_TRIPS, Bound
 from ...tuning.decision import SLACK, VOUCHING_DAYS
 from ...tuning.findings import incidents
-from ...tuning.inputs import long_stalls_s
+from ...tuning.inputs import long_stalls_s, survived_ms
 from ...tuning.places import PROFILES, profile_of
 from .rates import often, yearly
-from .tuning_findings import period_of
+from .tuning_findings import moment, period_of
 
 if TYPE_CHECKING:
     from ...tuning.recommendation import Option, Recommendation
@@ -33,7 +32,8 @@ _FAR = 2.0
 
 
 def answer(advice: Recommendation) -> str:
-    return _ANSWERS[advice.reason](advice) + _other_elections(advice) + _uncertainty(advice)
+    parts = (_ANSWERS[advice.reason], _other_elections, _uncertainty, _refusal)
+    return "".join(part(advice) for part in parts)
 
 
 def crashes(advice: Recommendation) -> str:
@@ -63,7 +63,9 @@ def days(advice: Recommendation) -> str:
 
 def recorded(advice: Recommendation) -> str:
     """Return how much data there is about stalls, such as "14 days of logs"."""
-    return f"{days(advice)} of {_source(advice)}"
+    data = advice.data
+    is_part = data is not None and 2 * (data.leader_days or 0.0) < (data.days or 0.0)
+    return f"{days(advice)} of {_source(advice)}{' from a leader' if is_part else ''}"
 
 
 def _source(advice: Recommendation) -> str:
@@ -98,6 +100,18 @@ def _bound(bound: Bound, *, is_upper: bool) -> str:
             "profiles": f"the {end} that OpenShift offers",
         }[bound.rule]
     )
+
+
+def _lowest(advice: Recommendation) -> str:
+    """Return sentences on the lower bound of the search, and on the setting behind that bound."""
+    bound, setting = advice.lowest, advice.limited_by
+    other = "other " if advice.current.timeout_ms < bound.timeout_ms else ""
+    text = f"No {other}timeout was tried below {_bound(bound, is_upper=False)}"
+    if setting is None:
+        return f"{text}."
+    if bound.rule == "system":
+        return f"{text} with the default {setting}."
+    return f"{text} (the setting {setting})."
 
 
 def _trouble(advice: Recommendation) -> str:
@@ -142,7 +156,7 @@ def _shorter(advice: Recommendation) -> str:
         f"{_rate(advice.best)}. A crashed leader is then replaced in {best} instead of {now}."
     )
     if advice.is_shortest:
-        text += f" No timeout was tried below {_bound(advice.lowest, is_upper=False)}."
+        text += f" {_lowest(advice)}"
     return text
 
 
@@ -194,6 +208,7 @@ def _leases(advice: Recommendation) -> str:
             f"{yearly(limit, 'lost lease')}, and expect {_rate(best)}."
         )
     lost = yearly(wanted.expectation.lost_leases_per_month or 0.0, "lease")
+    lost = lost if advice.supports("lost_leases_per_month") else "even more leases"
     if best.timeout_ms < advice.current.timeout_ms:
         return (
             f"Use {named(advice, best)}: with {named(advice, wanted)} and {crashes(advice)}, "
@@ -236,13 +251,14 @@ def _kept(advice: Recommendation) -> str:
 
 
 def _lower_bound(advice: Recommendation) -> str:
-    return f"{_meets(advice)} No timeout was tried below {_bound(advice.lowest, is_upper=False)}."
+    return f"{_meets(advice)} {_lowest(advice)}"
 
 
 def _few_days(advice: Recommendation) -> str:
     accepted = advice.objective.needless_per_month
+    expect = f", and expect {_rate(advice.best)}" if advice.has_rates else ""
     text = (
-        f"{_keep(advice)} for now, and expect {_rate(advice.best)}. With only {recorded(advice)}, "
+        f"{_keep(advice)} for now{expect}. With only {recorded(advice)}, "
         f"it is too early to tell which timeout meets your limit of {_limit(advice)}."
     )
     if not accepted:
@@ -305,7 +321,7 @@ def _incident(advice: Recommendation) -> str:
     long = incidents(long_stalls_s(data, advice.current.timeout_ms))
     if long and not advice.cluster.evidence.is_incident:
         (start_s, end_s), *_ = long
-        start = f"{datetime.fromtimestamp(start_s, UTC):%Y-%m-%d at %H:%M} UTC"
+        start = moment(start_s)
         length = f", and lasted {duration(end_s - start_s)}" if end_s - start_s >= _MINUTE_S else ""
         return (
             f"{_keep(advice)} for now. In {recorded(advice)}, the only incident with a stall that "
@@ -313,6 +329,8 @@ def _incident(advice: Recommendation) -> str:
             "rate. "
             "Find out what happened then, and run this again if it recurs."
         )
+    if not long and any(finding.kind == "no pre-vote" for finding in advice.findings):
+        return _unexplained(advice)
     lengths_ms = sorted(stall.length_ms for stall in data.stalls)
     happened = f"{counted(sum(data.needless), NEEDLESS)}"
     if lengths_ms:
@@ -348,9 +366,9 @@ def _misfit(advice: Recommendation) -> str:
     evidence, now, data = advice.cluster.evidence, advice.current, advice.data
     simulated, observed = _rate(now), often(evidence.per_month(evidence.elections), "")
     advised = " Check that it is the timeout of all members, and that the files are complete."
-    if data and data.expired_leases:
+    if data and advice.cluster.loses_more_leases(now.expectation.lost_leases_per_month):
         simulated, advised = yearly(now.expectation.lost_leases_per_month or 0.0, "lost lease"), ""
-        observed = yearly(evidence.per_month(data.expired_leases))
+        observed = yearly((data.expired_leases + data.lost_leases) * MONTH_DAYS / (data.days or 1))
     return (
         f"{_keep(advice)} for now: the simulation does not explain this cluster. It gives "
         f"{simulated} for that timeout, but the {_source(advice)} show {observed}.{advised}"
@@ -359,6 +377,26 @@ def _misfit(advice: Recommendation) -> str:
 
 def _unknown_change(advice: Recommendation) -> str:
     return f"{_keep(advice)}: while a change of leader is unexplained, a shorter timeout is a risk."
+
+
+def _no_leader(advice: Recommendation) -> str:
+    return (
+        "Change no timeout, and restart no healthy member, until all members have a leader. "
+        "Then run this again."
+    )
+
+
+def _unknown_timeout(advice: Recommendation) -> str:
+    assert advice.data is not None
+    lengths_ms = survived_ms(advice.data, advice.cluster.scenario.timeouts.election_ms[0])
+    stalls = (
+        f"{counted(len(lengths_ms), 'stall')} of {time_range(min(lengths_ms), max(lengths_ms))}"
+    )
+    return (
+        f"Keep the current timeout for now. The leader survived {stalls}, so the timeout is "
+        f"probably longer than the usual {named(advice, advice.current)}. Look it up, and run this "
+        f"again with -p {advice.varied[-1]}=VALUE."
+    )
 
 
 def _too_small(advice: Recommendation) -> str:
@@ -374,6 +412,18 @@ def _uncertainty(advice: Recommendation) -> str:
     if high <= _FAR * low:
         return ""
     return f" With so little data, the rate could be up to {often(high)}; check again in a month."
+
+
+def _refusal(advice: Recommendation) -> str:
+    """Return a sentence on the setting whose default rules out the current timeout, if any."""
+    setting, now_ms = advice.limited_by, advice.current.timeout_ms
+    if setting is None or advice.lowest.rule != "system" or now_ms >= advice.lowest.timeout_ms:
+        return ""
+    default_ms = advice.cluster.scenario.declared_settings[advice.varied[-1]].advised_min_ms
+    return (
+        f" The system refuses a timeout of {time(now_ms)} unless you lower {setting} from "
+        f"{time(default_ms)} to {time(now_ms - advice.cluster.scenario.timeouts.tick_ms)} or less."
+    )
 
 
 def _other_elections(advice: Recommendation) -> str:
@@ -395,5 +445,5 @@ _ANSWERS: Mapping[str, Callable[[Recommendation], str]] = {
     "unexplained": _unexplained, "chance": _chance, "changed": _changed, "cause": _cause,
     "unseen": _unseen, "incident": _incident, "no rate": _no_rate, "counters": _counters,
     "hidden": _hidden, "misfit": _misfit, "unknown change": _unknown_change,
-    "too small": _too_small,
+    "too small": _too_small, "no leader": _no_leader, "unknown timeout": _unknown_timeout,
 }  # fmt: skip

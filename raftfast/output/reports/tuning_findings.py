@@ -28,6 +28,49 @@ class Diagnosis(NamedTuple):
     remedy: str
 
 
+def moment(at_s: float) -> str:
+    return f"{datetime.fromtimestamp(at_s, UTC):%Y-%m-%d at %H:%M} UTC"
+
+
+def _outage(finding: Finding) -> Diagnosis:
+    facts, members = finding.evidence, finding.members
+    text = f"{joined(members) if members else 'The cluster'} had no leader"
+    if "total_ms" not in facts:
+        text += " when the metrics were read; logs would show for how long."
+    else:
+        total, start = time(facts["total_ms"]), moment(facts["start_s"])
+        if facts["is_ongoing"]:
+            text += f" for the last {total} of the data, from {start} on."
+        elif facts["count"] == 1:
+            text += f" for {total}, beginning on {start}."
+        else:
+            text += f" {times(round(facts['count']))}, for {total} in all. The longest outage began"
+            text += f" on {start}, and lasted {time(facts['longest_ms'])}."
+    if members:
+        return Diagnosis(text, "Check the network, and whether the other members were running.")
+    if facts["is_ongoing"]:
+        return Diagnosis(text, "Make sure that a majority of the members run and reach each other.")
+    return Diagnosis(text, "Find out why no majority could vote; check for crashes and partitions.")
+
+
+def _slow_syncs(finding: Finding) -> Diagnosis:
+    facts, count = finding.evidence, round(finding.evidence["count"])
+    lengths = time_range(facts["shortest_ms"], facts["longest_ms"])
+    if facts.get("is_bound"):
+        lengths = f"over {time(facts['shortest_ms'])}"
+        if facts["longest_ms"] > facts["shortest_ms"]:
+            lengths += f", the longest over {time(facts['longest_ms'])}"
+    names = finding.members or finding.seen_on
+    where = f" on {joined(names)}" if names else ""
+    if "others" in facts:
+        where = f", {count - round(facts['others']):,} of them{where},"
+    return Diagnosis(
+        f"A disk has stalled: {counted(count, 'sync')}{where} took {lengths}, but etcd expects "
+        "every sync to finish within 1 s.",
+        _FASTER_DISK,
+    )
+
+
 def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911 - one for each kind
     facts, names = finding.evidence, joined(finding.members) if finding.members else ""
     count = round(facts.get("count", 0))
@@ -36,20 +79,19 @@ def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911 - one for each ki
         disks = f"The disks of {names} are" if len(finding.members) > 1 else disks
         return Diagnosis(
             f"{disks} too slow: the median sync takes {time(facts['p50_ms'])} and the 99th "
-            f"percentile {time(facts['p99_ms'])}, but etcd asks for a 99th percentile below "
+            f"percentile about {time(facts['p99_ms'])}, but etcd asks for a 99th percentile below "
             f"{SYNC_P99_MS:g} ms.",
             _FASTER_DISK,
         )
     if finding.kind == "slow syncs":
-        lengths = time_range(facts["shortest_ms"], facts["longest_ms"])
-        if facts.get("is_bound"):
-            lengths = f"over {time(facts['shortest_ms'])}"
-            if facts["longest_ms"] > facts["shortest_ms"]:
-                lengths += f", the longest over {time(facts['longest_ms'])}"
+        return _slow_syncs(finding)
+    if finding.kind == "no leader":
+        return _outage(finding)
+    if finding.kind == "lost pings":
         return Diagnosis(
-            f"A disk has stalled: {counted(count, 'sync')}{f' on {names}' if names else ''} took "
-            f"{lengths}, but etcd expects every sync to finish within 1 s.",
-            _FASTER_DISK,
+            f"The link{names and f' to {names}'} loses packets: {count:,} of {facts['total']:,.0f} "
+            f"pings ({100 * count / facts['total']:.3g} %) got no reply.",
+            "Fix the network first, because lost heartbeats cause elections.",
         )
     if finding.kind == "member stalls":
         return Diagnosis(
@@ -87,6 +129,11 @@ def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911 - one for each ki
             "expired, which the election timeout does not prevent.",
             'Look for slow requests ("kv gets too slow") and a slow disk, or raise PD\'s setting '
             "`lease` (give raftfast its value with -p lease=SECONDS).",
+        )
+    if finding.kind == "lost leases":
+        return Diagnosis(
+            f"A Kubernetes controller lost its lease and exited {times(count)} in {period}.",
+            'Look for slow syncs and elections before each "leaderelection lost" in the logs.',
         )
     if finding.kind == "member loses leader":
         others = f"at most {facts['others']:.0f} times" if facts["others"] > 1 else "hardly ever"
@@ -131,6 +178,8 @@ def account(data: ClusterData) -> str:
         return text + shown if counts else text
     if data.stall_threshold_ms is None or data.days is None:
         return ""
+    if data.outages and not counts:
+        return f"In {period_of(data.days)} of {data.stalls_from}, no new leader took over."
     happened = f"changed {causes}" if counts else "did not change"
     return f"In {period_of(data.days)} of {data.stalls_from}, the leader {happened}."
 

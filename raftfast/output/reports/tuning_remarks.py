@@ -60,6 +60,8 @@ def current_settings(advice: Recommendation) -> str:
     setting = "election timeout" if name == ELECTION else name
     value = f"{now.timeout_ms:g} ms" if name == ELECTION else now.settings[name]
     origin = f"the default of {cluster.distribution or 'raftfast'}"
+    if advice.reason == "unknown timeout":
+        return f"The current {setting} is unknown; members log it only when they start."
     if cluster.source == "default":
         is_derived = advice.data is not None and advice.data.heartbeat_ms is not None
         why = "which suits the heartbeat interval" if is_derived else origin
@@ -108,6 +110,8 @@ def _lost_leases(advice: Recommendation) -> str:
     best = advice.best.expectation
     if best.lost_leases_per_month is None or best.leaseless_ms_per_month is None:
         return ""
+    if not advice.supports("lost_leases_per_month"):
+        return "The table omits lost leases, because the logs show far more than the simulation."
     lost = [option.expectation.lost_leases_per_month or 0.0 for option in advice.options]
     accepted = advice.objective.lost_leases_per_month
     lease = advice.cluster.scenario.clients.in_force
@@ -140,7 +144,8 @@ def _price(advice: Recommendation) -> str:
     """Return a sentence on the extra time without a leader that the longer timeout causes, if
     any."""
     best, now = (x.expectation.outage_ms_per_month for x in (advice.best, advice.current))
-    if advice.objective.goal == "availability" or best <= _DEARER * now:
+    is_dearer = advice.supports("outage_ms_per_month") and best > _DEARER * now
+    if advice.objective.goal == "availability" or not is_dearer:
         return ""
     return (
         f"In return, the cluster has no leader for {time(best)} a month instead of {time(now)}, "

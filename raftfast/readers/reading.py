@@ -65,8 +65,9 @@ def in_brief(read: Sequence[Reading]) -> list[str]:
     plain = [x for x in read if (x.is_routine or not x.notes) and not any(x.left_out.values())]
     if len(plain) < 2:
         return [*map(str, read)]
-    folder = os.path.dirname(os.path.commonprefix([x.file for x in plain]))
-    names = [x.file.removeprefix(folder + os.sep) if folder else x.file for x in plain]
+    folders = {os.path.dirname(x.file) for x in plain}
+    folder = folders.pop() if len(folders) == 1 else ""
+    names = [os.path.basename(x.file) if folder else x.file for x in plain]
     if len(names) > _NAMES:
         names[_NAMES - 1 :] = [f"{len(names) - _NAMES + 1:,} more"]
     return [

@@ -8,6 +8,7 @@ looks: false alarms with up to eight looks at more and more trials, as in --unti
 settling: how often the recommended number of trials is enough to decide
 measured: how often unchanged measured elections breach a default threshold
 gate: how often the default thresholds catch each kind of regression
+fivefold: how often a single limit catches a fivefold slowdown, simulated and measured
 history: how often `raftfast history` finds a step, or reports one that is not there
 speed: the duration of a comparison of 100,000 trials per side
 """
@@ -34,6 +35,7 @@ from tests.support.known_elections import (
     SHAPES,
     breaches,
     caught,
+    caught_simulated,
     false_steps,
     steps_found,
     worst,
@@ -68,6 +70,7 @@ def main() -> None:
         "settling": lambda: settling(arguments.repetitions // 2),
         "measured": lambda: measured(arguments.repetitions),
         "gate": lambda: gate(arguments.repetitions // 2),
+        "fivefold": lambda: fivefold(arguments.repetitions // 10),
         "history": lambda: history(arguments.repetitions // 5),
         "speed": speed,
     }
@@ -288,6 +291,21 @@ def gate(checks: int = 1000) -> None:
     for name, regression in REGRESSIONS.items():
         cells = (f"{100 * caught(regression, size, checks):.1f} % |" for size in sizes)
         print(f"| {name} |", *cells, flush=True)
+
+
+def fivefold(checks: int = 200) -> None:
+    """The share of failed checks, in per cent, with a single limit of +50 %."""
+    names = "mean p0.1 p1 p50 p90 p95 p99 p99.9 over_1s over_2s over_30s"
+    limits = [(f"election_ms.{name}", "<= +50%") for name in names.split()]
+    print(" " * 28, *(f"{name:>8}" for name in names.split()))
+    for size in 50, 72, 200, 400, 2000:
+        rows = {
+            "simulated": [*caught_simulated(limits, 5, size, checks).values()],
+            "simulated, unchanged": [*caught_simulated(limits, 1, size, checks).values()],
+            "measured": [caught(lambda _, ms: 5 * ms, size, checks, [x]) for x in limits],
+        }
+        for name, shares in rows.items():
+            print(f"{size:6} {name:21}", *(f"{100 * x:8.1f}" for x in shares), flush=True)
 
 
 def history(repetitions: int = 400) -> None:

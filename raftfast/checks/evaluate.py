@@ -15,6 +15,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
+
 from ..comparisons.elections import (
     CENSORED,
     Elections,
@@ -60,6 +62,10 @@ _BIN = 1e-3
 
 _FEW = 20
 """A sample of fewer times also gets the rank test, because one outlier ruins its intervals."""
+
+_FAR, _FAR_LEVEL = 1.499, 0.005
+"""A slowdown by half is tested at this level however many tests a check has, because unchanged
+times hardly ever show one. Five rounds on each side cannot reach a level below 1/252."""
 
 
 @dataclass
@@ -118,6 +124,7 @@ class _Evaluation(ABC):
             added = [
                 x for group in limits_by_column(results).values() for x in self._stand_ins(group)
             ]
+            added += self._behind_deadlines(results)
             names = {x.metric for x in added}
             results = [x for x in results if x.threshold or plain(x.metric) not in names] + added
         yield from results
@@ -131,11 +138,30 @@ class _Evaluation(ABC):
             return
         limits = [replace(x.threshold, metric=x.metric) for x in limited if x.threshold]
         loosest = max(limits, key=lambda x: (x.of == "ratio", x.high or 0.0))
-        named, taken = Metric.of(loosest.metric), {*self.off, *(x.metric for x in limits)}
+        yield from self._on_middle(loosest, [x.metric for x in limits])
+
+    def _behind_deadlines(self, results: Sequence[CheckResult]) -> Iterator[CheckResult]:
+        """Forbid a doubling of each time whose only relative limits are on deadlines.
+
+        A deadline that all trials meet, or that most trials miss, shows no slowdown of any size.
+        """
+        limited = {*limits_by_column(results)}
+        for threshold in self.thresholds:
+            named = Metric.of(threshold.metric)
+            is_limit = threshold.is_relative and threshold.high is not None
+            if is_limit and named.over_ms is not None and named.column not in limited:
+                limited.add(named.column)
+                yield from self._on_middle(
+                    replace(threshold, text="<= +100%", of="ratio", high=1.0)
+                )
+
+    def _on_middle(self, limit: Threshold, others: Sequence[str] = ()) -> Iterator[CheckResult]:
+        """Apply a limit to the mean and the median, unless they are off or among the `others`."""
+        named, taken = Metric.of(limit.metric), {*self.off, *others}
         for metric in (f"{named.column}.mean", f"{named.column}.p50"):
             if metric not in map(plain, taken) and (difference := self._find(metric)):
-                text = f"{loosest.text} (for {named.statistic})"
-                threshold = replace(loosest, metric=metric, text=text, low=None)
+                text = f"{limit.text} (for {named.statistic})"
+                threshold = replace(limit, metric=metric, text=text, low=None)
                 yield self._change(threshold, metric, difference)
 
     def _of_thresholds(self) -> Iterator[CheckResult]:
@@ -208,11 +234,11 @@ class _Evaluation(ABC):
             **self._rank_tests(threshold, metric, difference),
         )  # fmt: skip
 
-    def _rank_tests(self, threshold: Threshold, metric: str, change: _Change) -> dict[str, float]:
-        """Return `rank_p` and `doubled_p` for a limit on the middle of a small sample."""
+    def _rank_tests(self, threshold: Threshold, metric: str, change: _Change) -> dict[str, Any]:
+        """Return the results of the rank tests for a limit on the middle of a small sample."""
         is_middle = plain(metric).endswith(("_ms.mean", "_ms.p50"))
         reference, value, margin = change.reference, change.value, threshold.high
-        if not is_middle or margin is None or not reference or not value:
+        if not is_middle or margin is None or reference is None or not value:
             return {}
         before, after = (sample.ascending for sample in self._samples(metric))
         if min(before.size, after.size) >= _FEW:
@@ -222,6 +248,8 @@ class _Evaluation(ABC):
         doubled = after * 2 * reference / value
         return {
             "rank_p": chance_of_ranks(allowed, after) if value > most else 1.0,
+            "is_far": value > most
+            and chance_of_ranks(np.maximum(allowed, _FAR * before), after) < _FAR_LEVEL,
             "doubled_p": chance_of_ranks(allowed if most < 2 * reference else before, doubled),
         }
 

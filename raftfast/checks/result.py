@@ -57,6 +57,7 @@ class CheckResult:
         ratio_ends: The 95 % interval of value / reference, from which percentages are taken.
         rank_p: For a small sample, the p-value of the exact rank test against the upper bound.
         doubled_p: The value of `rank_p` if the metric had doubled.
+        is_far: Whether the rank test also shows a slowdown by half.
     """
 
     scenario: str
@@ -74,13 +75,14 @@ class CheckResult:
     ratio_ends: Ends = UNKNOWN
     rank_p: float | None = None
     doubled_p: float = 1.0
+    is_far: bool = False
 
     def settled(self, factor: float, level: float = 0.0) -> CheckResult:
         """Return the result with its status, given the `interval_factor` and the `rank_level`."""
         if self.status:
             return self
         status = status_of(self.evidence, factor)
-        if status == UNDECIDED and self.rank_p is not None and self.rank_p < level:
+        if status == UNDECIDED and self.rank_p is not None and (self.is_far or self.rank_p < level):
             words = f"p = {self.rank_p:.2g} in an exact rank test"
             return replace(self, status=BREACHED, words=words)
         if status != UNDECIDED or self.words:

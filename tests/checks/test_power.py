@@ -49,6 +49,12 @@ def test_five_rounds_that_are_all_slower_breach_unless_the_limit_allows_it():
     assert checked(FIVE, slow, thresholds={"election_ms.mean": "<= +200%"})
 
 
+def test_five_rounds_that_are_slower_by_half_breach_among_many_benchmarks():
+    before = {f"b{i}": FIVE for i in range(30)}
+    assert not checked(before, before | {"b7": [2490, 91219, 4258, 3444, 4681]})
+    assert checked(before, before | {"b7": [1700, 91219, 4258, 3444, 4681]}).caveats
+
+
 @pytest.mark.slow
 def test_the_defaults_guard_the_tail():
     assert caught(longer_tail, 2000, 1000) >= 0.95
@@ -56,12 +62,13 @@ def test_the_defaults_guard_the_tail():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("statistic", ["p1", "p50", "p90", "p95", "p99.9", "mean"])
+@pytest.mark.parametrize("statistic", ["p1", "p50", "p90", "p95", "p99.9", "mean", "over_30s"])
 def test_any_limit_catches_a_fivefold_slowdown(here, statistic):
     assert caught(lambda _, ms: 5 * ms, 50, 30, {f"election_ms.{statistic}": "<= +50%"}) == 1
     text = f'[thresholds]\n"election_ms.{statistic}" = "<= +50%"\n{ETCD}'
     here.write(text)
     here.check("--save", "b.json")
+    assert here.check("--against", "b.json", "--allow-changed", "--seed", "2").code == 0
     here.write(text.replace("1000", "5000"))
     assert here.check("--against", "b.json", "--allow-changed").code == 3
 

@@ -8,11 +8,13 @@ from functools import cache
 import numpy as np
 
 from raftfast import Scenario, run
-from raftfast.checks.baseline import Baseline
-from raftfast.checks.checklist import Checklist
+from raftfast.checks.baseline import Baseline, Record
+from raftfast.checks.checklist import Checklist, ChecklistEntry
+from raftfast.checks.evaluate import Evaluation
 from raftfast.checks.history import Version, trends
+from raftfast.checks.power import comparisons, rank_level
 from raftfast.checks.runner import check
-from raftfast.checks.thresholds import read_measured
+from raftfast.checks.thresholds import BREACHED, chosen, interval_factor, read, read_measured
 from raftfast.comparisons.elections import Elections, elections
 
 
@@ -85,6 +87,24 @@ def caught(regression, size, checks, limits=()):
         after = Elections(elections(regression(rng, draw(rng, "exact", size))))
         failed += bool(check(checklist, before, elections={"": after}).breaches)
     return failed / checks
+
+
+def caught_simulated(limits, factor, trials, checks):
+    """For each limit alone, the share of checks that fail if timers are `factor` times as long."""
+    failed = Counter()
+    for seed in range(checks):
+        sides = []
+        for i, scale in enumerate((1, factor)):
+            keys = [f"heartbeat-interval={100 * scale}", f"election-timeout={1000 * scale}"]
+            scenario = Scenario.preset("etcd-3.5", ["cluster.nodes=3", *keys])
+            sides.append(run(scenario, trials=trials, seed=2 * seed + i, jobs=1))
+        before, after = (Record.of(side, None) for side in sides)
+        for metric, text in limits:
+            entry = ChecklistEntry("", scenario, chosen({}, read({metric: text}, None)))
+            results = [*Evaluation(entry, sides[1], after, before).results()]
+            levels = interval_factor(comparisons(results)), rank_level(results)
+            failed[metric, text] += any(x.settled(*levels).status == BREACHED for x in results)
+    return {limit: count / checks for limit, count in failed.items()}
 
 
 def false_steps(shape, sizes, runs, series):

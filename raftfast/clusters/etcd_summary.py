@@ -22,7 +22,7 @@ from .etcd_metrics import LATE, LEADERS, MEMBER, STARTED, Page
 from .member_facts import described, with_logs, with_metrics
 from .member_series import Spans, by_member, removed_members
 from .metric_history import LONGER, MetricHistory, history_of
-from .outages import COLLECTED_S, Sign, after_first_election, in_history, in_last_pages, outages
+from .outages import COLLECTED_S, Sign, in_history, in_last_pages, outages
 from .term_history import TermHistory
 
 _ETCD = "etcd-3.5"
@@ -227,7 +227,9 @@ class EtcdSummary:
         logged = Spans((x.start_s, x.end_s) for x in found)
         measured = in_history(pages, size, timeout_ms)
         found += (x for x in measured if not logged.between(x.start_s, x.end_s).spans)
-        found = after_first_election(found, elections)
+        # Leave out the time for which the first member of a new cluster waited for the others.
+        first_s = min((x.at_s for x in elections if x.cause == "first"), default=-math.inf)
+        found = [outage for outage in found if outage.start_s > first_s]
         if not any(outage.is_ongoing for outage in found):
             found += in_last_pages(pages, size, max((x.at_s for x in elections), default=0.0))
         return tuple(found)

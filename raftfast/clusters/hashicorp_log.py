@@ -27,7 +27,7 @@ from ..scenarios.scenario import Scenario
 from .cluster_data import Cause, ClusterData, Election, Histogram, Member, Outage, Stall
 from .log_times import LogClock
 from .member_series import Spans
-from .outages import GAP_S, Sign, after_first_election, outages
+from .outages import GAP_S, Sign, outages
 
 # Identifies the system by the name of its logger or, in older versions, by its port.
 _SYSTEM = re.compile(
@@ -222,7 +222,7 @@ def summarise(
         share_at_timeout=float(logged_ms >= current_ms), timeout_changed=logged_ms != current_ms,
         lease_ms=lease_ms, unmeasured_stalls=len({*downs_s}) - measured,
         hides_elections=not any(log.has_info for log in logs),
-        outages=(*after_first_election(_outages(logs, nodes, logged_ms), elections),),
+        outages=(*_outages(logs, nodes, logged_ms),),
     )  # fmt: skip
 
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Literal, NamedTuple
 
-from .cluster_data import Election, Outage
+from .cluster_data import Outage
 from .etcd_metrics import HAS_LEADER, Page
 from .member_series import Spans, by_member
 
@@ -99,12 +99,6 @@ def outages(
             yield Outage(start_s, end_s, (), is_ongoing)
         else:
             yield Outage(min(since_s.values()), end_s, (*members,), is_ongoing)
-
-
-def after_first_election(found: Iterable[Outage], elections: Sequence[Election]) -> list[Outage]:
-    """Leave out the time for which the first member of a new cluster waited for the others."""
-    first_s = min((x.at_s for x in elections if x.cause == "first"), default=-math.inf)
-    return [outage for outage in found if outage.start_s > first_s]
 
 
 def in_history(pages: Sequence[Page], size: int, timeout_ms: float) -> Iterator[Outage]:

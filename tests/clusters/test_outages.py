@@ -112,6 +112,8 @@ def test_outages_of_hashicorp_raft(tmp_path, system):
     assert found(a=[*campaigns(0, 100), (101, FOLLOWER)], b=failing) == [(1200, (), True)]
     back = [*led, (1199, "initial configuration"), (1199, FOLLOWER), (DAY_S, "snapshot")]
     assert found(a=back, b=[*failing, (1201, LEADER)]) == [(1201, (), False)]
+    again = [*failing, (1201, "initial configuration"), (1202, CANDIDATE), (1203, LEADER)]
+    assert found(a=back[1:], b=again) == [(1203, (), False)]
     flapping = [(60 * i + s, x) for i in range(20) for s, x in ((0, CANDIDATE), (1, FOLLOWER))]
     assert found(b=flapping) == []
 

@@ -61,7 +61,7 @@ Reasons for keeping the current timeout:
 - "unknown change": The timeout is not shortened, because stalls do not explain some elections.
 - "too small": The cluster has too few members to replace a leader.
 - "no leader": The cluster, or one of its members, has no leader at the end of the data.
-- "unknown timeout": The data rule out the default timeout, but do not show the real timeout.
+- "unknown timeout": The data speak against the default timeout, but do not show the real timeout.
 """
 WITHOUT_RATES = (
     "incident", "no rate", "counters", "hidden", "misfit", "too small", "no leader",
@@ -96,7 +96,7 @@ _MORE, _MORE_CHANCE = 2.5, 0.001
 multiple of the simulated rate. The margin is wide, because many stalls leave no line in a log."""
 _FEWER, _FEWER_CHANCE = 0.8, 0.01
 """The same for too few elections."""
-_SURVIVED_MIN = 3
+SURVIVED_MIN = 3
 """A leader can survive a few long stalls, because its followers may have stalled with it."""
 INCIDENTS_MIN = 2
 
@@ -173,7 +173,7 @@ class Evidence:
         expected, observed = simulated_per_month * self.months, self.elections
         if poisson_tail(observed, _MORE * expected + 1) < _MORE_CHANCE:
             return True
-        if self.survived >= _SURVIVED_MIN and not observed:
+        if self.survived >= SURVIVED_MIN and not observed:
             return True
         fewer = 1 - poisson_tail(observed + 1, _FEWER * expected)
         return fewer < _FEWER_CHANCE and not self.hides_elections

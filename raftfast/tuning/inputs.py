@@ -40,7 +40,7 @@ from ..scenarios.layers import from_overrides, split_override
 from ..scenarios.scenario import Scenario
 from . import places
 from .choices import ELECTION, HEARTBEATS
-from .decision import Evidence, Reason, are_far_more
+from .decision import SURVIVED_MIN, Evidence, Reason, are_far_more
 from .findings import Finding, findings, incidents
 from .stall_rates import NEAR, SHORTEST, of_cluster
 
@@ -116,6 +116,16 @@ class TunedCluster:
     @property
     def findings(self) -> tuple[Finding, ...]:
         return findings(self.data, self.disk, self.links)
+
+    @property
+    def doubts_timeout(self) -> bool:
+        """Whether the timeout is only assumed, and the leader survived too many longer stalls."""
+        evidence = self.evidence
+        if self.source != "default" or self.logs is None or evidence.is_incident:
+            return False
+        longer = len(survived_ms(self.logs, self.scenario.timeouts.election_ms[0]))
+        is_unharmed = longer >= SURVIVED_MIN and not evidence.by_stalls
+        return is_unharmed or evidence.survived > evidence.by_stalls
 
     def loses_more_leases(self, simulated_per_month: float | None) -> bool:
         """Return whether the logs contradict a simulated rate of lost leases."""
@@ -378,19 +388,16 @@ def evidence_of(data: ClusterData, timeout_ms: float | None = None) -> Evidence:
         against_shorter=against_shorter,
         incidents=_supporting(data, long_s),
         hides_elections=data.hides_elections,
-        survived=len(survived_ms(data, timeout_ms)),
+        survived=len(survived_ms(data, 2 * timeout_ms)),  # No follower waits that long.
     )
 
 
-def survived_ms(data: ClusterData, timeout_ms: float) -> list[float]:
-    """Return the lengths of the stalls that outlasted every follower's timer without an election.
-
-    A follower's timer runs for less than twice the election timeout.
-    """
+def survived_ms(data: ClusterData, above_ms: float) -> list[float]:
+    """Return the lengths of the stalls of over `above_ms` that caused no election."""
     if data.hides_elections or data.timeout_changed or data.stalls_from != "logs":
         return []
     elected = Spans((x.at_s - _AT_ONCE_S, x.at_s + _AT_ONCE_S) for x in data.elections)
-    long = (x for x in data.stalls if x.known_from != "lease" and x.length_ms > 2 * timeout_ms)
+    long = (x for x in data.stalls if x.known_from != "lease" and x.length_ms > above_ms)
     return [x.length_ms for x in long if not (elected.has(x.start_s) or elected.has(x.end_s))]
 
 

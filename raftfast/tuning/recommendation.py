@@ -384,13 +384,12 @@ class _Search:
 
     def _reason_to_wait(self) -> Reason | None:
         """Return the reason, if any, why not even a rule for round trips may change a setting."""
-        cluster, evidence = self.cluster, self.evidence
+        cluster = self.cluster
         if cluster.data and cluster.data.lacks_leader:
             return "no leader"
         if cluster.is_too_small:
             return "too small"
-        is_ruled_out = evidence.survived > evidence.by_stalls and not evidence.is_incident
-        return "unknown timeout" if cluster.source == "default" and is_ruled_out else None
+        return "unknown timeout" if cluster.doubts_timeout else None
 
     def decision(self, jobs: int | None) -> Decision:
         """Return the decision for the goal, ignoring its effect on client leases."""

@@ -88,6 +88,14 @@ def test_stalls_without_elections_rule_out_a_timeout(tmp_path):
     assert rates(tune(*files, "-p", "election-timeout=5000"))
 
 
+@pytest.mark.parametrize(
+    ("lengths_ms", "is_asked"), [([2500], True), ([1400] * 3, True), ([1400] * 2, False)]
+)
+def test_a_doubtful_default_is_not_assumed(tmp_path, lengths_ms, is_asked):
+    files = stalling(lengths_ms, History(timeout_ms=5000)).write_logs(tmp_path, 20)
+    assert (tune(*files)["reason"] == "unknown timeout") == is_asked
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(("form", "options"), [("k3s", []), ("rke2", ["--lost-leases", "1/year"])])
 def test_logged_losses_of_leases_replace_the_simulated_rate(tmp_path, form, options):

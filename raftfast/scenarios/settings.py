@@ -84,6 +84,8 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
             value times the factor.
         documented_max: A maximum that the system's documentation states but its code does not
             enforce. `raftfast tune` respects it, and a larger value is simulated with a note.
+        scales_with: The name of another setting. Unless this setting is given, the two keep the
+            ratio that they have in the preset.
     """
 
     sets: dict[str, float | tuple[float, float]]
@@ -104,6 +106,7 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
     caps: dict[str, float] = {}
     documented_max: int = _VALUE_MAX
     advised_min_by: str = ""
+    scales_with: str = ""
 
     @property
     def unit_ms(self) -> float:
@@ -212,7 +215,8 @@ def read(tables: object, source: str | None) -> dict[str, Setting]:
         ranges = {key for other in declared.values() for key in other.sets} & {*RANGES}
         if setting.part and not ranges.issuperset(setting.sets):
             raise at.part("part").error("needs a setting above it that sets the same range")
-        others = {setting.unit, setting.whole, *(other for _, _, other in setting.limits)}
+        others = {setting.unit, setting.whole, setting.scales_with}
+        others.update(other for _, _, other in setting.limits)
         if missing := others - declared.keys() - {""}:
             raise at.error(f"refers to {min(missing)}, which must be declared above it")
         declared[name] = setting
@@ -450,16 +454,17 @@ def _numbers(merged: Given) -> dict[str, float]:
     """Return the value of every setting, either as given or as implied by the declaring layer."""
     layer, declared = merged.layer(SETTINGS), merged.declared
     implied: dict[str, float] = {}
+    numbers: dict[str, Any] = {}
     for name, setting in declared.items():
         key, factor = next(iter(setting.sets.items()))
         low, high = _ends(layer, key, name)
         time_ms = {"": low, "high": high, "width": high - low}[setting.part]
         number = (time_ms - _added(setting, key)[0]) / _parts(factor)[0]
-        implied[name] = rounded(number / implied.get(setting.unit, 1))
-    return {
-        name: merged.values.get(_DOT + name, implied[name]) or setting.zero  # type: ignore[misc]
-        for name, setting in declared.items()
-    }
+        default = implied[name] = rounded(number / implied.get(setting.unit, 1))
+        if other := setting.scales_with:
+            default = rounded(default * numbers[other] / implied[other])
+        numbers[name] = merged.values.get(_DOT + name, default) or setting.zero
+    return numbers
 
 
 def _ends(layer: Layer, key: str, name: str) -> tuple[float, float]:
@@ -481,9 +486,10 @@ def _check(merged: Given, name: str, setting: Setting, numbers: Mapping[str, flo
         if not _BOUNDS[bound](numbers[name], end):
             times = "" if factor == 1 else f"{factor:g} times "
             problem = f"must be {bound} {f'{times}{other} ({end})' if other else end}"
-            error = merged.error(problem, _DOT + name, _DOT + other)
-            if error.key == _DOT + other:  # The user set the other setting last, so name both.
-                error = merged.error(f"{name} ({numbers[name]}) {problem}", _DOT + other)
+            cause = _DOT + (other or setting.scales_with)
+            error = merged.error(problem, _DOT + name, cause)
+            if error.key == cause:  # The user set the other setting last, so name both.
+                error = merged.error(f"{name} ({numbers[name]}) {problem}", cause)
             raise error
 
 

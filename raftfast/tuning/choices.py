@@ -102,7 +102,12 @@ class Choices:
             tick_ms = math.ceil(self._scenario.timeouts.tick_ms) or 1
             return range(tick_ms, 10**8, tick_ms)
         others = {**self.settings_of(self._scenario), **changes}
-        return settings.values_of(self._scenario.declared_settings, self.name, others)
+        declared = self._scenario.declared_settings
+        values = settings.values_of(declared, self.name, others)
+        for other, ratio in self._ratios.items():
+            if isinstance(limit := declared[other].max, int):
+                values = range(values.start, min(values.stop, int(limit / ratio) + 1), values.step)
+        return values
 
     def _in_ms(self, value: float) -> float:
         return value * self._unit_ms + self._added_ms

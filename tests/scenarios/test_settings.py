@@ -342,3 +342,14 @@ def test_names_can_have_dots(tmp_path: Path) -> None:
 def test_an_option_of_the_system_itself() -> None:
     result = raftfast("run", "--preset", "etcd-3.5", "--election-timeout=1200")
     assert "did you mean -p election-timeout=VALUE?" in result.stderr
+
+
+def test_a_setting_scales_with_another_unless_it_is_given():
+    def ends(**given):
+        return Scenario.preset("pysyncobj").replace(**given).timeouts.election_ms
+
+    assert ends(raftMinTimeout=801) == (801, 2803.5)
+    assert ends(raftMaxTimeout=900) == (400, 900)
+    assert ends(raftMinTimeout=1200, raftMaxTimeout=2000) == (1200, 2000)
+    with pytest.raises(InputError, match=r"MinTimeout.*MaxTimeout \(4200\) must be at most 3500"):
+        ends(raftMinTimeout=1200)

@@ -113,3 +113,8 @@ def test_the_alternatives_and_the_verdict(advise, now_ms, options, shown_ms, ver
     advice = advise(now_ms, **options)
     assert [row[TIMEOUT] for row in advice.rows()] == shown_ms
     assert (advice.reached, advice.is_possible, advice.is_shortest) == verdicts
+
+
+def test_a_setting_that_keeps_its_ratio_stays_within_its_own_limit():
+    choices = Choices(Scenario.preset("pysyncobj", ["raftMaxTimeout=2800"]))
+    assert choices.scenario(choices.values[-1]).timeouts.election_ms == (500, 3500)

@@ -99,7 +99,7 @@ class Availability:
         """Record that `server` has entered a new term or cast a vote."""
         if not unlikely(self.enabled):
             return
-        if self.raft.timer_events & ON_VOTE_GRANTED:
+        if self.raft.timer_events & ON_VOTE_GRANTED and self.misses[server]:
             self.set_misses(server, 0, now)
         # A server that wins with its own vote may still have to persist that vote.
         if self.available and self.raft.role[server] != ROLE_LEADER:

@@ -39,6 +39,7 @@ class Rng:
         x = (self.base + key * STEP_ID + ordinal * STEP_ORDINAL) & MASK_64
         return fold_product(x, x ^ MIX_1) >> 11
 
+    @inline
     def below(self, key: int, ordinal: int, span: int) -> int:
         """Return an integer drawn uniformly from 0 .. span - 1, or 0 if `span` is 0.
 

@@ -73,7 +73,8 @@ def broken_raftfast(tmp_path: Path):
 def command(path: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [sys.executable, "-m", "raftfast", *arguments],
-        env={**os.environ, "PYTHONPATH": str(path)},
+        # Lanes lack the edit, so their replay would end the run before any report.
+        env={**os.environ, "PYTHONPATH": str(path), "RAFTFAST_EVERY_EVENT": "1"},
         cwd=path,
         capture_output=True,
         text=True,

@@ -146,9 +146,10 @@ def _without_gaps(
 ) -> Columns | CountedTrials:
     if isinstance(columns, Columns):
         return columns.without_gaps()
-    if columns.kept is not None:
-        return columns.kept.without_gaps()
-    # Counted trials cannot be taken back, so finish the chunks that the workers had begun.
+    if columns.kept is not None and (first_trials := columns.kept.without_gaps()).trials:
+        return first_trials
+    # Finish the chunks that the workers had begun, because the first chunk is missing or because
+    # counted trials cannot be taken back.
     for first, count in columns.gaps():
         columns.add(first, worker.run(seed, first, count)[0])
     if columns.histograms.trials != columns.trials:

@@ -13,7 +13,7 @@ from raftfast.runs.convergence import FLAPS, NO_LEADER, search
 from raftfast.scenarios import preset
 
 PAGE = Path(__file__).parents[1] / "docs" / "background" / "convergence.md"
-RULE = "|---|--:|--:|---|---|\n"
+RULE = "|---|---|---|\n"
 CONFIRMED = {
     ("gist-2015", "S0 led; nothing fails; nobody writes"): "program, measured",
     (
@@ -23,17 +23,21 @@ CONFIRMED = {
 }
 
 
-def row(name: str) -> str:
+def outcome(name: str) -> tuple[str, str]:
+    """Return the end of the preset's row, and the preset's entry in that row."""
     found = search(Scenario.preset(name, ["cluster.nodes=5"]), numberings=1)
     worst = found.smallest(NO_LEADER) or found.smallest(FLAPS)
-    finding = "converged |"
-    if worst is not None:
-        finding = f"{worst.fault} | {CONFIRMED.get((name, str(worst.fault)), 'model')}"
-    return f"| `{name}` | {found.counts[FLAPS]} | {found.counts[NO_LEADER]} | {finding} |\n"
+    if worst is None:
+        return "converged |", f"`{name}`"
+    finding = f"{worst.fault} | {CONFIRMED.get((name, str(worst.fault)), 'model')}"
+    return finding, f"`{name}` ({found.counts[FLAPS]}, {found.counts[NO_LEADER]})"
 
 
 if __name__ == "__main__":
-    table = "".join(map(row, preset.names()))
+    rows: dict[str, list[str]] = {}
+    for finding, entry in map(outcome, preset.names()):
+        rows.setdefault(finding, []).append(entry)
+    table = "".join(f"| {', '.join(entries)} | {finding} |\n" for finding, entries in rows.items())
     print(table, end="")
     if "--update" in sys.argv:
         before, _, rest = PAGE.read_text(encoding="utf-8").partition(RULE)

@@ -25,7 +25,7 @@ COLUMNS = tuple(
     name.removeprefix(_PREFIX).lower() for name in vars(constants) if name.startswith(_PREFIX)
 )
 """The names of all columns, in the order in which the engine writes them. The engine writes int64
-values, and -1 for a missing value. See "Measurements" in docs/background/model.md."""
+values, and -1 for a missing value. See "Measurements" in docs/reference/metrics.md."""
 
 TIMES = tuple(name for name in COLUMNS if name.endswith("_ms"))
 """The columns that hold times. Users see milliseconds, but the engine writes nanoseconds."""

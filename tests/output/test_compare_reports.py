@@ -132,7 +132,7 @@ def test_prices_are_listed_from_the_fastest_failover(beaten_by, finding):
         Price("a", Expectation(300, 600, 4.2, 9000, **ends), beaten_by[0]),
     )
     expected = f"""{finding} ... crashes 3.0 times a month ... a | 300 ms | 600 ms | 4.2 a month |
-        9 s/month | ... b | 305 ms | ... c | never | | | | beaten / ... exact to 4 %, and rates from
-        0.1 a month to 13 % ... With b, 2 % of crashes"""
+        9 s/month | ... b | 305 ms | ... c | never | | | | beaten / ... accurate to 4 %; rates above
+        0.1 a month, to 13 % ... With b, 2 % of crashes"""
     compared = replace(points(row()).compared, prices=prices, crashes_per_month=3)
     assert_says([_price_section(compared, str)], expected, ["With a,", "With c,"])

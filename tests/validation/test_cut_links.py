@@ -34,4 +34,6 @@ def test_the_table_of_real_cuts_is_current():
 @pytest.mark.slow
 @pytest.mark.parametrize("name", preset.names())
 def test_the_table_of_convergence_is_current(name):
-    assert convergence.row(name) in convergence.PAGE.read_text("utf-8")
+    finding, entry = convergence.outcome(name)
+    lines = convergence.PAGE.read_text("utf-8").splitlines()
+    assert any(entry in line and line.endswith(f"| {finding} |") for line in lines)

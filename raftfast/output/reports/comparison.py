@@ -396,8 +396,8 @@ def _precision(figures: Sequence[Expectation]) -> str:
         )
         for name, least in (("failover_ms", 0.0), ("needless_per_month", 0.1))
     )
-    rates = f", and rates from 0.1 a month to {math.ceil(100 * needless)} %" if needless else ""
-    return f"Mean failovers are exact to {math.ceil(100 * failover)} %{rates} (95 % intervals)."
+    rates = f"; rates above 0.1 a month, to {math.ceil(100 * needless)} %" if needless else ""
+    return f"Mean failovers are accurate to {math.ceil(100 * failover)} %{rates} (95 % intervals)."
 
 
 def _price_finding(prices: Sequence[Price], label: Callable[[str], str]) -> str:

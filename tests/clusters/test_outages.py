@@ -108,6 +108,7 @@ def test_outages_of_hashicorp_raft(tmp_path, system):
     led, failing = [(-DAY_S, LEADER), (-9, "snapshot")], campaigns(0, 1200)
     assert found(a=led, b=failing) == [(1200, (), True)]
     assert found(a=[*led, (1190, "failed to heartbeat")], b=failing) == [(1200, ("b",), True)]
+    assert found(a=[*led, (DAY_S, "snapshot")], b=failing) == [(1200, ("b",), False)]
     assert found(rotated=[(-2 * DAY_S, FOLLOWER)], b=failing) == [(1200, ("b",), True)]
     assert found(a=[*campaigns(0, 100), (101, FOLLOWER)], b=failing) == [(1200, (), True)]
     back = [*led, (1199, "initial configuration"), (1199, FOLLOWER), (DAY_S, "snapshot")]

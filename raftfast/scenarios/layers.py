@@ -172,7 +172,7 @@ def _is_close_to_a_key(name: str) -> bool:
     from difflib import get_close_matches
 
     known = [*(key.rpartition(".")[2] for key in KEYS), *_TOP_NAMES, *_MISPLACED]
-    return bool(get_close_matches(name, known, cutoff=0.8))
+    return any(get_close_matches(x, known, cutoff=0.8) for x in (name, f"{name}_ms"))
 
 
 def _has_parts(key: str, value: object) -> bool:
@@ -249,7 +249,7 @@ def _unknown(table: str, name: str, value: object) -> str:
         siblings["preset"] = "preset"
         others = {key.rpartition(".")[2]: key for key in KEYS}
         others |= {known: known for known in settings.known()}
-        others |= dict.fromkeys(("timeout", "election_timeout"), "timeouts.election_ms")
+        others |= dict.fromkeys(("timeout", "election_timeout"), "timeouts.election_ms.low")
     known = others | siblings
     if near := suggestion(name, known):
         return f"unknown key; did you mean {known[near]}?"

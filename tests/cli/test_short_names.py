@@ -116,6 +116,7 @@ def test_every_rate_has_a_short_name():
         ("run -p low=5", "is ambiguous; write timeouts.election_ms.low, timeouts.candidate_ms.low"),
         ("compare -L nodes=3,5 -L cluster.nodes=7,9", "cluster.nodes: given twice"),
         ("compare -L cluster.nodes=3,5 -p nodes=7", "cannot be combined with -p"),
+        ("run etcd -p latncy=5", "did you mean network.latency_ms?"),
         ("run --servers 3 -p nodes=5", "cluster.nodes: is already set"),
     ],
 )

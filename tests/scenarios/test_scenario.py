@@ -271,7 +271,7 @@ BAD = [
     ("cluster", "5", "must be a table, [cluster], not a number"),
     ("network.nodes", "5", "did you mean cluster.nodes?"),
     ("clutser", "{ nodes = 5 }", "did you mean [cluster]?"),
-    ("timeout", "5", "did you mean timeouts.election_ms?"),
+    ("timeout", "5", "did you mean timeouts.election_ms.low?"),
     ("qqq", "5", "`raftfast presets default` shows the keys"),
 ]  # fmt: skip
 

@@ -18,12 +18,14 @@ from pathlib import Path
 import numpy as np
 
 import raftfast
+from raftfast.core.constants import EPISODE_FAILOVER, FAULT_CRASH
 from raftfast.harness.cluster import RealCluster
 from raftfast.harness.processes import ProcessGroups
 from raftfast.harness.system import System
 from raftfast.readers.method import Method
+from raftfast.runs.long_run.player import Player, episodes
 
-LATENCY_MS, FAULT_S, FAULTS = 20, 20, 2
+LATENCY_MS, FAULT_S, FAULTS = 20, 20, 5
 SHARES = {
     "uniform": "random.random()",
     "slots": "({id} - 1 + random.random() / 4) / 5",
@@ -59,6 +61,13 @@ def elects_under_fault(path: Path) -> bool:
         return cluster.wait(lambda: cluster.history.leader is not old, FAULT_S)
 
 
+def successive_failovers_ms(scenario: raftfast.Scenario) -> np.ndarray:
+    """Crash one simulated cluster again and again, because slots determine who leads next."""
+    cluster = Player(scenario.replace(node={"persistence": "durable"}), has_writes=False)
+    rows, played = cluster.play(scenario.seed, 0, episodes(FAULT_CRASH, np.zeros(2000)))
+    return rows[:played, EPISODE_FAILOVER] / 1e6
+
+
 def row(crashes: int, folder: str, strategy: str) -> str:
     path = system_file(strategy, folder)
     elected = sum(elects_under_fault(path) for _ in range(FAULTS))
@@ -66,7 +75,7 @@ def row(crashes: int, folder: str, strategy: str) -> str:
     real_ms = [x.election_ms for x in measured.failovers]
     keys = {"preset": "pysyncobj", "cluster.nodes": 5, "network.latency_ms": LATENCY_MS}
     scenario = raftfast.Scenario.from_dict(keys).with_strategy(strategy)
-    simulated_ms = raftfast.run(scenario, 2000, jobs=1).samples["election_ms"]
+    simulated_ms = successive_failovers_ms(scenario)
     cut = {"do": "block", "from": 1, "to": [2, 3], "at_ms": 0}
     faulty = scenario.replace(
         cluster={"leader": 0}, scenario={"event": [cut]}, stop={"limit_ms": 1000 * FAULT_S}
@@ -78,6 +87,6 @@ def row(crashes: int, folder: str, strategy: str) -> str:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as temporary, ThreadPoolExecutor(len(SHARES)) as pool:
-        count = int(sys.argv[1]) if sys.argv[1:] else 20
+        count = int(sys.argv[1]) if sys.argv[1:] else 100
         print("| | real median, p90 in ms | simulated | elects under the fault | simulated |")
         print("|---|--:|--:|--:|--:|", *pool.map(partial(row, count, temporary), SHARES), sep="\n")

@@ -11,7 +11,7 @@ import raftfast
 from raftfast import Scenario, engine
 from raftfast._util.units import MONTH_DAYS
 from raftfast.core import constants
-from raftfast.runs.long_run import bursts, player
+from raftfast.runs.long_run import player
 from raftfast.runs.long_run.expectation import failover_figures
 from raftfast.runs.long_run.stalls import MONTH_MS, of_scenario, steady, with_stalls
 from raftfast.runs.long_run.trials import LongTrials
@@ -158,20 +158,3 @@ def test_elections_without_a_fault_add_to_those_of_stalls():
     alone = figures(lossy, (1e-3, (500, 600))).needless_per_month
     both = figures(lossy, (alone / MONTH_DAYS, (500, 600))).needless_per_month
     assert both == pytest.approx(2 * alone, rel=0.25)
-
-
-@pytest.mark.parametrize(
-    ("protocol", "expected"),
-    [
-        ({}, {(constants.LOST_REQUESTS, 1)}),
-        ({"pre_vote": "on"}, {(constants.LOST_REQUESTS, 3)}),
-        (
-            {"pre_vote": "on", "check_quorum": True},
-            {(constants.LOST_REQUESTS, 3), (constants.LOST_RESPONSES, 3)},
-        ),
-    ],
-)
-def test_bursts_hit_as_many_links_as_it_takes_to_depose_the_leader(protocol, expected):
-    config = player.Player(PAPER.replace(network={"loss": 0.1}, protocol=protocol), False).config
-    rows = bursts.Bursts(config, lambda planned: planned, False).episodes(0, 0)
-    assert {*map(tuple, rows[:, [constants.EPISODE_KIND, constants.EPISODE_LINKS]])} == expected

@@ -64,7 +64,7 @@ def test_failovers_have_a_mean_a_slowest_tenth_and_a_percentile():
 )
 def test_a_burst_has_as_many_links_as_it_takes_to_depose_a_leader(protocol, expected):
     keys = {"cluster.nodes": 6, "network.loss": 0.1, "protocol": protocol}
-    rows = Bursts(engine_config(Scenario.from_dict(keys)), lambda rows: rows, False).episodes(0, 0)
+    rows = Bursts(engine_config(Scenario.from_dict(keys)), lambda rows: rows).episodes(0, 0)
     assert {*map(tuple, rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS]].tolist())} == expected
 
 
@@ -75,7 +75,7 @@ def test_a_burst_weighs_as_much_as_its_chance_on_the_link_from_the_leader():
 
     link = {"from": 0, "to": [1, 2], "one_way": True, "loss": 0.2}
     config = engine_config(Scenario.from_dict({"cluster.nodes": 3, "network.link": [link]}))
-    bursts = Bursts(config, play, False)
+    bursts = Bursts(config, play)
     rows = bursts.episodes(0, 0)
     # From one message less than does harm, until bursts are a thousand times rarer than that.
     monthly = np.bincount(rows[:, c.EPISODE_LENGTH], bursts.weights(rows))

@@ -4,10 +4,9 @@ import pytest
 
 
 def roughen(patch: pytest.MonkeyPatch) -> None:
-    from raftfast.runs.long_run import trials  # numpy must not load before conftest.py limits it.
+    from raftfast.runs.long_run import precision  # numpy must wait until conftest.py limits it.
 
-    for method in (trials.LongTrials.expectation, trials.LongTrials.needless_per_month):
-        patch.setattr(method, "__defaults__", (trials.ROUGH,))
-    fewer = {"_FAULTS_MAX": 100, "_EPISODES_MAX": 300, "_PER_CRASH": 4, "_PILOT_TRIALS": 1}
-    for name, count in fewer.items():
-        patch.setattr(trials, name, count)
+    rough = precision.Precision(
+        precision.ROUGH, faults_max=100, episodes_max=300, episodes_per_crash=4, pilot_trials=1
+    )
+    patch.setattr(precision, "DEFAULT", rough)

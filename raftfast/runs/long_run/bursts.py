@@ -22,6 +22,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ..._util.limits import NS_PER_MS
@@ -44,7 +45,10 @@ _LINKS_WITH_EXTRAS = 8
 """The extras of all links share one integer, in which `_SHIFTS[i]` locates a_i and b_i."""
 _SHIFTS = c.EXTRA_BITS * np.arange(2 * _LINKS_WITH_EXTRAS).reshape(-1, 2)
 _SHORT, _LONG = 150, 40
-"""The number of bursts in a trial, for each of the two shortest lengths and for each longer one."""
+"""The number of bursts in a trial, for each of the two shortest lengths and for each longer one.
+The shortest bursts have the greatest weight, and seldom do harm."""
+_DRAWS_PER_BURST, _SPARE_DRAWS = 4, 20
+"""Over half of all draws of extras are accepted, so this many draws are almost always enough."""
 
 
 class Burst(NamedTuple):
@@ -61,21 +65,20 @@ class Burst(NamedTuple):
 class Bursts:
     """The bursts that matter for a cluster.
 
-    `play` simulates episodes on a new cluster. An unstable cluster needs no bursts, because its
-    elections are frequent enough to be counted.
+    `play` simulates episodes on a new cluster. `share` multiplies the number of bursts in a trial.
     """
 
     def __init__(
-        self, config: EngineConfig, play: Callable[[Episodes], Episodes], is_unstable: bool
+        self, config: EngineConfig, play: Callable[[Episodes], Episodes], share: float = 1.0
     ) -> None:
         nodes, voting = config.nodes, config.voting
-        self._nodes = nodes
+        self._nodes, self._share = nodes, share
         self._heartbeats = MONTH_MS * NS_PER_MS / config.heartbeat_ns
         losses = np.array(config.link_losses or config.probabilities[:1] * nodes**2)
         requests = losses.reshape(nodes, nodes) * (1 - np.eye(nodes))
         # A link that loses everything has no bursts, and its effect shows in every rest.
         self._losses = {c.LOST_REQUESTS: requests % 1, c.LOST_RESPONSES: requests.T % 1}
-        self.is_lossy = bool(self._losses[c.LOST_REQUESTS].any()) and not is_unstable
+        self.is_lossy = bool(self._losses[c.LOST_REQUESTS].any()) and share > 0
         self._counts: dict[Burst, int] = {}
         if not self.is_lossy:
             return
@@ -103,42 +106,50 @@ class Bursts:
 
     def episodes(self, at_ns: int, trial: int) -> Episodes:
         """Return the bursts of one trial."""
-        return self._episodes(self._counts, at_ns, trial)
+        counts = {burst: math.ceil(self._share * n) for burst, n in self._counts.items()}
+        return self._episodes(counts, at_ns, trial)
 
     def _episodes(self, counts: dict[Burst, int], at_ns: int, trial: int = 0) -> Episodes:
         kinds, links, lengths = np.repeat(np.reshape([*counts], (-1, 3)), [*counts.values()], 0).T
         rows = episodes(kinds, np.full(kinds.size, at_ns), lengths)
         rows[:, c.EPISODE_LINKS] = links
-        # With timers that keep their timeouts, each election must meet all lengths alike.
         rng = np.random.default_rng(trial)
         rows[:, c.EPISODE_FIRST_LINK] = rng.integers(max(self._nodes - 1, 1), size=kinds.size)
         for count in {*links[links > 1].tolist()}:
             own = np.flatnonzero(links == count)
-            shifts = _SHIFTS[:count]
-            extras = rng.choice(_EXTRAS.size, (4 * own.size + 20, *shifts.shape), p=_EXTRAS)
-            exact = extras[~extras.min(axis=1).any(axis=1)]
-            rows[own, c.EPISODE_EXTRAS] = np.resize((exact << shifts).sum(axis=(1, 2)), own.size)
+            rows[own, c.EPISODE_EXTRAS] = _draw_extras(rng, own.size, count)
+        # Shuffle, because with timers that keep their timeouts, each term must meet all lengths.
         return rng.permutation(rows)
 
     def weights(self, rows: Episodes) -> Floats:
         """Return how many bursts a month each of the played episodes stands for."""
         weights = np.zeros(len(rows))
-        described = rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS, c.EPISODE_LENGTH]]
         for burst in self._counts:
-            own = (described == burst).all(axis=1)
-            leader, first = rows[own][:, [c.EPISODE_LEADER, c.EPISODE_FIRST_LINK]].T[..., None]
-            others = (
-                leader + 1 + (first + np.arange(burst.links)) % (self._nodes - 1)
-            ) % self._nodes
-            losses = self._losses[burst.kind][leader, others]
-            # A burst has exactly its length, so a message gets through before it and after it.
-            chances = (losses**burst.length * (1 - losses) ** 2).prod(axis=1)
-            if burst.links > 1:
-                shifts = _SHIFTS[: burst.links]
-                extras = rows[own, c.EPISODE_EXTRAS, None, None] >> shifts & c.EXTRA_MAX
-                ratios = losses[:, : len(shifts), None] ** extras / _EXTRAS[extras]
-                chances *= ratios.prod(axis=(1, 2)) * (1 - (1 - _EXTRAS[0]) ** len(shifts)) ** 2
+            own = (rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS, c.EPISODE_LENGTH]] == burst).all(axis=1)
             starts = self._heartbeats * math.comb(self._nodes - 1, burst.links)
-            weights[own] = starts * chances / max(own.sum(), 1)
+            weights[own] = starts * self._chances(burst, rows[own]) / max(own.sum(), 1)
         # Chance losses also cause elections during an episode, which would be weighted alike.
         return weights / (1 + float(weights @ rows[:, c.EPISODE_DURATION]) / NS_PER_MS / MONTH_MS)
+
+    def _chances(self, burst: Burst, rows: Episodes) -> Floats:
+        """Return the products in the formula of the weight, for each episode of a burst."""
+        leader, first = rows[:, [c.EPISODE_LEADER]], rows[:, [c.EPISODE_FIRST_LINK]]
+        offsets = 1 + (first + np.arange(burst.links)) % (self._nodes - 1)
+        losses = self._losses[burst.kind][leader, (leader + offsets) % self._nodes]
+        # A burst has exactly its length, so a message gets through before it and after it.
+        chances: Floats = (losses**burst.length * (1 - losses) ** 2).prod(axis=1)
+        if burst.links > 1:
+            shifts = _SHIFTS[: burst.links]
+            extras = rows[:, c.EPISODE_EXTRAS, None, None] >> shifts & c.EXTRA_MAX
+            ratios = losses[:, : len(shifts), None] ** extras / _EXTRAS[extras]
+            chances *= ratios.prod(axis=(1, 2)) * (1 - (1 - _EXTRAS[0]) ** len(shifts)) ** 2
+        return chances
+
+
+def _draw_extras(rng: np.random.Generator, bursts: int, links: int) -> NDArray[np.int64]:
+    """Return the packed extras of some bursts, by rejection sampling."""
+    shifts = _SHIFTS[:links]
+    draws = _DRAWS_PER_BURST * bursts + _SPARE_DRAWS
+    extras = rng.choice(_EXTRAS.size, (draws, *shifts.shape), p=_EXTRAS)
+    accepted = extras[~extras.min(axis=1).any(axis=1)]
+    return np.resize((accepted << shifts).sum(axis=(1, 2)), bursts)

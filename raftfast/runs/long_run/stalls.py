@@ -25,10 +25,10 @@ MONTH_MS = MONTH_DAYS * DAY_MS
 _STALLS = ("pause", "disk-stall", "isolate")
 _SOME_MS = 1e-6
 """A tiny length in ms that every stall exceeds."""
-_GROUPS = 50
-_GRID = 500
-_BENT = 0.004
-_NEVER_PER_DAY = 1e-8
+_GROUPS = 50  # The number of uniform parts in the mixture that approximates a distribution.
+_GRID = 500  # The number of points for an integral by the trapezoidal rule.
+_BENT = 0.004  # A line between two rates of a table is wrong by about half this share at most.
+_NEVER_PER_DAY = 1e-8  # No run is long enough to contain rarer stalls.
 
 Lengths = float | tuple[float, float] | Mapping[str, Any]
 """The lengths of stalls in ms: one length, a range in which all lengths are equally likely, or a
@@ -75,7 +75,7 @@ class StallRate:
     def total_below(self, ms: float) -> float:
         """Return the total duration of the stalls that are shorter than `ms`, in ms per day."""
         grid = np.linspace(0.0, ms, _GRID)
-        rates = np.array([self.per_day(x) for x in grid]) - self.per_day(ms)
+        rates = np.array([self.per_day(x) for x in grid.tolist()]) - self.per_day(ms)
         return float((rates[1:] + rates[:-1]).sum() / 2 * (grid[1] - grid[0]))
 
     def event(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:

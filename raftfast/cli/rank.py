@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from ..ranking.result import Leaderboard
     from ..scenarios.scenario import Scenario
 
-_OF_STRATEGIES = ("timeouts.parameters.", "protocol.priorities", "timeouts.escape_ms")
 _OPTIONS = {"by": "--by", "strategy": "--strategy"}
 
 
@@ -124,7 +123,6 @@ def command(
     your own; see `raftfast strategies`.
     """
     from ..ranking.api import RankingInterrupted, rank
-    from ..runs.long_run.stalls import is_stall
     from .progress import reporting
 
     if stalls == "own" and stall_ms is not None:
@@ -136,8 +134,6 @@ def command(
     base, environments = _environments(
         word, ScenarioSource(None, preset, overrides), stepped, lists
     )
-    if stalls is None and any(map(is_stall, base.scenario.event)):
-        advise("the scenario's stalls are ignored; to use them, add --stalls own")
     options |= {"stalls": "own" if stalls == "own" else (stalls or 1.0, stall_ms), "bounds": bounds}
     options |= {"needless_per_month": per_month(needless), "crashes_per_month": per_month(crashes)}
     options |= {"band": band / 100, "verify": not no_verify}
@@ -186,10 +182,6 @@ def _environments(
     labels = [side.label for side in sides]
     names = labels if len({*labels}) == len(sides) else [side.name for side in sides]
     scenarios = [side.load() for side in sides]
-    # The strategies are not applied yet, and they may read parameters and priorities.
-    errors = (error for scenario in scenarios for error in scenario.without_effect())
-    for message in {str(x): None for x in errors if not (x.key or "").startswith(_OF_STRATEGIES)}:
-        advise(message)
     return scenarios[0], dict(zip(names, scenarios, strict=True)) if axes else {}
 
 
@@ -198,7 +190,7 @@ def _write(
 ) -> None:
     """Print the ranking, and write its files. After Ctrl-C, a plot has only one point per curve."""
     from ..output.reports.leaderboard import LeaderboardReport
-    from ..ranking.api import curves
+    from ..ranking.result import curves
     from .progress import reporting
 
     limit = board.needless_per_month

@@ -3,33 +3,33 @@
 from __future__ import annotations
 
 import math
-import re
-import warnings
+import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing
 from dataclasses import replace
 from typing import Any, Literal
 
+from .._util import cores
 from .._util.aliases import FilePath, Progress
 from .._util.error_messages import Origin
 from .._util.wording import joined
-from ..errors import Interrupted, Notice
+from ..errors import Interrupted
 from ..runs.long_run.expectation import FAILOVERS
-from ..runs.long_run.stalls import Lengths, as_pair, with_stalls
-from ..runs.long_run.trials import EXACT, check_crashes
+from ..runs.long_run.precision import EXACT, ROUGH
+from ..runs.long_run.stalls import Lengths
+from ..runs.long_run.trials import check_crashes
 from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
 from ..scenarios.short_keys import full_key
-from .entrants import entrants, suite as built_in
-from .result import Curves, Leaderboard, Standing, geometric_mean, placed, standing
-from .search import CURVE, Contest
+from .entrants import entrants
+from .environments import environments_of
+from .result import Leaderboard, Standing, placed, standing
+from .scheduler import run_together
+from .search import Attempt, Contest, SettingSearch
 from .verification import verified
 
-SIGMA = 0.8
-"""The sigma of the lognormal stalls that are assumed if none are given."""
-_MEDIAN = 0.25
 _METRICS = {
     spelling: figure
     for figure, statistic in zip(FAILOVERS, ("mean", "tail", "p99"), strict=True)
@@ -118,19 +118,18 @@ def rank(
         raise Origin("band").wrong(band, "must be a fraction, 0 or above")
     base = Scenario.of(scenario)
     base = base.replace(trials=trials, seed=base.seed if seed is None else seed)
-    places = _environments(base, environments or {}, suite)
-    places = {name: _stalling(place, stalls) for name, place in places.items()}
+    scenarios = environments_of(base, environments or {}, suite, stalls)
     chosen: list[object] = [strategies] if isinstance(strategies, str) else [*strategies]
     if not chosen and base.strategy not in (None, *named()):
         check_loaded(base.timeouts)
         chosen = [None, "all"]
     chosen = [x for one in chosen or ["all"] for x in (named() if one == "all" else [one])]
     bounds = {full_key(key): ends for key, ends in (bounds or {}).items()}
-    field = entrants(chosen, [*places.values()], bounds, not fixed_parameters)
+    field = entrants(chosen, [*scenarios.values()], bounds, not fixed_parameters)
     for entrant in field:
         warn_if_unrepeatable(entrant.scenarios[0])
     contest = Contest(field, needless_per_month, crashes_per_month, _METRICS[by], trials, base.seed)
-    if on_estimate and (seconds := contest.estimated_s(jobs)):
+    if on_estimate and (seconds := _estimated_s(contest, jobs, verify)):
         on_estimate(seconds)
     found: dict[int, Standing] = {}
 
@@ -138,16 +137,17 @@ def rank(
         missing = tuple(x.name for i, x in enumerate(field) if i not in found)
         standings = tuple(found[i] for i in sorted(found))
         given = None if isinstance(stalls, tuple) and stalls[1] is None else stalls
-        return placed(Leaderboard(standings, places, given, missing, contest, band))  # type: ignore[arg-type]
+        return placed(Leaderboard(standings, scenarios, given, missing, contest, band))  # type: ignore[arg-type]
 
-    searches = {i: contest.best(i) for i in range(len(field))}
-    expected = {i: contest.fits_at_most(i) for i in searches}
+    searches = {i: SettingSearch(contest, i) for i in range(len(field))}
+    steps = {i: search.steps() for i, search in searches.items()}
+    expected = {i: search.fits_at_most for i, search in searches.items()}
     try:
-        with closing(contest.finish(searches, expected, jobs, progress)) as results:
+        with closing(run_together(contest.run, steps, expected, jobs, progress)) as results:
             for i, (setting, fits) in results:
-                found[i] = standing(field[i], setting, dict(zip(places, fits, strict=True)))
+                found[i] = standing(field[i], setting, dict(zip(scenarios, fits, strict=True)))
         numbers = {entrant.name: i for i, entrant in enumerate(field)}
-        while verify and (one := _next_verified(board())):
+        while verify and (one := _next_verified(board(), jobs)):
             found[numbers[one.strategy]] = one
     except KeyboardInterrupt:
         if not found:
@@ -156,12 +156,12 @@ def rank(
     return board()
 
 
-def _next_verified(board: Leaderboard) -> Standing | None:
+def _next_verified(board: Leaderboard, jobs: int | None) -> Standing | None:
     """Verify one more of the strategies in first place, or return None if all have passed."""
     for one in board.standings:
         if one.place == 1 and one.verification is None:
             scenarios = {name: board.scenario(one.strategy, name) for name in board.environments}
-            checks = verified(scenarios, one.fits, board.needless_per_month)
+            checks = verified(scenarios, one.fits, board.needless_per_month, jobs)
             return replace(one, verification=checks, problem=checks.problem)
     return None
 
@@ -178,65 +178,16 @@ class RankingInterrupted(Interrupted):
         self.leaderboard = leaderboard
 
 
-def curves(board: Leaderboard, jobs: int | None = None, progress: Progress | None = None) -> Curves:
-    """Simulate each ranked strategy at a higher and a lower limit on needless elections."""
-    contest, count = board._contest, len(board.environments)
-    numbers = {entrant.name: i for i, entrant in enumerate(contest.entrants)}
-    ranked = {numbers[one.strategy]: one for one in board.standings if one.place}
-    searches = {
-        i: contest.curve(i, (*one.searched.items(),), [x.scale for x in one.fits.values()])
-        for i, one in ranked.items()
-    }
-    expected = dict.fromkeys(ranked, len(CURVE) * count)
-    fitted = dict(contest.finish(searches, expected, jobs, progress))
-    return {
-        one.strategy: sorted(
-            (
-                geometric_mean(x.expectation.needless_per_month for x in fits),
-                geometric_mean(getattr(x.expectation, board.by) for x in fits),
-            )
-            for fits in ([*one.fits.values()], fitted[i][:count], fitted[i][count:])
-            if not any(x.problem for x in fits)
-        )
-        for i, one in ranked.items()
-    }
-
-
-def _environments(
-    base: Scenario, variants: Mapping[str, Scenario | Mapping[str, Any]], has_suite: bool
-) -> dict[str, Scenario]:
-    places = {k: x if isinstance(x, Scenario) else base.replace(**x) for k, x in variants.items()}
-    if not has_suite:
-        return places or {base.name or "default": base}
-    found: dict[str, Scenario] = {}
-    overridden: dict[str, dict[str, None]] = {}
-    for label, variant in (places or {"": base}).items():
-        for name, tables in built_in().items():
-            scenario = variant.layered(tables, source=f"environment {name}", folder=".")
-            keys = [f"{table}.{key}" for table, values in tables.items() for key in values]
-            for key in keys:
-                if variant.is_given(key) and variant.value(key) != scenario.value(key):
-                    overridden.setdefault(key, {})[name] = None
-            full_name = ", ".join([*_parts_without(label, keys), name])
-            if found.setdefault(full_name, scenario).to_dict() != scenario.to_dict():
-                found[f"{full_name} ({len(found) + 1})"] = scenario
-    for key, names in overridden.items():
-        warnings.warn(f"{key}: the suite overrides it in {joined([*names])}", Notice, stacklevel=3)
-    return found
-
-
-def _parts_without(label: str, keys: Iterable[str]) -> list[str]:
-    """Split a label such as "nodes=7, loss=0.1", and drop the parts that name one of the keys."""
-    names = {key.rpartition(".")[2] for key in keys}
-    parts = filter(None, re.split(r", (?=[\w.]+=)", label))
-    return [x for x in parts if names.isdisjoint(x.partition("=")[0].split("."))]
-
-
-def _stalling(
-    scenario: Scenario, stalls: tuple[float, Lengths | None] | Literal["own"] | None
-) -> Scenario:
-    if stalls == "own":
-        return with_stalls(scenario, "own")
-    per_day, lengths = (1.0, None) if stalls is None else as_pair(stalls)
-    assumed = {"lognormal": [_MEDIAN * scenario.timeouts.election_ms[0], SIGMA]}
-    return with_stalls(scenario, (per_day, assumed if lengths is None else lengths))
+def _estimated_s(contest: Contest, jobs: int | None, verify: bool) -> float:
+    """Estimate the time for the strategies in Python code, by timing one rough fit of each."""
+    total_s = 0.0
+    for i, entrant in enumerate(contest.entrants):
+        if (code := entrant.scenarios[0].timeouts.code) and code.is_python:
+            attempt = Attempt(i, 0, (), ROUGH, None)
+            attempt = attempt._replace(guess=contest.run(attempt).scale)
+            began_s = time.monotonic()
+            contest.run(attempt)
+            search, fit_s = SettingSearch(contest, i), time.monotonic() - began_s
+            workers = min(cores.workers(jobs), search.fits_at_most)
+            total_s += fit_s * search.work_in_rough_fits() / workers
+    return total_s

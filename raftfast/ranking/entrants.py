@@ -1,13 +1,10 @@
-"""The strategies and environments of a ranking, and the settings that are searched for them."""
+"""The strategies of a ranking, and the settings that are searched for them."""
 
 from __future__ import annotations
 
-import tomllib
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from importlib import resources
-from typing import Any
 
 from .._util.error_messages import Origin
 from ..errors import InputError, Notice
@@ -19,7 +16,7 @@ from ..scenarios.schema import PARAMETERS
 RATIO = "timeouts.election_ms.ratio"
 _RATIOS = (1.5, 3.0)
 
-Setting = tuple[tuple[str, float], ...]
+KeyValues = tuple[tuple[str, float], ...]
 """The value of each key that is searched."""
 Bounds = Mapping[str, tuple[float, float]]
 
@@ -37,14 +34,9 @@ class Entrant:
     scenarios: tuple[Scenario, ...]
     bounds: Bounds
 
-    def scenario(self, environment: int, setting: Setting) -> Scenario:
+    def scenario(self, environment: int, setting: KeyValues) -> Scenario:
         """Return the strategy in an environment, with the given values of the searched keys."""
         return self.scenarios[environment].replace(**dict(setting))
-
-
-def suite() -> dict[str, dict[str, Any]]:
-    """Return the keys of each built-in environment."""
-    return tomllib.loads((resources.files(__package__) / "suite.toml").read_text("utf-8"))
 
 
 def entrants(

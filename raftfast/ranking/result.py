@@ -8,19 +8,24 @@ from dataclasses import asdict, dataclass, field, replace
 from statistics import NormalDist
 from typing import Any
 
+from .._util.aliases import Progress
 from .._util.displayed import Displayed
 from ..runs.long_run.expectation import FAILOVERS
 from ..runs.long_run.stalls import MONTH_MS, Stalls, own_stalls, steady
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
 from ..version import VERSION
-from .entrants import RATIO, Entrant, Setting
+from .bracket import SLOPE
+from .entrants import RATIO, Entrant, KeyValues
 from .fit import SCALE, Fitted
-from .search import Contest
+from .scheduler import run_together
+from .search import Attempt, Contest, Steps
 from .verification import Verification
 
 _ERROR_MIN = 0.002
 """No figure counts as more precise than this share, which is about the error of interpolating."""
+_CURVE = (4.0, 0.25)
+"""The further points of a plotted curve, as multiples of the limit on needless elections."""
 _DOWN = 10
 """In a saved scenario, a crashed server returns after this many times the p99 of the failover."""
 
@@ -84,7 +89,7 @@ class Standing:
         return [*self.fits.values()] if environment is None else [self.fits[environment]]
 
 
-def standing(entrant: Entrant, setting: Setting, fits: Mapping[str, Fitted]) -> Standing:
+def standing(entrant: Entrant, setting: KeyValues, fits: Mapping[str, Fitted]) -> Standing:
     """Return a strategy's result, still without a place."""
     scenario = entrant.scenario(0, setting)
     failed = {name: x for name, x in fits.items() if x.problem}
@@ -253,3 +258,24 @@ def placed(board: Leaderboard) -> Leaderboard:
 
 Curves = Mapping[str, Sequence[tuple[float, float]]]
 """For each strategy, its needless elections a month and its failover in ms at several factors."""
+
+
+def curves(board: Leaderboard, jobs: int | None = None, progress: Progress | None = None) -> Curves:
+    """Simulate each ranked strategy at a higher and a lower limit on needless elections."""
+    contest = board._contest
+    numbers = {entrant.name: i for i, entrant in enumerate(contest.entrants)}
+    ranked = {numbers[one.strategy]: one for one in board.standings if one.place}
+    steps = {i: _curve(contest, i, one) for i, one in ranked.items()}
+    fits = dict.fromkeys(ranked, len(_CURVE) * len(board.environments))
+    found = dict(run_together(contest.run, steps, fits, jobs, progress))
+    return {one.strategy: found[i] for i, one in ranked.items()}
+
+
+def _curve(contest: Contest, entrant: int, one: Standing) -> Steps[list[tuple[float, float]]]:
+    setting, size, points = (*one.searched.items(),), 2 * contest.search_size, [one]
+    for share in _CURVE:
+        guesses = enumerate(x.scale * share ** (-1 / SLOPE) for x in one.fits.values())
+        fits = yield [Attempt(entrant, i, setting, size, x, True, share) for i, x in guesses]
+        if not any(x.problem for x in fits):
+            points.append(replace(one, fits=dict(zip(one.fits, fits, strict=True))))
+    return sorted((x.figure("needless_per_month"), x.figure(contest.by)) for x in points)

@@ -8,16 +8,19 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
+from contextlib import closing
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from .. import engine
 from .._util.limits import NS_PER_MS, ns
+from .._util.processes import each_result
 from ..core import constants as c
 from ..errors import InputError
-from ..runs.convergence import NO_LEADER, Judge, JudgedFault, search
+from ..runs.convergence import NO_LEADER, Fault, Judge, JudgedFault
 from ..runs.engine_config import engine_config
 from ..runs.long_run.expectation import TAIL
 from ..runs.long_run.player import episodes
@@ -78,7 +81,7 @@ class Verification:
         scopes: What the search for faults tried, by the number of servers.
         shared_faults: How many faults leave no working leader with uniform timeouts either.
         stuck: The smallest fault under which only uniform timeouts have a working leader.
-        pre_vote_helps: Whether pre-vote with check-quorum cures all such faults, or None.
+        pre_vote_helps: Whether no fault is left with pre-vote and check-quorum, or None.
     """
 
     audits: tuple[Audit, ...]
@@ -104,7 +107,7 @@ class Verification:
 
 
 def verified(
-    scenarios: Mapping[str, Scenario], fits: Mapping[str, Fitted], limit: float
+    scenarios: Mapping[str, Scenario], fits: Mapping[str, Fitted], limit: float, jobs: int | None
 ) -> Verification:
     """Audit a fitted strategy in each environment, and search faults once for each cluster size."""
     found = Verification((), {})
@@ -116,40 +119,50 @@ def verified(
             return found
     for scenario in scenarios.values():
         if not found.stuck and scenario.cluster.nodes not in found.scopes:
-            found = _with_faults(found, scenario)
+            found = _with_faults(found, scenario, jobs)
+            if found.stuck and (cured := _with_pre_vote(scenario)):
+                again = _with_faults(Verification((), {}), cured, jobs)
+                found = replace(found, pre_vote_helps=not (again.stuck or again.shared_faults))
     return found
 
 
-def _with_faults(found: Verification, scenario: Scenario) -> Verification:
-    result = search(scenario)
-    found = replace(found, scopes={**found.scopes, scenario.cluster.nodes: result.scope})
+def _with_faults(found: Verification, scenario: Scenario, jobs: int | None) -> Verification:
+    """Try the faults from the smallest on, until the strategy is stuck."""
+    judge = Judge(scenario)
+    faults, scope = judge.faults()
+    found = replace(found, scopes={**found.scopes, scenario.cluster.nodes: scope})
     # The strategy's factor says nothing about uniform timeouts, because a formula can offset it.
     scale = max(1.0, follower_timeouts(scenario).shortest_ms / scenario.timeouts.election_ms[0])
     uniform = Judge(scenario.replace(**{SCALE: scale}).with_strategy("uniform"))
-    suspects = [*filter(_lacks_leader, result.findings)]
-    for finding in suspects:
-        usual = uniform(finding.fault)
-        if usual.outcome == NO_LEADER:
-            found = replace(found, shared_faults=found.shared_faults + 1)
-        elif finding.unavailable >= usual.unavailable + _WORSE:
-            return replace(found, stuck=finding, pre_vote_helps=_pre_vote_helps(scenario, suspects))
+    blame = partial(_blame, judge, uniform)
+    with closing(each_result(blame, faults, jobs, in_order=True)) as blamed:
+        for _, (fault, is_shared) in blamed:
+            if fault:
+                return replace(found, stuck=judge(fault))
+            found = replace(found, shared_faults=found.shared_faults + is_shared)
     return found
 
 
-def _lacks_leader(finding: JudgedFault) -> bool:
-    return finding.outcome == NO_LEADER or finding.unavailable > _MOSTLY
+def _blame(judge: Judge, uniform: Judge, forms: list[Fault]) -> tuple[Fault | None, bool]:
+    """Return a form of a fault that only the strategy fails, and whether uniform fails any form."""
+    is_shared = False
+    for fault in filter(partial(judge.may_lose, _MOSTLY), forms):
+        if (usual := uniform(fault)).outcome == NO_LEADER:
+            is_shared = True
+        elif (own := judge(fault)).unavailable >= usual.unavailable + _WORSE and (
+            own.outcome == NO_LEADER or own.unavailable > _MOSTLY
+        ):
+            return fault, is_shared
+    return None, is_shared
 
 
-def _pre_vote_helps(scenario: Scenario, findings: list[JudgedFault]) -> bool | None:
-    if scenario.protocol.pre_vote != "off":
-        return None
+def _with_pre_vote(scenario: Scenario) -> Scenario | None:
     # Without check-quorum, pre-vote protects a leader that has lost its quorum.
     keys = {"pre_vote": "on", "check_quorum": scenario.protocol.check_quorum or True}
     try:
-        judge = Judge(scenario.replace(protocol=keys))
+        return scenario.replace(protocol=keys) if scenario.protocol.pre_vote == "off" else None
     except InputError:
         return None
-    return not any(_lacks_leader(judge(finding.fault)) for finding in findings)
 
 
 def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: float) -> Audit:

@@ -121,9 +121,7 @@ class Convergence:
     """The result of `search`: one finding for each fault, with the smallest faults first."""
 
     findings: Sequence[JudgedFault]
-    horizon_ms: float
-    is_sample: bool
-    numberings: int | None  # None if the servers are alike, so that one numbering stands for all.
+    scope: str
 
     @property
     def counts(self) -> dict[Outcome, int]:
@@ -132,35 +130,16 @@ class Convergence:
     def smallest(self, outcome: Outcome) -> JudgedFault | None:
         return next((x for x in self.findings if x.outcome == outcome), None)
 
-    @property
-    def scope(self) -> str:
-        """What was tried, as a phrase such as "all 178 lasting faults, for 60 s each"."""
-        faults = counted(len(self.findings), "lasting fault")
-        text = f"{'a sample of' if self.is_sample else 'all'} {faults}"
-        if self.numberings:
-            text += f" in a sample of {counted(self.numberings, 'numbering')} of the servers"
-        return f"{text}, for {duration(self.horizon_ms / 1000)} each"
-
 
 def search(scenario: Scenario, numberings: int = 3) -> Convergence:
-    """Judge a cluster under every fault, or under a sample if it has more than five servers.
-
-    If the servers differ, each fault gets the worst outcome of several `numberings` of the servers.
-    The scenario's seed chooses the samples.
-    """
-    cluster, judge, rng = scenario.cluster, Judge(scenario), random.Random(scenario.seed)
-    is_sample, differ = cluster.nodes > _ENUMERATED_NODES_MAX, _servers_differ(scenario)
-    findings = []
-    for fault in _sampled_faults(cluster, rng) if is_sample else _all_faults(cluster.nodes):
-        forms = [fault]  # A sampled fault already has a random numbering.
-        if not is_sample:
-            forms = _numberings(fault, cluster, numberings if differ else 1, rng)
-        for has_writes in (False, True) if forms else ():
-            found = (judge(form._replace(has_writes=has_writes)) for form in forms)
-            findings.append(max(found, key=lambda x: (OUTCOMES.index(x.outcome), x.unavailable)))
-    findings.sort(key=lambda x: (x.fault.size, -x.share))
-    tried = numberings if differ and not is_sample else None
-    return Convergence(findings, VERDICT.end * judge.timeout_ms, is_sample, tried)
+    """Judge a cluster under its `Judge.faults`. A fault gets the outcome of its worst numbering."""
+    judge = Judge(scenario)
+    faults, scope = judge.faults(numberings)
+    findings = [
+        max(map(judge, forms), key=lambda x: (OUTCOMES.index(x.outcome), x.unavailable))
+        for forms in faults
+    ]
+    return Convergence(sorted(findings, key=lambda x: (x.fault.size, -x.share)), scope)
 
 
 class Judge:
@@ -189,6 +168,37 @@ class Judge:
         values = self._run(engine_config(crashing), _CRASHES)
         detect_ms = float(np.median(values[COLUMNS.index("detect_ms")])) / NS_PER_MS
         self.timeout_ms = float(f"{max(longest_ms, detect_ms):.3g}")
+
+    def faults(self, numberings: int = 3) -> tuple[list[list[Fault]], str]:
+        """Return the forms of each fault, smallest fault first, and a phrase that describes them.
+
+        Clusters of more than five servers get a sample of the faults. If the servers differ, a
+        fault has a form for each of some `numberings`. The scenario's seed chooses the samples.
+        """
+        cluster, rng = self._scenario.cluster, random.Random(self._scenario.seed)
+        is_sample, differ = cluster.nodes > _ENUMERATED_NODES_MAX, _servers_differ(self._scenario)
+        faults = []
+        for fault in _sampled_faults(cluster, rng) if is_sample else _all_faults(cluster.nodes):
+            forms = [fault]  # A sampled fault already has a random numbering.
+            if not is_sample:
+                forms = _numberings(fault, cluster, numberings if differ else 1, rng)
+            if forms:
+                faults += [forms, [form._replace(has_writes=True) for form in forms]]
+        scope = f"{'a sample of' if is_sample else 'all'} {counted(len(faults), 'lasting fault')}"
+        if differ and not is_sample:
+            scope += f" in a sample of {counted(numberings, 'numbering')} of the servers"
+        scope += f", for {duration(VERDICT.end * self.timeout_ms / 1000)} each"
+        return sorted(faults, key=lambda forms: forms[0].size), scope
+
+    def may_lose(self, share: float, fault: Fault) -> bool:
+        """Screen a fault: return whether a trial's outages could fill this share of a window."""
+        config = engine_config(self._scenario.replace(**self._keys(fault)))
+        for start, end, trials in _SCREENS:
+            values = self._run(replace(config, duration_ns=ns(end * self.timeout_ms)), trials)
+            longest_ms = values[COLUMNS.index("unavailable_ms")].max() / NS_PER_MS
+            if longest_ms > share * (end - start) * self.timeout_ms:
+                return True
+        return False
 
     def __call__(self, fault: Fault) -> JudgedFault:
         keys = self._keys(fault)

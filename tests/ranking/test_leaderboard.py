@@ -66,11 +66,14 @@ def test_strategies_tie_with_the_first_of_their_group_over_all_environments(monk
 def test_the_factor_is_where_the_rate_meets_the_limit(
     monkeypatch, limit, guess, leaderless, problem
 ):
-    def trials(scenario, stalls, crashes):
+    def trials(scenario, stalls, crashes, precision):
         scale = scenario.timeouts.scale
         figures = expectation(100 * scale, (3 / scale) ** 3, leaderless)
         return SimpleNamespace(
-            months=crashes, detection_ms=150 * scale, expectation=lambda _: figures
+            months=crashes,
+            detection_ms=150 * scale,
+            expectation=lambda _: figures,
+            needless_per_month=lambda _: figures.needless_per_month,
         )
 
     monkeypatch.setattr(fit, "LongTrials", trials)

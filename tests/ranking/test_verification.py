@@ -6,7 +6,7 @@ import pytest
 
 import raftfast
 from raftfast.output.reports.verification import run_command
-from raftfast.ranking import entrants, verification
+from raftfast.ranking import environments, verification
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as command
@@ -88,7 +88,9 @@ def test_rotating_slots_get_stuck_only_where_uniform_timeouts_do(pre_vote):
 def test_the_audit_crashes_the_leaders_of_a_long_run():
     """These slots elect only servers 0 and 1, and split their votes if another leader crashes."""
     narrow = {"timeouts.election_ms.ratio": 1.5, "timeouts.parameters.share": 0.1}
-    regions = raftfast.Scenario.preset("paper").replace(**entrants.suite()["renumbered"], **narrow)
+    regions = raftfast.Scenario.preset("paper").replace(
+        **environments.suite()["renumbered"], **narrow
+    )
     board, _ = ranked("slots", scenario=regions, verify=False)
     (fit,) = board.standings[0].fits.values()
     for seed in range(10):

@@ -8,8 +8,7 @@ from typing import Any
 
 from ..._util.units import DAY_MS
 from ..._util.wording import counted, joined, number, time
-from ...ranking.api import curves as simulate_curves
-from ...ranking.result import Curves, Leaderboard, Standing
+from ...ranking.result import Curves, Leaderboard, Standing, curves as simulate_curves
 from ...runs.long_run.stalls import own_stalls
 from ...sweeps.export import as_text
 from .document import Aside, Document, Figure, Item, Report, Strong, Table

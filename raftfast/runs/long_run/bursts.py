@@ -124,8 +124,9 @@ class Bursts:
     def weights(self, rows: Episodes) -> Floats:
         """Return how many bursts a month each of the played episodes stands for."""
         weights = np.zeros(len(rows))
+        described = rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS, c.EPISODE_LENGTH]]
         for burst in self._counts:
-            own = (rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS, c.EPISODE_LENGTH]] == burst).all(axis=1)
+            own = (described == burst).all(axis=1)
             starts = self._heartbeats * math.comb(self._nodes - 1, burst.links)
             weights[own] = starts * self._chances(burst, rows[own]) / max(own.sum(), 1)
         # Chance losses also cause elections during an episode, which would be weighted alike.

@@ -67,7 +67,7 @@ def with_interval(name: str, value: float, low: float, high: float) -> dict[str,
 def margin(values: Floats) -> float:
     """Return half the width of the 95 % confidence interval for the mean of the values."""
     freedom = values.size - 1
-    # This is Student's t to within 0.3 % from five values on, without the time to import scipy.
+    # This is Student's t to within 1 % from four values on, without the time to import scipy.
     t = 1.96 + 2.37 / freedom + 3.6 / freedom**2
     return t * float(values.std(ddof=1)) / math.sqrt(values.size)
 

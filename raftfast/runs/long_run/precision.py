@@ -13,6 +13,7 @@ class Precision(NamedTuple):
 
     Attributes:
         size: The number of crashes, unless the caller asks for another number.
+        trials_min: The fewest trials. Confidence intervals come from the trials' differences.
         faults_max: The most crashes and long stalls in one trial.
         episodes_max: The most simulated faults of any length in one trial.
         episodes_per_crash: The most episodes to simulate for each crash that is asked for.
@@ -21,6 +22,7 @@ class Precision(NamedTuple):
     """
 
     size: int = EXACT
+    trials_min: int = 5
     faults_max: int = 600
     episodes_max: int = 3000
     episodes_per_crash: int = 30

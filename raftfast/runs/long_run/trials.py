@@ -25,14 +25,14 @@ from .bursts import Bursts
 from .expectation import Expectation, failover_figures, margin, with_interval
 from .pilot import RETREAT, Pilot
 from .player import Episodes, Player
-from .precision import Precision, is_rough
+from .precision import ROUGH as ROUGH, Precision, is_rough
 from .schedule import MONTH_NS, Schedule
 from .stalls import MONTH_MS, StallRate
 
 Figures = TypeVar("Figures")
 
-_TRIALS_MIN, _EXACT_TRIALS_MIN = 5, 15
-"""The confidence intervals come from the differences between trials, so they need several."""
+_EXACT_TRIALS_MIN = 15
+"""With fewer trials, Student's t would widen a confidence interval by more than a tenth."""
 _ELECTIONS_PER_CRASH_MAX, _CRASHES_PER_MONTH_MIN = 7, 0.05
 """If crashes are rarer than either limit, failover is measured in further trials with more crashes.
 Only then do added crashes hardly change the cluster."""
@@ -133,10 +133,12 @@ class LongTrials:
         return float(self._totals(outcomes)[:, _CHANGES].mean())
 
     def _least_trials(self, size: int) -> int:
-        return _TRIALS_MIN if is_rough(size) or self._is_unstable else _EXACT_TRIALS_MIN
+        is_exact = not (is_rough(size) or self._is_unstable)
+        return _EXACT_TRIALS_MIN if is_exact else self._precision.trials_min
 
-    def _enough_crashes(self, first: list[_Outcome]) -> float:
-        """Return the rate of crashes at which to measure failover, given the first outcomes."""
+    def _run_for_crash_rate(self) -> float:
+        """Run a few trials, and return the rate of crashes at which to measure failover."""
+        first = self._run(self._crashes, self._precision.trials_min)
         deposed = float(np.mean([outcome.faults[_CHANGES] for outcome in first]))
         return max(
             self._crashes,
@@ -146,7 +148,7 @@ class LongTrials:
         )
 
     def _run_for_failovers(self, size: int) -> list[_Outcome]:
-        crashes = self._enough_crashes(self._run(self._crashes, _TRIALS_MIN))
+        crashes = self._run_for_crash_rate()
         wanted = size / _SHORTFALL_MAX if self._is_unstable else size
         budget = self._precision.episodes_per_crash * wanted
         months = min(wanted / crashes, budget / (self._schedule.stalls_per_month + crashes))
@@ -155,7 +157,7 @@ class LongTrials:
 
     def _run_for_rates(self, size: int) -> list[_Outcome]:
         """Run trials until the rate is as precise as a count of `size` elections would be."""
-        if self._enough_crashes(self._run(self._crashes, _TRIALS_MIN)) == self._crashes:
+        if self._run_for_crash_rate() == self._crashes:
             outcomes = self._run_for_failovers(size)
         else:
             outcomes = self._run(self._crashes, self._least_trials(size))

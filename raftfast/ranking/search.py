@@ -190,7 +190,7 @@ class SettingSearch:
 
     def work_in_rough_fits(self) -> float:
         """Estimate the work of `steps`, as a multiple of one rough fit in the first environment."""
-        costs = [(x.cluster.nodes - 1 or 1) * _LOSSY_COST ** is_lossy(x) for x in self._scenarios]
+        costs = [x.cluster.nodes * (_LOSSY_COST if is_lossy(x) else 1) for x in self._scenarios]
         deferred = sum(costs[i] for i in self._deferred)
         tried = self._settings_max * (sum(costs) - deferred) + _FINALISTS * deferred
         searched = tried * self._contest.search_size if self._bounds else 0

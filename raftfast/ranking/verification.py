@@ -45,6 +45,7 @@ _TIME_SLACK, _RATE_SLACK = 1.1, 1.5
 _MOSTLY, _WORSE = 0.5, 0.25
 """A fault counts if it costs most of the time, and a quarter of the time more than with uniform
 timeouts. Clusters that flap alike differ by less."""
+_SCREEN_ERROR = 0.1  # A screen seldom understates the share of time without a leader by more.
 _SPIKES_SHARE = 0.1
 """Spikes of latency matter if they could cause this share of the limit on needless elections."""
 
@@ -146,13 +147,17 @@ def _with_faults(found: Verification, scenario: Scenario, jobs: int | None) -> V
 def _blame(judge: Judge, uniform: Judge, forms: list[Fault]) -> tuple[Fault | None, bool]:
     """Return a form of a fault that only the strategy fails, and whether uniform fails any form."""
     is_shared = False
-    for fault in filter(partial(judge.may_lose, _MOSTLY), forms):
-        if (usual := uniform(fault)).outcome == NO_LEADER:
+    for fault in forms:
+        if (at_most := judge.screen(fault) + _SCREEN_ERROR) <= _MOSTLY:
+            continue
+        usual = uniform(fault)
+        if usual.outcome == NO_LEADER:
             is_shared = True
-        elif (own := judge(fault)).unavailable >= usual.unavailable + _WORSE and (
-            own.outcome == NO_LEADER or own.unavailable > _MOSTLY
-        ):
-            return fault, is_shared
+        elif at_most >= usual.unavailable + _WORSE:
+            own = judge(fault)
+            lacks_leader = own.outcome == NO_LEADER or own.unavailable > _MOSTLY
+            if lacks_leader and own.unavailable >= usual.unavailable + _WORSE:
+                return fault, is_shared
     return None, is_shared
 
 

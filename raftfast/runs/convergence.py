@@ -190,15 +190,11 @@ class Judge:
         scope += f", for {duration(VERDICT.end * self.timeout_ms / 1000)} each"
         return sorted(faults, key=lambda forms: forms[0].size), scope
 
-    def may_lose(self, share: float, fault: Fault) -> bool:
-        """Screen a fault: return whether a trial's outages could fill this share of a window."""
+    def screen(self, fault: Fault) -> float:
+        """Estimate `unavailable` in an eighth of the time, or return 1 if any trial is stuck."""
         config = engine_config(self._scenario.replace(**self._keys(fault)))
-        for start, end, trials in _SCREENS:
-            values = self._run(replace(config, duration_ns=ns(end * self.timeout_ms)), trials)
-            longest_ms = values[COLUMNS.index("unavailable_ms")].max() / NS_PER_MS
-            if longest_ms > share * (end - start) * self.timeout_ms:
-                return True
-        return False
+        observed = (self._observe(config, window) for window in _SCREENS)
+        return max(1.0 if NO_LEADER in outcomes else share for outcomes, share in observed)
 
     def __call__(self, fault: Fault) -> JudgedFault:
         keys = self._keys(fault)

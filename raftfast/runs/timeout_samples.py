@@ -13,12 +13,14 @@ from .. import engine
 from .._util.limits import NS_PER_MS
 from .._util.units import DAY_MS, MONTH_DAYS
 from ..core import constants
+from ..scenarios.formulas import HISTORY, names_in
 from ..scenarios.scenario import Scenario
 from .engine_config import engine_config
 from .worker import Worker
 
 _TRIALS = 100
 _HALVINGS = 400
+_TERM = 50  # A typical term in the middle of a long run.
 
 
 class FollowerTimeouts(NamedTuple):
@@ -69,11 +71,13 @@ def early_timeouts_per_month(scenario: Scenario) -> float:
     """
     config = engine_config(scenario)
     strategy, timers = config.strategy, config.timers
-    is_bounded = strategy.kind == constants.STRATEGY_FORMULA and not strategy.has_history
+    formula = scenario.timeouts.formula
+    is_bounded = formula and names_in(formula) & HISTORY <= {"term"}
     if not (is_bounded and timers.redraw_on & constants.ON_CONTACT):
         return 0.0
     bounds = engine.load().FormulaBounds(strategy.formula, config.nodes)
     bounds.set_range(constants.INPUT_LOST, 0, 0)
+    bounds.set_range(constants.INPUT_TERM, _TERM, _TERM)
     share = 0.0
     for server in np.flatnonzero(config.eligible).tolist():
         bounds.set_range(constants.INPUT_SERVER, server, server)

@@ -114,7 +114,7 @@ def test_a_limit_that_no_factor_meets_is_reported():
 
 
 @pytest.mark.parametrize(
-    "formula", ["uniform_ms if u > 1e-7 else 30", "uniform_ms if u < 1 - 1e-7 else 30"]
+    "formula", ["uniform_ms if u > 1e-7 else 30", "uniform_ms + term % 2 if u < 1 - 1e-7 else 30"]
 )
 @pytest.mark.usefixtures("rough_rates")
 def test_timeouts_that_are_seldom_far_too_short_are_paid_for(formula):
@@ -187,6 +187,21 @@ def test_a_parameter_that_nothing_uses_gets_a_warning():
         entrants.entrants(["slots"], [base], {}, True)
 
 
+def test_a_class_whose_servers_share_state_gets_a_warning():
+    class Telepath:
+        draws = 0
+
+        def __init__(self):
+            Telepath.draws = 0
+
+        def timeout_ms(self, draw):
+            Telepath.draws += 1
+            return draw.uniform_ms + 30 * (Telepath.draws % 4)
+
+    with pytest.warns(raftfast.Notice, match="share no state between the servers"):
+        raftfast.run("paper", trials=1, strategy=Telepath)
+
+
 def test_declared_bounds_belong_to_parameters():
     for strategy in named().values():
         assert strategy.bounds.keys() <= {"ratio", *strategy.parameters}
@@ -212,7 +227,7 @@ def test_the_command_ranks_an_invented_strategy_across_the_suite(tmp_path):
 
 @pytest.mark.usefixtures("rough_rates")
 def test_the_plot_has_a_curve_for_each_ranked_strategy(tmp_path):
-    words = ["--strategy", "slots", "--strategy", "mine=2*uniform_ms", "--strategy", "fixed"]
+    words = ["--strategy", "slots", "--strategy", "mine=150 + 900*u", "--strategy", "fixed"]
     files = ["--plot", str(tmp_path / "a.svg"), "--report", str(tmp_path / "a.html")]
     command("rank", "paper", *words, "--fixed-parameters", "-n", "400", "--no-verify", *files)
     for name in ("a.svg", "a.html"):

@@ -22,13 +22,13 @@ def short_audits(monkeypatch):
 
 def ranked(*strategies, scenario="paper", **options):
     board = raftfast.rank(
-        scenario, strategies, fixed_parameters=True, trials=400, jobs=1, **options
+        scenario, strategies, fixed_parameters=True, trials=400, **{"jobs": 1, **options}
     )
     return board, " ".join(str(board).split())
 
 
 def test_a_faster_strategy_that_gets_stuck_does_not_win():
-    board, text = ranked("slots", "uniform", "priority")
+    board, text = ranked("slots", "uniform", "priority", jobs=2)
     data = json.loads(json.dumps(board.to_dict(), allow_nan=False))
     assert data["winners"] == ["uniform"] == [board.scenario().strategy]
     assert [x["verdict"] for x in data["strategies"]] == ["passed", "not verified", "failed"]
@@ -62,11 +62,12 @@ def test_the_audit_finds_a_class_that_grows_impatient():
     assert "needless elections an hour, instead of" in text and len(estimates_s) == 1
 
 
-def test_a_strategy_that_reads_the_time_is_verified_for_a_stated_time():
-    _, text = ranked(
-        "a=uniform_ms + 1e-12*now_ms", scenario={"preset": "paper", "cluster.nodes": 3}
-    )
-    assert "was verified for only" in text and "not promised" not in text
+@pytest.mark.parametrize("name", ["now_ms", "term"])
+def test_a_strategy_that_reads_its_history_is_verified_for_a_stated_time(name):
+    small = {"preset": "paper", "cluster.nodes": 3}
+    _, text = ranked(f"a=uniform_ms + 1e-12*{name}", scenario=small)
+    assert f"a reads {name}, so it can change over time, and was verified for only" in text
+    assert "not promised" not in text
 
 
 def test_spikes_of_latency_withdraw_the_rate_but_not_the_place():

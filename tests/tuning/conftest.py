@@ -2,11 +2,10 @@
 
 import pytest
 
-from raftfast.runs.long_run.trials import LongTrials
+from raftfast.runs.long_run import precision
 
 
 @pytest.fixture(autouse=True)
 def _fewer_crashes(request, monkeypatch):
     if "rough_rates" not in request.fixturenames:
-        for method in (LongTrials.expectation, LongTrials.needless_per_month):
-            monkeypatch.setattr(method, "__defaults__", (480,))
+        monkeypatch.setattr(precision, "DEFAULT", precision.Precision(size=480))

@@ -5,11 +5,12 @@ from __future__ import annotations
 import math
 
 from ..._util.toml import inline
-from ..._util.wording import counted, time
+from ..._util.wording import counted, joined, time
 from ...ranking.result import Standing
 from ...ranking.verification import Verification
 from ...scenarios import preset
-from ...scenarios.formulas import names_in
+from ...scenarios.formulas import HISTORY, names_in
+from ...scenarios.named_strategies import named
 from ...scenarios.scenario import Scenario
 from .document import Item, Lines
 from .rates import often
@@ -26,13 +27,14 @@ def passed(one: Standing, checks: Verification, scenario: Scenario) -> list[str]
     if checks.shared_faults:
         faults = counted(checks.shared_faults, "fault")
         texts.append(f"Under {faults}, even uniform timeouts can stay without a working leader.")
-    if scenario.timeouts.code or names_in(scenario.timeouts.formula or "0") & {
-        "previous_ms",
-        "now_ms",
-    }:
+    history = sorted(HISTORY & names_in(scenario.timeouts.formula or "0"))
+    if scenario.timeouts.code or (history and one.strategy not in named()):
+        reason = f"reads {joined(history)}" if history else "is code"
+        total = time(min(x.clusters * x.each_ms for x in checks.audits))
         texts.append(
-            f"{one.strategy} can change over time, and was verified for only {length}. "
-            "A slower drift would go unnoticed."
+            f"{one.strategy} {reason}, so it can change over time, and was verified for only "
+            f"{length}. A slower drift would go unnoticed, and so would early timeouts that come "
+            f"only once or twice in {total}."
         )
     if spiky := [x for x in checks.audits if x.has_spikes]:
         worst = max(spiky, key=lambda x: x.needless_per_month)

@@ -18,8 +18,9 @@ from .._util.units import MONTH_DAYS
 from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
 from ..runs.long_run.expectation import Expectation
+from ..runs.long_run.precision import ROUGH
 from ..runs.long_run.stalls import StallRate
-from ..runs.long_run.trials import ROUGH, LongTrials
+from ..runs.long_run.trials import LongTrials
 from ..scenarios import settings
 from ..scenarios.scenario import Scenario
 from . import places

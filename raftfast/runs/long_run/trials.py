@@ -25,7 +25,7 @@ from .bursts import Bursts
 from .expectation import Expectation, failover_figures, margin, with_interval
 from .pilot import RETREAT, Pilot
 from .player import Episodes, Player
-from .precision import ROUGH as ROUGH, Precision, is_rough  # noqa: PLC0414
+from .precision import Precision, is_rough
 from .schedule import MONTH_NS, Schedule
 from .stalls import MONTH_MS, StallRate
 

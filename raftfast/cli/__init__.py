@@ -99,7 +99,7 @@ class _Group(click.Group):
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
     epilog="""\b
     Examples:
-      raftfast run --preset etcd-3.5 --scenario leader-crash
+      raftfast run etcd --scenario leader-crash
       raftfast compare etcd-3.4 etcd-3.5 consul
 
     \b

@@ -37,12 +37,12 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     short_help="Find the best timeout strategy at equal needless elections.",
     epilog=examples(
         "raftfast rank paper",
-        "raftfast rank etcd-3.5 --suite --plot rank.svg",
-        "raftfast rank etcd-3.5 --stalls 1/day --stall-ms 200..2000 --save best.toml",
+        "raftfast rank etcd --suite --plot rank.svg",
+        "raftfast rank etcd --stalls 1/day --stall-ms 200..2000 --save best.toml",
         "raftfast rank paper --suite --strategy slots \\",
         "    --strategy 'mine=low_ms + step*server + jitter*u' \\",
-        "    -P timeouts.parameters.step=5..50 -P timeouts.parameters.jitter=1..20",
-        "raftfast rank paper -L cluster.nodes=3,5 -L network.latency_ms=1,20",
+        "    -P step=5..50 -P jitter=1..20",
+        "raftfast rank paper -L nodes=3,5 -L latency=1,20",
     ),
 )
 @click.argument(
@@ -130,7 +130,7 @@ def command(
     if save is not None:
         check_name(save, (".toml",), "--save")
     divert_prints()
-    bounds, stepped = _bounds(ranges)
+    bounds, stepped = _bounds(ranges, strategy)
     base, environments = _environments(
         word, ScenarioSource(None, preset, overrides), stepped, lists
     )
@@ -158,12 +158,17 @@ def _announce(seconds: float) -> None:
     advise(f"a class is slower than a formula; expect roughly {duration(seconds)}, plus the checks")
 
 
-def _bounds(ranges: Sequence[str]) -> tuple[dict[str, tuple[float, float]], list[str]]:
+def _bounds(
+    ranges: Sequence[str], strategies: Sequence[str]
+) -> tuple[dict[str, tuple[float, float]], list[str]]:
     """Return the bounds that -P gives, and the -P options that have a step."""
+    from ..ranking.entrants import searched_key
     from ..sweeps.specs.axes import parse_ends
 
     plain = [text for text in ranges if ":" not in text.partition("=")[2]]
-    return dict(map(parse_ends, plain)), [text for text in ranges if text not in plain]
+    parts = (text.partition("=") for text in plain)
+    bounds = dict(parse_ends(f"{searched_key(key, strategies)}={ends}") for key, _, ends in parts)
+    return bounds, [text for text in ranges if text not in plain]
 
 
 def _environments(

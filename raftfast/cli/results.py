@@ -63,12 +63,11 @@ def status(results: str) -> None:
 @click.command(
     short_help="Show the best points of a sweep.",
     epilog=examples(
-        "raftfast top results.db --by election_ms.mean --plot results.svg",
-        "raftfast top results.db --per network.latency_ms \\\n"
-        "    --where 'rate.split_first_term<1%' --plot best.svg",
-        "raftfast top sampled.db --per network.latency_ms \\\n"
-        "    --where 'election_ms.over_2s<0.1%' --report safe.html",
-        "raftfast top results.db --frontier rate.split_first_term",
+        "raftfast top results.db --by mean --plot results.svg",
+        "raftfast top results.db --per latency \\\n"
+        "    --where 'split_first_term<1%' --plot best.svg",
+        "raftfast top sampled.db --per latency --where 'over_2s<0.1%' --report safe.html",
+        "raftfast top results.db --frontier split_first_term",
     ),
 )
 @_results

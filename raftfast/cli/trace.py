@@ -33,8 +33,8 @@ def _trial(text: str) -> int | str:
     "trace",
     short_help="Replay one trial, event by event.",
     epilog=examples(
-        "raftfast trace --preset etcd-3.5 --trial 7",
-        "raftfast trace --preset etcd-3.5 --trial worst --summary --plot election.svg",
+        "raftfast trace etcd --trial 7",
+        "raftfast trace etcd --trial worst --summary --plot election.svg",
     ),
 )
 @scenario_options

@@ -22,8 +22,7 @@ from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
-from ..scenarios.short_keys import full_key
-from .entrants import entrants
+from .entrants import entrants, searched_key
 from .environments import environments_of
 from .result import Leaderboard, Standing, placed, standing
 from .scheduler import run_together
@@ -124,7 +123,7 @@ def rank(
         check_loaded(base.timeouts)
         chosen = [None, "all"]
     chosen = [x for one in chosen or ["all"] for x in (named() if one == "all" else [one])]
-    bounds = {full_key(key): ends for key, ends in (bounds or {}).items()}
+    bounds = {searched_key(key, chosen): ends for key, ends in (bounds or {}).items()}
     field = entrants(chosen, [*scenarios.values()], bounds, not fixed_parameters)
     for entrant in field:
         warn_if_unrepeatable(entrant.scenarios[0])

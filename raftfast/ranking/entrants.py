@@ -12,6 +12,8 @@ from ..scenarios import named_strategies
 from ..scenarios.formulas import names_in
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import PARAMETERS
+from ..scenarios.settings import as_parameter
+from ..scenarios.short_keys import full_key
 
 RATIO = "timeouts.election_ms.ratio"
 _RATIOS = (1.5, 3.0)
@@ -37,6 +39,12 @@ class Entrant:
     def scenario(self, environment: int, setting: KeyValues) -> Scenario:
         """Return the strategy in an environment, with the given values of the searched keys."""
         return self.scenarios[environment].replace(**dict(setting))
+
+
+def searched_key(name: str, strategies: Iterable[object]) -> str:
+    """Return the full name of a key that has bounds. Only one range's ratio can be searched."""
+    key = as_parameter(name, strategies)
+    return RATIO if key == "ratio" else full_key(key)
 
 
 def entrants(

@@ -25,6 +25,7 @@ FULL = {
     "multi_term": "rate.multi_term",
     "step": "timeouts.parameters.step",
     "share": "timeouts.parameters.share",
+    "ratio": "timeouts.election_ms.ratio",
     "low": "timeouts.election_ms.low",
 }
 FILES = {
@@ -88,7 +89,7 @@ def outputs(folder, commands, spell):
         pytest.param(f"{SWEEP}; top s.db --plot s.svg --x @low --facet @nodes", marks=SLOW),
         pytest.param("tune @etcd --stalls 1/day --stall-ms 1s -p @lease=patroni", marks=SLOW),
         pytest.param(
-            "rank @etcd --strategy uniform --fixed-parameters --no-verify -L @nodes=3,5 -n 200",
+            "rank @etcd --strategy uniform_ms+step -P @step=1..2 -P @ratio=2..3 --no-verify -n200",
             marks=SLOW,
         ),
     ],

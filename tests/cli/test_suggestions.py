@@ -5,6 +5,8 @@ import shlex
 
 import pytest
 
+from raftfast import Scenario, run as simulate
+from raftfast.output.reports.verification import run_command
 from tests.support.checks import shorten_turns
 from tests.support.command import raftfast
 
@@ -78,6 +80,15 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
 def test_the_next_steps_succeed(follow, commands):
     for done in follow(commands)[1]:
         assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("system", ["paper", "etcd", "consul", "kafka", "jraft", "nats"])
+@pytest.mark.parametrize("strategy", ["slots", "escape", "mine=low_ms+9*server", "low_ms+90*u"])
+def test_the_command_for_a_fault_of_rank_repeats_the_scenario(system, strategy):
+    own = Scenario.preset(system).replace(nodes=3, persist=2, trials=20, **{"election.ratio": 3})
+    scenario = own.with_strategy(strategy).replace(scale=1.2)
+    done = raftfast(*run_command(scenario)[1:], "--json")
+    assert simulate(scenario).digest in done.stdout, done.stderr
 
 
 def test_a_violation_can_be_replayed(follow):

@@ -121,8 +121,8 @@ def _as_list(items: Any) -> list[Any]:
 
 
 def _unpacked(side: Any) -> list[Any]:
-    if isinstance(side, list) and side and isinstance(side[0], Failovers):
-        return side
+    if isinstance(side, list | tuple) and side and isinstance(side[0], Failovers):
+        return [*side]
     return [side.to_numpy() if hasattr(side, "to_numpy") else side]
 
 

@@ -75,7 +75,7 @@ def test_no_preset_file_or_key_is_taken_for_a_strategy():
 def test_a_preset_repeats_the_experiment_of_a_measurement():
     rows = tuple(map(Failover, [200.0, 300.0, float("inf")]))
     real = Failovers("real", "x", Method(servers=3, fault="kill"), 10, failovers=rows)
-    (fit,) = compare("etcd", "paper", [real], trials=50).fits
+    (fit,) = compare("etcd", "paper", (real,), trials=50).fits
     assert [*fit.results] == ["paper", "etcd-3.5"]
     assert fit.results["paper"].digest == run({"preset": "paper", "cluster.nodes": 3}, 50).digest
     assert fit.fits[0][2].measured_without_leader == 1

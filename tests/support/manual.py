@@ -8,6 +8,7 @@ import click
 
 import raftfast
 from raftfast import cli
+from raftfast.sweeps.columns import SweepColumns
 
 INTRODUCTION = (
     "This page lists the supported API, which you import from `raftfast`. The types of the "
@@ -43,7 +44,8 @@ def _call(name: str, function: object) -> str:
 
 def _members(kind: type) -> list[str]:
     rows = []
-    for name, member in vars(kind).items():
+    inherited = vars(SweepColumns) if issubclass(kind, SweepColumns) else {}
+    for name, member in {**vars(kind), **inherited}.items():
         function = getattr(member, "__func__", member)
         if name[0] != "_" and inspect.isfunction(function):
             rows.append(f"| `{_call(name, function)}` | {_summary(function)} |")

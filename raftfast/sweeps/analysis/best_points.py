@@ -15,8 +15,8 @@ from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import key_among
 from ...statistics.intervals import trials_for
 from ...statistics.metric import Metric
+from ..columns import SweepColumns
 from ..conditions import Condition
-from ..results import SweepResult
 from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
@@ -144,7 +144,7 @@ class BestPoints:
 
 
 def best_points(
-    result: SweepResult,
+    result: SweepColumns,
     by: str | None = None,
     count: int | None = None,
     largest: bool | None = None,
@@ -234,7 +234,7 @@ def spread(groups: Sequence[Group], most: int) -> Sequence[Group]:
     return [groups[i * (len(groups) - 1) // (most - 1)] for i in range(most)]
 
 
-def _trials_needed(result: SweepResult, where: Sequence[str]) -> int:
+def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
     """With fewer trials, even a point without any slow trial may be above a limit on their
     share."""
     limits = (x for x in result.conditions(where) if x.sign in ("<", "<="))
@@ -243,7 +243,7 @@ def _trials_needed(result: SweepResult, where: Sequence[str]) -> int:
     return needed if needed > result.spec.trials else 0
 
 
-def _edges(result: SweepResult, groups: Sequence[Group], keys: Sequence[str]) -> dict[str, str]:
+def _edges(result: SweepColumns, groups: Sequence[Group], keys: Sequence[str]) -> dict[str, str]:
     edges = {}
     places = result["point"].searchsorted([group.points[0] for group in groups if group.points])
     for key in keys:
@@ -256,7 +256,7 @@ def _edges(result: SweepResult, groups: Sequence[Group], keys: Sequence[str]) ->
     return edges
 
 
-def _swept(result: SweepResult, key: str) -> str:
+def _swept(result: SweepColumns, key: str) -> str:
     keys = result.keys_swept
     key = key_among(key, keys) or key_among(key, DERIVED) or key
     if key not in keys and key not in DERIVED:
@@ -264,7 +264,7 @@ def _swept(result: SweepResult, key: str) -> str:
     return key
 
 
-def _second_column(result: SweepResult, name: str, by: str) -> str:
+def _second_column(result: SweepColumns, name: str, by: str) -> str:
     column = result.column(name)
     if column == by:
         raise Origin("frontier").wrong(name, "must differ from the column given to --by")
@@ -272,7 +272,7 @@ def _second_column(result: SweepResult, name: str, by: str) -> str:
 
 
 def _groups(
-    result: SweepResult, points: list[int], per: Sequence[str], on_keys: Sequence[Condition]
+    result: SweepColumns, points: list[int], per: Sequence[str], on_keys: Sequence[Condition]
 ) -> tuple[list[Group], list[NDArray[np.intp]]]:
     """Divide ranked points into groups, sorted by the groups' values.
 
@@ -309,7 +309,7 @@ def _groups(
     return groups, places
 
 
-def _sampled_settings(result: SweepResult, per: Sequence[str]) -> list[str]:
+def _sampled_settings(result: SweepColumns, per: Sequence[str]) -> list[str]:
     """Return the first few settings of a sample, beginning with a numeric timeout."""
     axes = (x for x in result.spec.parts.axes if any(map(is_sampled, x.columns)))
     drawn = {key: is_sampled(y) for x in axes for key, y in zip(x.keys, x.columns, strict=True)}
@@ -318,7 +318,7 @@ def _sampled_settings(result: SweepResult, per: Sequence[str]) -> list[str]:
     return keys[:_REGIONS_MAX] if keys and drawn[keys[0]] else []
 
 
-def _count_rivals(result: SweepResult, groups: Sequence[Group], by: str) -> None:
+def _count_rivals(result: SweepColumns, groups: Sequence[Group], by: str) -> None:
     if not result.interval_of(by):
         return
     numbers, values, lows, highs = (result[x] for x in ("point", by, *result.interval_of(by)))
@@ -330,7 +330,7 @@ def _count_rivals(result: SweepResult, groups: Sequence[Group], by: str) -> None
 
 
 def _frontiers(
-    result: SweepResult, groups: Sequence[list[int]], first: tuple[str, bool], second: str
+    result: SweepColumns, groups: Sequence[list[int]], first: tuple[str, bool], second: str
 ) -> list[list[int]]:
     """Return the unbeaten points of each group, sorted by the column in `first`.
 

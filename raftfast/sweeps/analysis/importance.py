@@ -11,7 +11,7 @@ import numpy as np
 from ..._util.array_types import Floats
 from ...statistics.intervals import Z
 from ...statistics.metric import Metric
-from ..results import SweepResult
+from ..columns import SweepColumns
 from .effect_grid import ONE_VALUE, Effect, EffectGrid, Interaction, Ratio, unknown_effect
 from .selection import GridColumn
 
@@ -50,7 +50,7 @@ class Importance:
 
 
 def importance(
-    result: SweepResult, by: str, *, largest: bool = False, where: Sequence[str] = ()
+    result: SweepColumns, by: str, *, largest: bool = False, where: Sequence[str] = ()
 ) -> Importance:
     """Estimate how much each swept key affects a result column.
 
@@ -136,7 +136,9 @@ def _exp(number: float | None) -> float | None:
     return None if number is None or number > _EXPONENT_MAX else math.exp(number)
 
 
-def _up_to_limit(result: SweepResult, by: str, column: GridColumn) -> tuple[Floats, Floats, Floats]:
+def _up_to_limit(
+    result: SweepColumns, by: str, column: GridColumn
+) -> tuple[Floats, Floats, Floats]:
     """Return the values of a column, and the lower and upper ends of their intervals.
 
     If a time statistic is unknown because trials reached the time limit, the statistic is computed

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ...errors import InputError
-from ..results import SweepResult
+from ..columns import SweepColumns
 from ..specs.grid import Grid
 
 MISSING, FILTERED = -1, -2
@@ -18,18 +18,18 @@ MISSING, FILTERED = -1, -2
 
 
 def ranked(
-    result: SweepResult, metric: str, *, largest: bool = False, where: Sequence[str] = ()
+    result: SweepColumns, metric: str, *, largest: bool = False, where: Sequence[str] = ()
 ) -> list[int]:
-    """Return the points from `SweepResult.ranked`, omitting points that had no election.
+    """Return the points from `SweepColumns.ranked`, omitting points that had no election.
 
-    The arguments are the same as for `SweepResult.ranked`.
+    The arguments are the same as for `SweepColumns.ranked`.
     """
     points = result.ranked(metric, largest=largest, where=where)
     left_out = result.without_election(result.column(metric))
     return [point for point in points if point not in left_out] if left_out else points
 
 
-def numbers_of(result: SweepResult, name: str, option: str = "by") -> Floats:
+def numbers_of(result: SweepColumns, name: str, option: str = "by") -> Floats:
     """Return a column for all finished points. Raises InputError if the column is not numeric."""
     values = result[name]
     if values.dtype != np.float64:
@@ -60,7 +60,7 @@ class GridColumn:
 
     @classmethod
     def read(
-        cls, result: SweepResult, name: str, *, largest: bool = False, where: Sequence[str] = ()
+        cls, result: SweepColumns, name: str, *, largest: bool = False, where: Sequence[str] = ()
     ) -> GridColumn:
         """Read a column. The arguments are the same as for `selection.ranked`.
 

@@ -82,6 +82,8 @@ class PairwiseResult:
         rows: One `Comparison` for each metric.
         have_leaders: Whether any trial elected a leader, given first for the reference and then for
             this side.
+        ties: If a group has more than two points, which of them may be as good as the best in each
+            shown metric. The reference comes first.
     """
 
     name: str
@@ -90,6 +92,7 @@ class PairwiseResult:
     paired: bool
     rows: tuple[Comparison, ...]
     have_leaders: tuple[bool, bool] = (True, True)
+    ties: Mapping[str, Sequence[bool]] | None = None
 
     def to_dicts(self) -> list[dict[str, Any]]:
         """Return a dict for each metric, with the side's name, for strict JSON."""

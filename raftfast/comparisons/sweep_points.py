@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import cache, partial
-from itertools import accumulate, chain, groupby
+from itertools import accumulate, chain, groupby, islice
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -35,6 +35,7 @@ from ..sweeps.specs.axes import canonical
 from . import metrics as known
 from .metric_rows import BAND, Comparison, Differences, Trials, find
 from .result import Compared, PairwiseResult, Side, Unjudged, check_options, check_stops, judged
+from .winner import GROUPS_MAX, ties_of
 
 if TYPE_CHECKING:
     from ..scenarios.schema import Stop
@@ -154,7 +155,22 @@ def compare_points(
     compared = Compared(
         first, (*sides.values(),), pairs, band, correction, tests, asked=tuple(metrics)
     )
+    if len(comparable) <= GROUPS_MAX:
+        compared = replace(compared, pairs=tuple(_with_ties(result, compared, comparable)))
     return replace(compared, by=by, skipped=len(groups) - len(comparable), only_shown=is_reduced)
+
+
+def _with_ties(
+    result: SweepResult, compared: Compared, groups: Sequence[_PointGroup]
+) -> Iterator[PairwiseResult]:
+    """Test each group's winners now, because the file may be closed when they are shown."""
+    every, first = iter(compared.pairs), compared.reference
+    for group in groups:
+        pairs, ties = [*islice(every, len(group.points) - 1)], None
+        if len(pairs) > 1:
+            points = _read(result, {first: group.points[first], **group.points}, result.has_samples)
+            ties = ties_of(compared, pairs, [_unpacked(point)[1] for point in points])
+        yield from (replace(pair, ties=ties) for pair in pairs)
 
 
 def text_of(value: object) -> str:

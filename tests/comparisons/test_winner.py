@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from itertools import permutations
+
+import pytest
 
 import raftfast
 
@@ -13,3 +16,19 @@ def test_a_noisy_reference_does_not_hide_the_winner():
     for names in permutations(runs):
         compared = raftfast.compare(*map(runs.get, names), names=names, metrics="election_ms.mean")
         assert "best has the shortest election time" in str(compared)
+
+
+@pytest.mark.parametrize("kind", ["strategies", "histograms", "samples"])
+def test_every_order_gives_the_same_marks(kind):
+    formulas = ["noisy=150+9000*u", "best=150+150*u", "worse=180+150*u", "close=150.1+150*u"]
+    spec = {"trials": 200, "sweep": {"strategy": formulas}}
+    with raftfast.sweep(spec, executor="threads", samples=kind == "samples") as points:
+        every = [
+            raftfast.compare(*formulas[i:], *formulas[:i], trials=200, metrics="mean")
+            if kind == "strategies"
+            else raftfast.compare(points, by="strategy", reference=formula, metrics="mean")
+            for i, formula in enumerate(formulas)
+        ]
+    for compared in every:
+        marks = re.findall(r"^(?:strategy=)?(\w+)\S* +([*~]?)[\d.]+$", str(compared), re.M)
+        assert dict(marks) == {"noisy": "", "best": "*", "worse": "", "close": "~"}

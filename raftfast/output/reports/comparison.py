@@ -5,16 +5,17 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from functools import cache, cached_property, partial
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import counted, joined, plural, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.metrics import OF_LEASES, is_rate
 from ...comparisons.result import Compared, PairwiseResult
+from ...comparisons.sides import Trials
 from ...comparisons.sweep_points import averages, text_of
 from ...comparisons.verdicts import rounded
-from ...comparisons.winner import ties_with
+from ...comparisons.winner import GROUPS_MAX, ties_of
 from ...scenarios.range_parts import short_name
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
@@ -31,10 +32,6 @@ if TYPE_CHECKING:
 _DETAILED_MAX = 4
 """The maximum number of scenarios whose differences are shown on a terminal. If there are more,
 only their values are shown."""
-
-_GROUPS_MAX = 12
-"""The maximum number of groups of points to show individually. If there are more, only their
-averages are shown. This is also the maximum number of comparisons in an HTML report."""
 
 _NAME_BESIDE_PRICES = 15
 """With longer names, the table of prices needs a shorter heading to fit 80 columns."""
@@ -60,7 +57,6 @@ class ComparisonReport(Report):
     ) -> None:
         self.compared = compared
         self.results = {x.name: x.result for x in compared.sides if x.result is not None}
-        self._ties_with = cache(partial(ties_with, compared)) if len(self.results) > 2 else None
         self.labels = labels or {}
         self.groups: dict[str, list[PairwiseResult]] = {}
         for pair in compared.pairs:
@@ -72,6 +68,12 @@ class ComparisonReport(Report):
     @cached_property
     def _averages(self) -> Pairs:
         return averages(self.compared)
+
+    @cached_property
+    def _ties(self) -> dict[str, list[bool]] | None:
+        if len(self.results) < 3:
+            return None
+        return ties_of(self.compared, self.compared.pairs, [*map(Trials.of, self.results.values())])
 
     def document(self, width: int | None = None) -> Document:
         sections = self._scenarios(width) if self.compared.by is None else self._points(width)
@@ -143,7 +145,7 @@ class ComparisonReport(Report):
         reference, shown = self.compared.reference, self.compared.shown_rows
         return metrics.SideTable(
             reference, pairs, shown, self._label, is_ranking=self.is_ranking,
-            ties_with=self._ties_with,
+            ties=self._ties or pairs[0].ties,
         )  # fmt: skip
 
     def _sentences(self) -> list[str]:
@@ -182,15 +184,15 @@ class ComparisonReport(Report):
                 metrics.details(rows(pair), width, self.compared.band),
             ]
             for pair in pairs
-            if pair in (few if width else every[:_GROUPS_MAX])
+            if pair in (few if width else every[:GROUPS_MAX])
             and not (width and self._repeats_reference(pair))
         ]
 
     def _left_out(self, width: int | None) -> Section:
         """Return a note on where to find the differences that are not shown."""
-        if len(self.groups) > _GROUPS_MAX:
+        if len(self.groups) > GROUPS_MAX:
             return [f"To see each of the {len(self.groups):,} groups, use --format csv or json."]
-        if (more := len(self.compared.pairs) - _GROUPS_MAX) > 0 and width is None:
+        if (more := len(self.compared.pairs) - GROUPS_MAX) > 0 and width is None:
             return [f"To see {counted(more, 'more comparison')}, use --format csv."]
         if len(self.compared.pairs) > _DETAILED_MAX and width:
             return ["To see all differences with their intervals, use --format md, csv or json."]
@@ -212,7 +214,7 @@ class ComparisonReport(Report):
             ]
         ]
         if len(groups) > 1:
-            findings = map(self._finding, means[:_GROUPS_MAX])
+            findings = map(self._finding, means[:GROUPS_MAX])
             texts = [f"{finding} This is the average over all groups." for finding in findings]
             if len(means) <= _DETAILED_MAX:
                 tables = (
@@ -224,7 +226,7 @@ class ComparisonReport(Report):
                 sections.append(texts)
         sections.append([Topic("Groups of points"), self._verdict_counts()])
         # More tables would push the averages out of sight.
-        for common, pairs in groups.items() if len(groups) <= _GROUPS_MAX else ():
+        for common, pairs in groups.items() if len(groups) <= GROUPS_MAX else ():
             title = [Strong(common)] if common else []
             sections.append([*title, *self._sides(pairs).items(width)])
             sections += self._differences(pairs, width)
@@ -341,7 +343,7 @@ class ComparisonReport(Report):
     def _open(self) -> list[str]:
         """Return one line of advice if any verdict is undecided."""
         compared = self.compared
-        pairs = self._averages if len(self.groups) > _GROUPS_MAX else compared.pairs
+        pairs = self._averages if len(self.groups) > GROUPS_MAX else compared.pairs
         rows = [x for pair in pairs for x in compared.shown_rows(pair) if x.verdict == "undecided"]
         if not rows:
             return []

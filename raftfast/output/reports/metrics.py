@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from ..._util.wording import decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, plain
 from ...comparisons.result import PairwiseResult, by_metric
 from ...comparisons.verdicts import direction, percent
+from ...comparisons.winner import costs_of
 from ...statistics.differences import Difference
 from ...statistics.metric import RATE, Metric
 from .document import Aside, CodeText, Item, Strong, Table
@@ -17,7 +18,6 @@ from .table_width import visible_cells
 
 BEST, MAYBE = "*", "~"
 
-Ties = Callable[[str, int, int], Sequence[bool]]
 """`winner.ties_with` for one comparison."""
 
 _CELL = 7
@@ -210,7 +210,7 @@ class SideTable:
         label: Callable[[str], str] = str,
         *,
         is_ranking: bool = False,
-        ties_with: Ties | None = None,
+        ties: Mapping[str, Sequence[bool]] | None = None,
     ) -> None:
         rows = by_metric(pair.rows for pair in pairs)
         self.metrics = [metric for metric in by_metric(map(shown, pairs)) if metric not in AGAINST]
@@ -222,20 +222,15 @@ class SideTable:
         self.best: dict[str, list[str]] = {}
         self.unclear: list[str] = []
         self.order = [*range(len(self.names))]
-        electing = [pairs[0].have_leaders[0], *(pair.have_leaders[1] for pair in pairs)]
         for metric in self.metrics:
             column = rows[metric]
             known = next(row for row in column if row is not None)
             values = [known.reference, *(row.value if row else None for row in column)]
-            # Rank means with restricted means, because they are equal if no trial is censored.
-            rivals = [x or y for x, y in zip(column, rows.get(_twin(metric), column), strict=True)]
-            rated = [known.reference, *(row.value if row else None for row in rivals)]
-            rated = [x if elects else None for x, elects in zip(rated, electing, strict=True)]
-            marks = _marks(metric, rated, rivals, ties_with, len({*map(plain, self.metrics)}))
+            costs = costs_of(pairs, metric)
+            marks = _marks(costs, ties[metric] if ties else _with_reference(column, costs))
             if Metric.of(metric).winner is not None or Metric.of(metric).statistic == "max":
                 marks = [""] * len(marks)  # No server is the right one, and a maximum is chance.
             if is_ranking and not self.columns:
-                costs = [math.inf if x is None else _sign(metric) * x for x in rated]
                 self.order.sort(key=costs.__getitem__)
             is_unclear = MAYBE in marks
             marks = [mark * (x is not None) for mark, x in zip(marks, values, strict=True)]
@@ -285,49 +280,17 @@ def _superlatives(metrics: Sequence[str]) -> str:
     return joined(phrases)
 
 
-def _twin(metric: str) -> str:
-    """Return the restricted mean for a mean and vice versa. Other metrics are returned
-    unchanged."""
-    return metric.replace(".mean", ".restricted_mean") if plain(metric) == metric else plain(metric)
-
-
-def _sign(metric: str) -> float:
-    """Return -1 if higher values of a metric are better, and otherwise 1."""
-    return -1.0 if Metric.of(metric).is_better_if_larger else 1.0
-
-
-def _marks(
-    metric: str,
-    values: Sequence[float | None],
-    rows: Sequence[Comparison | None],
-    ties_with: Ties | None,
-    metrics: int,
-) -> list[str]:
+def _marks(costs: Sequence[float], ties: Sequence[bool]) -> list[str]:
     """Return the mark (BEST, MAYBE or "") of the reference and of each other scenario."""
-    sign = _sign(metric)
-    ranked = [i for i, number in enumerate(values) if number is not None]
-    best = min(ranked, key=lambda i: sign * (values[i] or 0.0), default=0)
-    if ties_with is None:
-        ties = [i == best or _may_tie(i, best, rows, sign) for i in range(len(values))]
-    else:
-        ties = [*ties_with(metric, best, metrics)]
-    ties = [tie and i in ranked for i, tie in enumerate(ties)]
-    if all(ties) or not ranked:
-        return [""] * len(values)
+    ties = [tie and cost < math.inf for tie, cost in zip(ties, costs, strict=True)]
+    if all(ties) or not any(ties):
+        return [""] * len(costs)
+    best = costs.index(min(costs))
     return [BEST if i == best else MAYBE if tie else "" for i, tie in enumerate(ties)]
 
 
-def _may_tie(i: int, best: int, rows: Sequence[Comparison | None], sign: float) -> bool:
-    """Return whether scenario `i` may be as good as the best scenario.
-
-    If either of them is the reference, the verdict of their comparison is used. Otherwise, they tie
-    if their intervals overlap.
-    """
-    if 0 in (i, best):
-        row = rows[max(i, best) - 1]
-        return row is None or row.verdict in ("same", "undecided")
-    mine, top = rows[i - 1], rows[best - 1]
-    if mine is None or top is None:
-        return mine is top
-    low, high = (mine.ci95[0], top.ci95[1]) if sign > 0 else (top.ci95[0], mine.ci95[1])
-    return low is None or high is None or low <= high
+def _with_reference(rows: Sequence[Comparison | None], costs: Sequence[float]) -> list[bool]:
+    """Return which sides may be as good as the best, if only the reference was tested."""
+    best = costs.index(min(costs))
+    is_open = [True, *(row is None or row.verdict in ("same", "undecided") for row in rows)]
+    return [i == best or 0 not in (i, best) or is_open[max(i, best)] for i in range(len(costs))]

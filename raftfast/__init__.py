@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from .statistics.columns import Columns as Columns
     from .statistics.histograms.histograms import Histograms as Histograms
     from .statistics.histograms.on_request import Estimate as Estimate
+    from .sweeps.analysis.importance import Importance as Importance
     from .sweeps.conditions import Condition as Condition
     from .sweeps.part import Part as Part
     from .sweeps.results import SweepResult as SweepResult
@@ -110,6 +111,7 @@ _NAMES = {
     "scenarios.strategy_code": "Code",
     "statistics.columns": "Columns",
     "statistics.histograms.histograms": "Histograms",
+    "sweeps.analysis.importance": "Importance",
     "sweeps.conditions": "Condition",
     "sweeps.part": "Part",
     "sweeps.results": "SweepResult",

@@ -8,8 +8,9 @@ import re
 from collections.abc import Sequence
 
 from .._util.aliases import FilePath
+from .._util.arguments import naming_arguments
 from .._util.outputs import check_input
-from .._util.units import TIMES_MS
+from .._util.units import unit_length_ms
 from ..comparisons.elections import joined_elections, read_files
 from ..errors import InputError
 from ..statistics.metric import full_metric
@@ -20,6 +21,7 @@ from .history import History, Version, of_file, trends, versions_in_git
 CHECKS = "raftfast.toml"
 
 
+@naming_arguments()
 def history(
     *paths: FilePath,
     metrics: Sequence[str] = (),
@@ -58,13 +60,12 @@ def history(
     for name in map(full_metric, metrics):
         if not thresholds.is_metric(name):
             raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
-    if unit is not None and unit not in TIMES_MS:
-        raise InputError(f"{unit}: must be a unit of time, such as ns, us, ms or s", key="unit")
+    unit_ms = unit_length_ms(unit)
 
     def version(path: str, name: str) -> Version:
         if git.is_revision(path) or (os.path.isfile(path) and _is_baseline(path)):
             return of_file(path, name)
-        files = read_files([path], "history", column, TIMES_MS.get(unit or ""), per, failed_if)
+        files = read_files([path], "history", column, unit_ms, per, failed_if)
         return Version(name, measured=joined_elections(files.values()))
 
     notes: list[str] = []

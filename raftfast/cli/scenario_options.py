@@ -205,7 +205,7 @@ def strategy_option(help_text: str = "", **how: Any) -> Decorator:
     """Declare --strategy NAME, which is passed to the command as `strategy`."""
     kinds = (
         "a name from `raftfast strategies`, a formula such as 'low_ms + 20*server + k*u' with "
-        "-p k=5, NAME=FORMULA, or FILE.py:Class."
+        "-p k=5, NAME=FORMULA, FILE.py:Class or FILE.py:function."
     )
     text = f"The timeout strategy: {kinds} {help_text}".strip()
     return click.option(

@@ -43,12 +43,10 @@ if TYPE_CHECKING:
     from ..sweeps.runner import SweepProgress
     from ..sweeps.specs.spec import Axis, Spec
     from .progress import Reporter
-    from .strategy_options import Loader
 
 _SHOWN = 5
 _CAVEAT_POINTS = 20
 _FORECAST_AFTER_S = 2.0
-_FIXED = "holds the results of a sweep, whose keys cannot be changed: remove"
 
 
 def _shard(text: str) -> tuple[int, int]:
@@ -160,8 +158,7 @@ def command(
     """
     from ..output.reports.sweep import SweepReport
     from ..sweeps.estimate import TimeLeft
-    from ..sweeps.reproducer import with_stored_code
-    from ..sweeps.runner import check_code, shard_of, sweep
+    from ..sweeps.runner import FIXED, check_code, shard_of, stored_sweep, sweep
     from ..sweeps.storage.database import is_database
     from .progress import reporting
     from .strategy_options import Loader
@@ -174,21 +171,19 @@ def command(
     with loader.blaming_option():
         if file is not None and is_database(file):
             if preset is not None or builtin is not None or overrides or axes:
-                raise InputError(f"{_FIXED} --preset, --scenario, -p, -P and -L", source=file)
-            resolved, has_samples = _stored_spec(file, loader)
+                raise InputError(f"{FIXED} --preset, --scenario, -p, -P and -L", source=file)
+            resolved, has_samples = stored_sweep(file, strategy)
             path, samples = out or file, samples or has_samples
         else:
-            resolved = _new_spec(file, keys, axes, preset, builtin)
+            resolved = _new_spec(file, keys, axes, preset, builtin).with_code(loader.codes)
             if file is not None and out is None and not resolved.is_scenario:
                 path = f"{os.path.splitext(file)[0]}.db"
-        resolved = resolved.with_code(loader.codes)
         resolved = resolved.replace(trials=settings.trials, seed=settings.seed)
         resolved = _checked(resolved, leave_out=bool(axes), is_stored=not dry_run)
-    resolved = with_stored_code(resolved, file if file and is_database(file) else path)
-    check_code(resolved)
     points = shard_of(resolved.size, shard)
     _warn(resolved)
     if dry_run:
+        check_code(resolved)
         _estimate_duration(resolved, points, settings.jobs)
         return
     places = layout(resolved)
@@ -232,28 +227,6 @@ def _new_spec(
         raise InputError(problem, key="sweep")
     base = {} if preset is None else {"base": {"preset": preset}}
     return Spec.from_dict(base, overrides=overrides, axes=axes, under=builtin)
-
-
-def _stored_spec(path: str, loader: Loader) -> tuple[Spec, bool]:
-    """Return the sweep that a results file holds, and whether the file contains samples.
-
-    Raises InputError if --strategy names anything other than the code that the sweep was started
-    with.
-    """
-    from ..sweeps.results import SweepResult
-
-    if loader.strategy is not None and not loader.codes:
-        raise InputError(f"{_FIXED} --strategy", source=path)
-    with SweepResult.open(path) as begun:
-        spec, has_samples = begun.spec, begun.has_samples
-    used = {spec.table("timeouts", point).strategy or "" for point in spec.strategy_points()}
-    for name in (code.name for code in loader.codes.values() if used.isdisjoint(code.references)):
-        has_changed = any(other.startswith(f"{name}@") for other in used)
-        problem = f"used another version of {name}" if has_changed else f"does not use {name}"
-        raise InputError(
-            f"this sweep {problem}; start a new sweep with another results file", source=path
-        )
-    return spec, has_samples
 
 
 @dataclass

@@ -230,9 +230,9 @@ class Scenario(Simulated):
         """Return a copy of the scenario with another timeout strategy.
 
         Args:
-            strategy: A name such as "slots", a formula, a class with a method `timeout_ms(draw)`,
-                an instance of such a class, "FILE.py:Class", or a compiled function with
-                `raftfast.callbacks.SIGNATURE`.
+            strategy: A name such as "slots", a formula, a function of a `Draw`, a class with a
+                method `timeout_ms(draw)`, an instance of such a class, "FILE.py:NAME", or a
+                compiled function with `raftfast.callbacks.SIGNATURE`.
 
         Raises:
             InputError: The strategy is invalid or cannot be loaded.

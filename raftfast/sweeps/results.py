@@ -3,26 +3,33 @@
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Sequence
 from functools import cached_property, partial
 from itertools import compress
 from numbers import Real
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from .._util.arguments import naming_arguments
 from .._util.displayed import Displayed
-from ..errors import InputError, RaftfastError
+from ..errors import InputError, Notice, RaftfastError
 from ..runs import sample_files
 from ..runs.result import check_memory
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import COLUMNS, Columns
 from ..statistics.histograms.packing import unpack_samples
+from ..statistics.metric import Metric
+from .analysis.best_points import best_points
 from .columns import SweepColumns
 from .part import Part
 from .point_rows import summary_of
 from .specs.spec import has_enough, needed_columns
 from .storage.store import Store
+
+if TYPE_CHECKING:
+    from .analysis.importance import Importance
 
 _SHORT_S = 1e-9  # A shorter session occurs only in a file that has been tampered with.
 
@@ -128,31 +135,66 @@ class SweepResult(Displayed, SweepColumns):
         # The copy joins the columns of each type into one block.
         return pandas.concat(parts, axis=1)[self.columns].copy()
 
+    @naming_arguments()
     def top(
         self,
-        metric: str,
-        count: int = 10,
+        metric: str | None = None,
+        count: int | None = None,
         *,
-        largest: bool = False,
+        largest: bool | None = None,
         where: str | Sequence[str] = (),
+        per: str | Sequence[str] = (),
+        frontier: str | None = None,
     ) -> list[dict[str, Any]]:
-        """Return the rows of the points with the smallest or largest values in a column.
+        """Return the rows of the best points, as `raftfast top` does.
 
         Args:
-            metric: The column to sort by, such as "election_ms.p99".
-            count: The maximum number of rows.
-            largest: Whether to put the largest value first, instead of the smallest.
+            metric: The column to sort by. The default is "election_ms.p99", or
+                "unavailable_ms.mean" if the trials have a fixed duration.
+            count: The maximum number of rows in each group. The default is ten, one with `per`,
+                and all with `frontier`.
+            largest: Whether to put the largest value first. By default, the smallest comes first,
+                except for "rate.availability" with `per` or `frontier`.
             where: Conditions that a point must meet, as for `ranked`.
+            per: The keys by which to group the points. Sampled keys are put into bins.
+            frontier: A second column. Only points that no other beats in both columns are chosen.
 
         Returns:
-            One dict for each point, in the order of `ranked`.
+            One dict for each point. A group without such a point has None in all other columns.
 
         Raises:
-            InputError: The column is unknown, or a condition is invalid.
+            InputError: A column or a key is unknown, or a condition is invalid.
         """
-        if count < 0:
+        if count is not None and count < 0:
             raise InputError(f"value {count}: must be 0 or more", key="count")
-        return self.rows_of(self.ranked(metric, largest=largest, where=where)[:count])
+        if metric is None or per or frontier:
+            keys = [*map(str.strip, per.split(","))] if isinstance(per, str) else per
+            best = best_points(self, metric, count, largest, (), where, per=keys, frontier=frontier)
+            return [] if count == 0 else best.records([*self.columns, *best.shown])
+        if largest is None and Metric.of(self.column(metric)).is_better_if_larger:
+            warnings.warn(f"the worst {metric} comes first; pass largest=True", Notice, 3)
+        points = self.ranked(metric, largest=bool(largest), where=where)
+        return self.rows_of(points[: 10 if count is None else count])
+
+    def importance(
+        self,
+        metric: str | None = None,
+        *,
+        largest: bool | None = None,
+        where: str | Sequence[str] = (),
+    ) -> Importance:
+        """Estimate how much each swept key affects a column, as `raftfast top --importance` does.
+
+        Returns:
+            The `effects` of the keys, largest first, and their `interactions`.
+
+        Raises:
+            InputError: An argument is invalid. The arguments are as for `top` with `per`.
+        """
+        from .analysis.importance import importance
+
+        best = best_points(self, metric, 1, largest, (), where)
+        return importance(self, best.by, largest=best.largest, where=where)
 
     def whole(self, point: int) -> Part:
         """Return all trials of a point. Raises InputError unless the point is finished."""
@@ -174,6 +216,7 @@ class SweepResult(Displayed, SweepColumns):
         metrics, rates = summary_of(record, self.scenario(point))
         return {"metrics": metrics, "rates": rates}
 
+    @naming_arguments(samples="--samples")
     def samples(self, point: int) -> Columns:
         """Return a finished point's measurements for every trial.
 

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any, Literal
 
+from .._util.aliases import FilePath
+from .._util.arguments import naming_arguments
+from .._util.error_messages import Origin
 from ..errors import InputError
 from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
@@ -15,6 +18,7 @@ from .reproducer import with_stored_code
 from .results import SweepResult
 from .session import OnProgress, SweepProgress, SweepSession
 from .specs.spec import Spec
+from .storage.database import is_database
 from .storage.meta_table import options_meta
 from .storage.opening import open_locked
 
@@ -23,10 +27,13 @@ if TYPE_CHECKING:
 
 __all__ = ["OnProgress", "SweepProgress", "sweep"]
 
+FIXED = "holds the results of a sweep, whose keys cannot be changed: remove"
 
+
+@naming_arguments(path="-o")
 def sweep(
-    spec: Spec | str | os.PathLike[str] | Mapping[str, Any],
-    path: str | os.PathLike[str] | None = None,
+    spec: Spec | FilePath | Mapping[str, Any],
+    path: FilePath | None = None,
     *,
     jobs: int | None = None,
     executor: str = "processes",
@@ -38,6 +45,8 @@ def sweep(
     strategy: object = None,
     stalls: Stalls | Literal["own"] | None = None,
     crashes_per_month: float = 1.0,
+    trials: int | None = None,
+    seed: int | None = None,
 ) -> SweepResult:
     """Simulate every point of a sweep.
 
@@ -45,7 +54,8 @@ def sweep(
     file locked.
 
     Args:
-        spec: A `Spec`, the path of a sweep file, or its tables as a dict.
+        spec: A `Spec`, the path of a sweep file, or its tables as a dict. The path of a results
+            file resumes its sweep.
         path: The results file. If it already holds the same sweep, only the missing trials are
             run. Without a path, the results stay in memory.
         jobs: The number of workers, by default one for each core.
@@ -62,6 +72,8 @@ def sweep(
             failover_tail_ms, failover_p99_ms and needless_per_month, which the workers compute
             after the trials. A resumed sweep keeps its stalls.
         crashes_per_month: The number of leader crashes per month, for `stalls`.
+        trials: The number of trials per point. A larger number adds trials to a stored sweep.
+        seed: The random seed. If given, it overrides the sweep's value.
 
     Returns:
         The results. Close them when you are done, or use them in a `with` statement.
@@ -77,10 +89,16 @@ def sweep(
         ...     points["election_ms.p99"].round(1).tolist()
         [273.3, 243.5]
     """
-    if not isinstance(spec, Spec):
+    if isinstance(spec, str | os.PathLike) and is_database(spec):
+        path = path or spec
+        spec, has_samples = stored_sweep(spec, strategy)
+        samples, strategy = samples or has_samples, None
+    elif not isinstance(spec, Spec):
         spec = Spec.from_dict(spec) if isinstance(spec, Mapping) else Spec.load(spec)
     if strategy is not None:
         spec = spec.with_strategy(strategy)
+    if (trials, seed) != (None, None):
+        spec = spec.replace(trials=trials, seed=seed)
     spec.validate_to_start()
     spec = with_stored_code(spec, path)
     check_code(spec, path)
@@ -103,7 +121,28 @@ def sweep(
     return SweepResult(store)
 
 
-def check_code(spec: Spec, path: str | os.PathLike[str] | None = None) -> None:
+def stored_sweep(path: FilePath, strategy: object) -> tuple[Spec, bool]:
+    """Return the sweep that a results file holds, and whether the file contains samples.
+
+    Raises InputError if `strategy` is anything other than code that the sweep was started with.
+    """
+    from ..scenarios.strategy_code import loaded
+
+    source, codes = os.fspath(path), {} if strategy is None else loaded(strategy)[1]
+    if strategy is not None and not codes:
+        raise InputError(f"{FIXED} --strategy", source=source)
+    with SweepResult.open(path) as begun:
+        spec, has_samples = begun.spec, begun.has_samples
+    used = {spec.table("timeouts", point).strategy or "" for point in spec.strategy_points()}
+    for name in (code.name for code in codes.values() if used.isdisjoint(code.references)):
+        has_changed = any(other.startswith(f"{name}@") for other in used)
+        problem = f"used another version of {name}" if has_changed else f"does not use {name}"
+        remedy = "start a new sweep with another results file"
+        raise InputError(f"this sweep {problem}; {remedy}", source=source)
+    return with_stored_code(spec.with_code(codes), path), has_samples
+
+
+def check_code(spec: Spec, path: FilePath | None = None) -> None:
     """Raise InputError if the code of a strategy is missing, or cannot be verified on resuming.
 
     A sweep can be resumed from `path` only if the source of its strategies is known.
@@ -120,7 +159,8 @@ def shard_of(size: int, shard: tuple[int, int] | None) -> range:
     """Return the points of shard (k, n) of a sweep. Raises InputError unless 1 <= k <= n."""
     if shard is None:
         return range(size)
-    k, n = shard
-    if not 1 <= k <= n:
-        raise InputError(f"{k}/{n}: must be K/N with K from 1 to N", key="--shard")
-    return range(k - 1, size, n)
+    with suppress(TypeError, ValueError):
+        k, n = shard
+        if 1 <= k <= n:
+            return range(k - 1, size, n)
+    raise Origin("shard").wrong(shard, "must be a pair (k, n) with k from 1 to n")

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from .._util.aliases import FilePath, Progress
+from .._util.arguments import naming_arguments
 from .._util.error_messages import Origin
 from .._util.files import whole_file
 from .._util.outputs import declared_output
@@ -27,6 +28,7 @@ from .recommendation import Objective, Recommendation, recommend
 _SAMPLE = Path(__file__).parents[1] / "clusters" / "sample"
 
 
+@naming_arguments(place="--for", since_days="--since")
 def tune(
     files: FilePath | Iterable[FilePath] | Scenario | dict[str, Any] = (),
     *,

@@ -135,7 +135,13 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
             f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
         )
     environment = [key for key in ranking.settings if key.startswith(ENVIRONMENT)]
-    if environment and len(environment) < len(ranking.settings) and not ranking.frontier:
+    if ranking.unlike:
+        keys = ",".join(dict.fromkeys([*ranking.per, *ranking.unlike, *environment]))
+        notes.append(
+            f"The rows also differ in {joined(ranking.unlike)}; to compare like with like, use "
+            f"--per {keys} in `raftfast top`."
+        )
+    elif environment and len(environment) < len(ranking.settings) and not ranking.frontier:
         notes.append(
             f"The best points may just have the mildest {joined(environment)}; to compare like "
             "with like, name such keys in --per."
@@ -285,24 +291,7 @@ class BestPointsReport(Report):
         return Document([*parts, self.repeat()], about)
 
     def json(self) -> object:
-        """Return the rows. A group with no points is represented by a row that holds only its key
-        values."""
-        ranking = self.ranking
-        return [
-            {
-                **{
-                    name: None if isinstance(x := row.get(name), Span) else x
-                    for name in ranking.shown
-                },
-                **{f"{key}.bin": group.values[key] for key in ranking.binned},
-                **{
-                    f"{x}.range": group.region and group.region.values.get(x)
-                    for x in ranking.regions
-                },
-            }
-            for group in ranking.groups
-            for row in group.rows or ([group.values] if ranking.per else [])
-        ]
+        return self.ranking.records(self.ranking.shown)
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         rows: Any = BestPointsReport.json(self)

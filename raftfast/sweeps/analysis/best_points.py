@@ -142,6 +142,26 @@ class BestPoints:
         names = ["point", *self.keys, *self.ranges, self.by, *self.ends, *second, *self.more]
         return list(dict.fromkeys(names))
 
+    def records(self, names: Sequence[str]) -> list[dict[str, Any]]:
+        """Return these columns of each row. A group without points has a row with only its keys."""
+        return [
+            {
+                **{name: None if isinstance(x := row.get(name), Span) else x for name in names},
+                **{f"{key}.bin": group.values[key] for key in self.binned},
+                **{f"{x}.range": group.region and group.region.values.get(x) for x in self.regions},
+            }
+            for group in self.groups
+            for row in group.rows or ([group.values] if self.per else [])
+        ]
+
+    @property
+    def unlike(self) -> list[str]:
+        """The keys of the environment, including the size, in which the rows of `per` differ."""
+        keys = (
+            x for x in self.settings if self.per and x.startswith((*ENVIRONMENT, "cluster.nodes"))
+        )
+        return [key for key in keys if len({str(row[key]) for row in self.rows}) > 1]
+
 
 def best_points(
     result: SweepColumns,
@@ -267,7 +287,7 @@ def _swept(result: SweepColumns, key: str) -> str:
 def _second_column(result: SweepColumns, name: str, by: str) -> str:
     column = result.column(name)
     if column == by:
-        raise Origin("frontier").wrong(name, "must differ from the column given to --by")
+        raise Origin("frontier").wrong(name, f"must differ from the sorted column, {by}")
     return column
 
 

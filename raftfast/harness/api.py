@@ -15,6 +15,7 @@ from typing import Any, Literal, overload
 import msgspec
 
 from .._util.aliases import FilePath, Progress
+from .._util.arguments import naming_arguments
 from .._util.error_messages import Origin
 from .._util.outputs import declared_output
 from .._util.units import MS_MAX
@@ -45,6 +46,7 @@ class MeasurementInterrupted(Interrupted):
 
 
 @overload
+@naming_arguments(for_ms="--for", vary="-L")
 def measure(system: FilePath, /, *, vary: None = None, **options: Any) -> Failovers: ...
 @overload
 def measure(*systems: FilePath, **options: Any) -> tuple[Failovers, ...]: ...

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from importlib import resources
 from typing import Any, Literal
 
+from .._util.arguments import reworded
 from .._util.wording import joined
 from ..errors import Notice
 from ..runs.long_run.stalls import Lengths, as_pair, is_stall, with_stalls
@@ -41,7 +42,7 @@ def environments_of(
     if stalls != "own" and any(map(is_stall, events)):
         notices.append("the scenario's stalls are ignored; to use them, add --stalls own")
     for notice in dict.fromkeys(notices):
-        warnings.warn(notice, Notice, stacklevel=3)
+        warnings.warn(reworded(notice), Notice, stacklevel=4)
     found = _with_suite(found) if has_suite else found
     return {name: _stalling(scenario, stalls) for name, scenario in found.items()}
 

@@ -88,8 +88,7 @@ def run(
             total number of trials.
         engine: "compiled" or "python"; by default `raftfast.backend`.
         strategy: A timeout strategy to use instead of the scenario's own. It can be a name such as
-            "slots", a formula, a class with a method `timeout_ms(draw)`, an instance of such a
-            class, "FILE.py:Class", or a compiled function with `raftfast.callbacks.SIGNATURE`.
+            "slots", a formula, a function, or anything else that `Scenario.with_strategy` accepts.
 
     Returns:
         The measurements of every trial, with their summary and digest. If the trials do not fit

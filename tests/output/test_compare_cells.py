@@ -79,11 +79,8 @@ def test_marks():
     assert marks(row()) == ["", "*"]
     assert marks(row(value=110.0, ci95=(8.0, 12.0), verdict="higher")) == ["*", ""]
     assert marks(row(value=99.0, ci95=(-5.0, 3.0), **undecided)) == ["", ""]
-    # Two scenarios that are better than the reference may tie if their intervals overlap.
-    assert marks(row(), row(value=91.0, ci95=(-11.0, -7.0))) == ["", "*", "~"]
-    assert marks(row(), row(value=97.0, ci95=(-5.0, -1.0))) == ["", "*", ""]
-    # An open interval overlaps every other.
-    assert marks(row(), row(value=97.0, ci95=(None, -1.0))) == ["", "*", "~"]
+    # Only a direct test can tell two scenarios apart, even if their intervals do not overlap.
+    assert marks(row(), row(value=97.0, ci95=(-5.0, -1.0))) == ["", "*", "~"]
 
 
 def marks(*rows):
@@ -95,7 +92,7 @@ def test_the_highest_availability_is_best():
     more = row("rate.availability", 0.98, 0.99, (0.008, 0.012), verdict="higher")
     less = row("rate.availability", 0.98, 0.97, (-0.012, -0.008))
     also = row("rate.availability", 0.98, 0.989, (0.007, 0.011), verdict="higher")
-    assert marks(more, less) == ["", "*", ""]
+    assert (marks(more), marks(less)) == (["", "*"], ["*", ""])
     assert marks(more, also) == ["", "*", "~"]
 
 

@@ -176,7 +176,7 @@ def _trials(path):
 def test_a_scheduler_that_does_not_answer(tmp_path, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 0.1)
     address = f"tcp://127.0.0.1:{free_port()}"
-    with pytest.raises(InputError, match=r"--scheduler: .*no Dask scheduler answers"):
+    with pytest.raises(InputError, match=r"^scheduler: .*no Dask scheduler answers"):
         sweep(SPEC, tmp_path / "x.db", executor="dask", scheduler=address)
-    with pytest.raises(InputError, match="needs --executor dask"):
+    with pytest.raises(InputError, match="needs executor='dask'"):
         sweep(SPEC, tmp_path / "y.db", scheduler=address)

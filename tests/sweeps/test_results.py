@@ -143,5 +143,5 @@ def test_a_merge_refuses_different_results_of_the_same_trials(tmp_path, monkeypa
 
 @pytest.mark.parametrize("shard", [(0, 2), (3, 2)])
 def test_shards_count_from_one(shard):
-    with pytest.raises(raftfast.InputError, match="must be K/N with K from 1 to N"):
+    with pytest.raises(raftfast.InputError, match="with k from 1 to n"):
         raftfast.sweep(TABLES, shard=shard, **ALONE)

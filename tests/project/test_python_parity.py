@@ -1,0 +1,159 @@
+"""Python can do what the commands do, and its errors name arguments instead of options."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import re
+from functools import partial
+from operator import attrgetter
+from pathlib import Path
+
+import pytest
+
+import raftfast
+from raftfast import InputError, Notice, RaftfastError
+from raftfast.cli import main, raftfast as commands
+from raftfast.scenarios.strategy_code import loaded
+
+SWEEP = {"trials": 50, "sweep": {"network.latency_ms": [1, 70], "cluster.nodes": [3, 9]}}
+FUNCTIONS = {"top": "SweepResult.top", "export": "SweepResult.rows", "status": "SweepResult.status"}
+OTHER_NAMES = {
+    "-p": "Scenario.overridden", "--preset": "Scenario.preset", "--file": "Scenario.load",
+    "--scenario": "Scenario.under", "--strategy": "Scenario.with_strategy",
+    "--servers": "Scenario.replace", "--latency-ms": "Scenario.replace",
+    "--loss": "Scenario.replace", "--point": "SweepResult.scenario", "--stall-ms": "stalls",
+    "--crashes": "crashes_per_month", "--needless": "needless_per_month",
+    "run --samples": "Result.write_samples", "run --metrics": "Result.estimate",
+    "run --clients": "Scenario.replace", "trace --trials": "Scenario.replace",
+    "sweep --out": "path", "sweep -L": "spec", "sweep -P": "spec",
+    "top --by": "metric", "top -n": "count", "top --importance": "SweepResult.importance",
+    "top --columns": "SweepResult.rows_of", "export --samples": "SweepResult.write_samples",
+    "compare -L": "sides", "compare -P": "sides", "compare --strategy": "strategies",
+    "rank -L": "environments", "rank -P": "bounds", "rank --no-verify": "verify",
+    "rank --strategy": "strategies", "rank --save": "Leaderboard.scenario",
+    "measure --for": "for_ms", "measure -p": "variables", "measure -L": "vary",
+    "measure --check": "check:against", "measure --strict": "check:strict",
+    "measure --threshold": "check:thresholds",
+    "tune --since": "since_days", "tune --lost-leases": "lost_leases_per_month",
+    "tune -p": "overrides", "tune --stalls": "stalls_per_day",
+}  # fmt: skip
+"""The argument, the method or the FUNCTION:ARGUMENT for each option that has another name."""
+EXCEPTIONS = {
+    "only decides how or where a result is shown": [
+        "--format", "--quiet", "--progress", "--verbose", "--plot", "--report", "--x", "--y",
+        "--facet", "check --github", "check --junit", "trace --summary", "export --out",
+    ],
+    "does not affect the result": ["trace --jobs"],
+    "estimates a duration, and has no result": ["sweep --dry-run"],
+    "prints documentation or writes an example": ["init", "info", "presets", "strategies"],
+    "is a demonstration of the class Raft": ["live"],
+    "joins the files of shards, which `sweep` can also write to one file in turn": ["merge"],
+}  # fmt: skip
+
+
+def arguments_of(function):
+    return inspect.signature(attrgetter(function)(raftfast)).parameters
+
+
+def has_counterpart(function, name):
+    if name[0].isupper():
+        return callable(attrgetter(name)(raftfast))
+    other, _, argument = name.rpartition(":")
+    return argument in arguments_of(other or function)
+
+
+def test_every_option_that_affects_a_result_has_an_argument_or_a_method():
+    exempt, missing = {x for names in EXCEPTIONS.values() for x in names}, []
+    for command in {*commands.list_commands(None)} - exempt:
+        for param in commands.get_command(None, command).params:
+            keys = [*(f"{command} {x}" for x in param.opts), *param.opts]
+            if param.param_type_name == "option" and exempt.isdisjoint(keys):
+                names = [x[2:].replace("-", "_") for x in param.opts if x.startswith("--")]
+                names += [OTHER_NAMES[key] for key in keys if key in OTHER_NAMES][:1]
+                if not any(has_counterpart(FUNCTIONS.get(command, command), x) for x in names):
+                    missing.append(keys[0])
+    assert not missing
+
+
+@pytest.fixture(autouse=True)
+def files(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("a.csv", "b.csv"):
+        Path(name).write_text("first,second\n200,2\n210,3\n190,4")
+
+
+FILES = ["a.csv", "b.csv"]
+WRONG = [
+    ("run", [], {}, {"trials": 0, "seed": "x", "jobs": "x", "strategy": 1.5}),
+    ("trace", [], {}, {"trial": -1, "seed": -1}),
+    ("sweep", [SWEEP], {}, {"shard": "1/2", "executor": "x", "scheduler": "::", "trials": 0}),
+    ("compare", ["paper", "etcd"], {}, {"band": "1%", "where": "x", "per": "x", "delay_ms": 5}),
+    ("compare", FILES, {}, {"unit": "x", "failed_if": "x", "column": 2}),
+    ("check", [], {"measured": "a.csv", "save": "x"}, {"unit": "x", "failed_if": "x", "column": 2}),
+    ("history", FILES, {}, {"metrics": ["x"], "unit": "x", "failed_if": "x"}),
+    ("rank", ["paper"], {}, {"by": "x", "needless_per_month": 0, "band": -1}),
+    ("tune", [], {"demo": True}, {"goal": "x", "since_days": "x"}),
+    ("measure", ["system.toml"], {}, {"servers": 2, "fault": "x", "loss": 2, "for_ms": -1}),
+]
+
+
+def test_errors_name_the_argument_in_every_supported_function():
+    assert {row[0] for row in WRONG} == {*filter(str.islower, raftfast.SUPPORTED)}
+    assert main(["init", "--measure"]) == 0
+    for function, positional, valid, wrong in WRONG:
+        for name, value in wrong.items():
+            with pytest.raises(InputError) as caught:
+                getattr(raftfast, function)(*positional, **valid, **{name: value})
+            assert caught.value.key == name, f"{function}: {caught.value}"
+            assert not re.search(r"(^| )--?[A-Za-z]", str(caught.value))
+
+
+def test_a_remedy_names_an_argument_in_python_and_an_option_in_the_shell(capsys):
+    with pytest.raises(RaftfastError, match=r"save one with save='x--save\.json'$"):
+        raftfast.check(measured="a.csv", against="x--save.json")
+    assert main(["check", "--measured=a.csv", "--against=x.json"]) == 4
+    assert "save one with --save x.json" in capsys.readouterr().err
+
+
+def test_check_reads_and_pools_files_as_it_is_told():
+    limit = {"election_ms.mean": "<= 1000"}
+    assert raftfast.check(measured=FILES, column="first", thresholds=limit)
+    assert not raftfast.check(measured=FILES, column="second", unit="s", thresholds=limit)
+
+
+def test_a_sweep_answers_the_questions_of_top(capsys):
+    with raftfast.sweep(SWEEP, "r.db", executor="threads") as points:
+        for options in ({}, {"per": "latency"}, {"frontier": "messages", "where": "latency=1"}):
+            assert main(["top", "r.db", "--json", *(f"--{x}={y}" for x, y in options.items())]) == 0
+            shown = json.loads(capsys.readouterr().out)
+            assert [{x: row[x] for x in shown[0]} for row in points.top(**options)] == shown
+        assert [*points.importance().effects[0].keys] == ["network.latency_ms"]
+        with pytest.warns(Notice, match="pass largest=True"):
+            points.top("rate.availability")
+    for where, differs in (("trials>0", True), ("nodes=3", False)):
+        assert main(["top", "r.db", "--per=latency", "-n2", "--where", where]) == 0
+        assert ("rows also differ in cluster.nodes" in capsys.readouterr().out) == differs
+    assert len(raftfast.compare("r.db", by="nodes", where="latency=1", metrics="mean").pairs) == 1
+
+
+def late(draw, extra=50):
+    return draw.uniform_ms + extra
+
+
+def test_a_results_file_is_resumed_with_the_same_function_only():
+    sweep = partial(raftfast.sweep, executor="threads")
+    sweep(SWEEP, "r.db", trials=3, samples=True, strategy=late).close()
+    with sweep("r.db", trials=5, strategy=late) as points:
+        assert points.samples(3)["election_ms"].size == 5
+    with pytest.raises(InputError, match="used another version of late"):
+        sweep("r.db", strategy=partial(late, extra=9))
+
+
+def test_a_function_is_a_strategy_with_parameters_and_a_version():
+    run = partial(raftfast.run, {"timeouts.parameters.extra": 7}, 20, jobs=1)
+    assert run(strategy=late).digest == run(strategy="uniform_ms + extra").digest
+    functions = [lambda x: x.low_ms + 1, lambda x: x.low_ms + 2, lambda x: x.high_ms + 1]
+    assert len({loaded(function)[0] for function in functions}) == 3
+    with pytest.raises(InputError, match=r"parity\.py:\d+: AttributeError"):
+        run(strategy=lambda draw: draw.nothing)

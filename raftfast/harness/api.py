@@ -46,11 +46,11 @@ class MeasurementInterrupted(Interrupted):
 
 
 @overload
-@naming_arguments(for_ms="--for", vary="-L")
 def measure(system: FilePath, /, *, vary: None = None, **options: Any) -> Failovers: ...
 @overload
 def measure(*systems: FilePath, **options: Any) -> tuple[Failovers, ...]: ...
-def measure(  # type: ignore[misc]
+@naming_arguments(for_ms="--for", vary="-L")  # type: ignore[misc]
+def measure(
     *systems: FilePath,
     trials: int | None = None,
     servers: int = 3,

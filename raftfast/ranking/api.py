@@ -11,6 +11,7 @@ from typing import Any, Literal
 
 from .._util import cores
 from .._util.aliases import FilePath, Progress
+from .._util.arguments import naming_arguments
 from .._util.error_messages import Origin
 from .._util.wording import joined
 from ..errors import Interrupted
@@ -42,6 +43,7 @@ _METRICS = {
 }
 
 
+@naming_arguments(environments="-L", bounds="-P")
 def rank(
     scenario: Scenario | FilePath | dict[str, Any] | None = None,
     strategies: Iterable[object] = (),
@@ -118,7 +120,9 @@ def rank(
     base = Scenario.of(scenario)
     base = base.replace(trials=trials, seed=base.seed if seed is None else seed)
     scenarios = environments_of(base, environments or {}, suite, stalls)
-    chosen: list[object] = [strategies] if isinstance(strategies, str) else [*strategies]
+    chosen: list[object] = (
+        [strategies] if isinstance(strategies, str) or callable(strategies) else [*strategies]
+    )
     if not chosen and base.strategy not in (None, *named()):
         check_loaded(base.timeouts)
         chosen = [None, "all"]

@@ -81,7 +81,7 @@ def entrants(
             if key in bounds and (low, high) != (*bounds[key],):
                 problem = f"is searched from {low:g} to {high:g} for {name}"
                 reason = "given bounds only widen the usual range"
-                warnings.warn(f"{key}: {problem}, because {reason}", Notice, stacklevel=3)
+                warnings.warn(f"{key}: {problem}, because {reason}", Notice, stacklevel=4)
         found[name] = Entrant(name, scenarios, own)
     for key in bounds.keys() - {key for entrant in found.values() for key in entrant.bounds}:
         raise InputError("has no effect, because none of the strategies uses it", key=key)
@@ -89,7 +89,7 @@ def entrants(
     for name in sorted(dict(environments[0].timeouts.parameters or ()).keys() - used):
         if name not in environments[0].parameters:
             problem = "has no effect, because none of the strategies uses it"
-            warnings.warn(f"{PARAMETERS}.{name}: {problem}", Notice, stacklevel=3)
+            warnings.warn(f"{PARAMETERS}.{name}: {problem}", Notice, stacklevel=4)
     return [*found.values()]
 
 

@@ -61,7 +61,7 @@ def _with_suite(variants: Mapping[str, Scenario]) -> dict[str, Scenario]:
             if found.setdefault(full_name, scenario).to_dict() != scenario.to_dict():
                 found[f"{full_name} ({len(found) + 1})"] = scenario
     for key, names in overridden.items():
-        warnings.warn(f"{key}: the suite overrides it in {joined([*names])}", Notice, stacklevel=4)
+        warnings.warn(f"{key}: the suite overrides it in {joined([*names])}", Notice, stacklevel=5)
     return found
 
 

@@ -153,7 +153,7 @@ def test_conditions_select_the_same_points_in_every_command(path, result, where,
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [
-        (("top", "--per", "network.latency"), f"did you mean {LATENCY}?"),
+        (("top", "--per", "network.latncy"), f"did you mean {LATENCY}?"),
         (("top", "--frontier", P99), "must differ from the column"),
         (("top", "--frontier", "digest"), "a column with numbers"),
         (("top", "--per", LATENCY, "--importance"), "cannot be combined with --per"),

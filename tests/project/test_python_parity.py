@@ -16,6 +16,8 @@ from raftfast import InputError, Notice, RaftfastError
 from raftfast.cli import main, raftfast as commands
 from raftfast.scenarios.strategy_code import loaded
 
+from ..support.fake_system import write_system
+
 SWEEP = {"trials": 50, "sweep": {"network.latency_ms": [1, 70], "cluster.nodes": [3, 9]}}
 FUNCTIONS = {"top": "SweepResult.top", "export": "SweepResult.rows", "status": "SweepResult.status"}
 OTHER_NAMES = {
@@ -100,7 +102,7 @@ WRONG = [
 
 def test_errors_name_the_argument_in_every_supported_function():
     assert {row[0] for row in WRONG} == {*filter(str.islower, raftfast.SUPPORTED)}
-    assert main(["init", "--measure"]) == 0
+    Path(write_system(Path.cwd())).rename("system.toml")
     for function, positional, valid, wrong in WRONG:
         for name, value in wrong.items():
             with pytest.raises(InputError) as caught:

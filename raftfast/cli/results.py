@@ -66,7 +66,7 @@ def status(results: str) -> None:
         "raftfast top results.db --by mean --plot results.svg",
         "raftfast top results.db --per latency \\\n"
         "    --where 'split_first_term<1%' --plot best.svg",
-        "raftfast top sampled.db --per latency --where 'over_2s<0.1%' --report safe.html",
+        "raftfast top wan.db --per latency --where 'over_2s<0.1%' --report safe.html",
         "raftfast top results.db --frontier split_first_term",
     ),
 )

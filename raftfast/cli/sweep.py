@@ -61,19 +61,19 @@ def _shard(text: str) -> tuple[int, int]:
     short_help="Run every combination of keys and save the results.",
     epilog=examples(
         "raftfast init && raftfast sweep sweep.toml",
-        "raftfast sweep cluster.toml -P cluster.nodes=3..9:2 -L network.loss=0,0.1",
-        "raftfast sweep --scenario leader-crash -L network.latency_ms=1,10,50 \\\n"
-        "    -P timeouts.election_ms.low=100ms..1s:100ms \\\n"
-        "    -L timeouts.election_ms.ratio=1.5,2,4 -o results.db",
-        "raftfast top results.db --per network.latency_ms",
-        "raftfast sweep --preset paper --strategy 'low_ms + step*server + 5*u' \\\n"
-        "    -P timeouts.parameters.step=10..60:10 -L network.latency_ms=1,10,25",
+        "raftfast sweep cluster.toml -P nodes=3..9:2 -L loss=0,0.1",
+        "raftfast sweep --scenario leader-crash -L latency=1,10,50 \\\n"
+        "    -P election.low=100ms..1s:100ms \\\n"
+        "    -L election.ratio=1.5,2,4 -o results.db",
+        "raftfast top results.db --per latency",
+        "raftfast sweep paper --strategy 'low_ms + step*server + 5*u' \\\n"
+        "    -P step=10..60:10 -L latency=1,10,25",
         "raftfast sweep results.db",
     ),
 )
 @click.argument("file", required=False, metavar="[FILE|PRESET]")
 @click.option(
-    "-o", "--out", "--output", metavar="FILE",
+    "-o", "--output", "--out", "out", metavar="FILE",
     help="Save the results in this file. By default, the results of the sweep file NAME.toml go to "
     "NAME.db, and a resumed sweep keeps its file. Other sweeps are not saved.",
 )  # fmt: skip

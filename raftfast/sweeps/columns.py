@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .._util.error_messages import Origin, hint
+from ..scenarios.schema import KEYS
 from ..scenarios.short_keys import key_among
 from ..statistics.histograms.rows import COUNTS, METRICS, statistics
 from ..statistics.metric import Metric, full_metric
@@ -209,8 +210,12 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
             return f"{name}.mean"
         if name in FIGURES:
             raise Origin("metric").wrong(name, "needs a sweep with --stalls and --stall-ms")
-        meant = hint(name, [*self.spec.keys, *COUNTS, *statistics(), *DERIVED, *self.table.added])
-        raise Origin("metric").wrong(name, f"unknown column; {meant} such as election_ms.p99")
+        swept = f"the sweep varies {', '.join(self.spec.keys)}"
+        if key_among(name, KEYS):
+            raise Origin("metric").wrong(name, f"unknown column; {swept}")
+        known = [*self.spec.keys, *COUNTS, *statistics(), *DERIVED, *self.table.added]
+        meant = hint(name, known, f"{swept}, and has metrics such as p99 and messages.mean")
+        raise Origin("metric").wrong(name, f"unknown column; {meant}")
 
 
 def _own(value: Any) -> Any:

@@ -56,9 +56,7 @@ def entrants(
     """
     for key, (low, high) in bounds.items():
         if key != RATIO and not named_strategies.is_parameter(key):
-            problem = (
-                f"only {RATIO} and {PARAMETERS}.NAME can have bounds; for environments, use -L"
-            )
+            problem = f"only {RATIO} and {PARAMETERS}.NAME can have bounds; to vary a key, use -L"
             raise InputError(problem, key=key)
         if not low < high or (key == RATIO and low < 1):
             least = ", from 1 on" if key == RATIO else ""

@@ -9,6 +9,7 @@ from typing import Any, BinaryIO
 import numpy as np
 
 from .._util import extras
+from .._util.arguments import naming_arguments
 from .._util.files import whole_file
 from ..errors import InputError
 from ..statistics.columns import COLUMNS, TIMES, Columns
@@ -17,6 +18,7 @@ _KEY = "--samples"
 _ROWS = 10_000
 
 
+@naming_arguments(path=_KEY)
 def write(columns: Columns, path: str | os.PathLike[str]) -> None:
     """Write the columns to a file, in the format given by its suffix (one of SUFFIXES).
 

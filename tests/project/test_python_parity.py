@@ -148,6 +148,9 @@ def test_a_results_file_is_resumed_with_the_same_function_only():
     sweep(SWEEP, "r.db", trials=3, samples=True, strategy=late).close()
     with sweep("r.db", trials=5, strategy=late) as points:
         assert points.samples(3)["election_ms"].size == 5
+        for write in (partial(points.write_samples, 3), raftfast.run(trials=1).write_samples):
+            with pytest.raises(InputError, match=r"^path: .* must end in"):
+                write("samples.txt")
     with pytest.raises(InputError, match="used another version of late"):
         sweep("r.db", strategy=partial(late, extra=9))
 

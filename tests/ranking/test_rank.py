@@ -285,7 +285,7 @@ def test_ctrl_c_prints_the_finished_strategies(monkeypatch):
     ("words", "message"),
     [
         (["-P", f"{STEP}=1..2"], "none of the strategies uses it"),
-        (["-P", "cluster.nodes=3..5"], "for environments, use -L"),
+        (["-P", "cluster.nodes=3..5"], "to vary a key, use -L"),
         (["-P", f"{STEP}=2..1"], "two ascending numbers"),
         (["-P", "timeouts.parameters.share=0.1..1", "--fixed-parameters"], "parameters are fixed"),
         (["-L", "strategy=slots,uniform"], "use --strategy"),

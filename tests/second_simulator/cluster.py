@@ -22,7 +22,7 @@ DEFAULTS: dict[str, dict[str, Any]] = {
         "election_ms": [150, 300], "candidate_ms": None, "heartbeat_ms": 50, "timer": "redraw",
         "tick_ms": 0, "tick_phase": "random", "poll_ms": 0, "first_ms": None, "fast_forward_ms": 0,
         "rank_ms": 0, "backoff": "none", "backoff_factor": 2, "backoff_ms": 25,
-        "backoff_max_ms": 30_000, "server": [],
+        "backoff_max_ms": 30_000, "server": [], "formula": None, "parameters": {}, "scale": 1,
     },
     "protocol": {
         "pre_vote": "off", "step_down_timer": "keep", "check_quorum": False, "check_quorum_ms": 0,
@@ -42,6 +42,19 @@ DEFAULTS: dict[str, dict[str, Any]] = {
     "scenario": {"kind": "cold-start", "crash_phase": "uniform", "writes_per_s": 0, "event": []},
     "stop": {"on": "leader", "stable_ms": 600, "duration_ms": 60_000, "limit_ms": 60_000},
 }  # fmt: skip
+SCALED = {
+    "election_ms", "candidate_ms", "first_ms", "fast_forward_ms", "rank_ms", "backoff_ms",
+    "backoff_max_ms", "sticky", "check_quorum_ms",
+}  # fmt: skip
+
+
+def scaled(value: Any, factor: float, key: str = "") -> Any:
+    """A copy of some tables, in which the times of the SCALED keys are multiplied by a factor."""
+    if isinstance(value, dict):
+        return {name: scaled(item, factor, name) for name, item in value.items()}
+    if isinstance(value, list):
+        return [scaled(item, factor, key) for item in value]
+    return value * factor if key in SCALED and isinstance(value, int | float) else value
 
 
 def sampler(spec: Any) -> Callable[[random.Random], int]:
@@ -84,6 +97,7 @@ class Model:
 
     def __init__(self, tables: Mapping[str, Any]) -> None:
         of = {name: {**rest, **tables.get(name, {})} for name, rest in DEFAULTS.items()}
+        of = scaled(of, of["timeouts"]["scale"])
         self.cluster, self.timeouts, self.protocol = of["cluster"], of["timeouts"], of["protocol"]
         self.node, self.start, self.stop = of["node"], of["scenario"], of["stop"]
         self.n: int = self.cluster["nodes"]

@@ -22,12 +22,13 @@ from .fault_scenarios import FAULTS
 from .model import simulate
 from .rules import RULES, mixes
 from .scenarios import SCENARIOS
+from .strategies import STRATEGIES
 from .system_scenarios import SYSTEMS
 from .timings import TIMINGS
 
 SEED = 20240229
 FILE = Path(__file__).with_suffix(".json")
-ALL = {**SCENARIOS, **RULES, **TIMINGS, **FAULTS, **SYSTEMS, **mixes(20)}
+ALL = {**SCENARIOS, **RULES, **TIMINGS, **FAULTS, **SYSTEMS, **STRATEGIES, **mixes(20)}
 """By name: the number of trials, and the tables."""
 
 

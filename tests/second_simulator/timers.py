@@ -223,9 +223,29 @@ class Timers(World):
     def draw_from(self, server: Server, low: float, high: float) -> int:
         model = self.model
         later = server.rank * self.counted(server, model.timeouts["rank_ms"])
+        if model.timeouts["formula"]:
+            ns = round(self.by_formula(server, low, high) * NS)
+            return (-(-ns // model.tick) if model.tick else round(ns * server.factor)) + later
         if model.tick:
             return self.rng.choice(model.ticks(low, high)) + later
         return round(self.rng.uniform(low, high) * NS * server.factor) + later
+
+    def by_formula(self, server: Server, low: float, high: float) -> float:
+        """The timeout in ms, as Python evaluates it. A formula sees the range without the scale."""
+        model, of, u = self.model, self.model.timeouts, self.rng.random()
+        uniform = low + (high - low) * u
+        if model.tick:
+            ticks = model.ticks(low, high)
+            uniform = ticks[int(u * len(ticks))] * model.tick / NS
+        times = {"low_ms": low, "high_ms": high, "uniform_ms": uniform}
+        names = {
+            "sqrt": math.sqrt, "log": math.log, "exp": math.exp, "u": u, "now_ms": self.now / NS,
+            "server": server.id, "nodes": model.n, "priority": model.priorities[server.id],
+            "campaigning": server.draws_as_candidate, "lost": server.lost, "term": server.term,
+            **{name: ms / of["scale"] for name, ms in times.items()},
+            **{k: x[server.id] if isinstance(x, list) else x for k, x in of["parameters"].items()},
+        }  # fmt: skip
+        return eval(of["formula"], names) * of["scale"]
 
     def is_overdue(self, server: Server) -> bool:
         """Whether the server may campaign. A free-running timer can expire too early."""

@@ -26,10 +26,14 @@ from raftfast.readers.method import Method
 from raftfast.runs.long_run.player import Player, episodes
 
 LATENCY_MS, FAULT_S, FAULTS = 20, 20, 5
+ROTATING = "(({id} - 1 + self.raftCurrentTerm) % 5 + random.random() / 4) / 5"
+# PySyncObj draws before it changes its role and term, so only the caller reveals a campaign.
+CAMPAIGNING = "sys._getframe(1).f_code.co_name == '_onTick'"
 SHARES = {
     "uniform": "random.random()",
     "slots": "({id} - 1 + random.random() / 4) / 5",
-    "rotating-slots": "(({id} - 1 + self.raftCurrentTerm) % 5 + random.random() / 4) / 5",
+    "rotating-slots": ROTATING,
+    "rotating-followers": f"(random.random() if {CAMPAIGNING} else {ROTATING})",
 }
 """Where in the range of timeouts each strategy draws. The harness numbers servers from 1."""
 

@@ -155,7 +155,7 @@ def command(
 
 
 def _announce(seconds: float) -> None:
-    advise(f"a class is slower than a formula; expect roughly {duration(seconds)}, plus the checks")
+    advise(f"a class is slower than a formula; expect roughly {duration(seconds)}")
 
 
 def _bounds(

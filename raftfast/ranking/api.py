@@ -30,6 +30,8 @@ from .scheduler import run_together
 from .search import Attempt, Contest, SettingSearch
 from .verification import verified
 
+_AUDIT_FITS, _FAULTS_FITS = 15, 50
+"""The checks of a class on five servers were measured to take as long as this many rough fits."""
 _METRICS = {
     spelling: figure
     for figure, statistic in zip(FAILOVERS, ("mean", "tail", "p99"), strict=True)
@@ -95,7 +97,7 @@ def rank(
         jobs: The number of workers. The default is one for each core.
         progress: A function that is called with the number of finished fits and the expected total.
         on_estimate: A function that is called at the start with the expected duration in seconds,
-            if a strategy is a class. The checks of the winner are not included.
+            if a strategy is a class. The estimate assumes that the class has to be verified.
 
     Returns:
         The strategies in their order, with their settings, factors and figures.
@@ -193,4 +195,5 @@ def _estimated_s(contest: Contest, jobs: int | None, verify: bool) -> float:
             search, fit_s = SettingSearch(contest, i), time.monotonic() - began_s
             workers = min(cores.workers(jobs), search.fits_at_most)
             total_s += fit_s * search.work_in_rough_fits() / workers
+            total_s += fit_s * (_AUDIT_FITS + _FAULTS_FITS / cores.workers(jobs)) if verify else 0
     return total_s

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import islice
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -131,6 +132,9 @@ def _with_faults(found: Verification, scenario: Scenario, jobs: int | None) -> V
     """Try the faults from the smallest on, until the strategy is stuck."""
     judge = Judge(scenario)
     faults, scope = judge.faults()
+    # In a blackout, every server loses many campaigns, and a strategy must not give up then.
+    crashes = (forms[0] for forms in faults if forms[0].leader in forms[0].down)
+    faults = [[crash._replace(has_blackout=True)] for crash in islice(crashes, 1)] + faults
     found = replace(found, scopes={**found.scopes, scenario.cluster.nodes: scope})
     # The strategy's factor says nothing about uniform timeouts, because a formula can offset it.
     scale = max(1.0, follower_timeouts(scenario).shortest_ms / scenario.timeouts.election_ms[0])

@@ -57,17 +57,22 @@ backoffs, and the late window finds timeouts that drift."""
 _ENUMERATED_NODES_MAX = 5
 _SAMPLED_FAULTS = 100  # Each is tried with and without writes, like the 89 faults of five servers.
 _WRITES_PER_TIMEOUT = 20  # A server that is cut off then falls behind before it campaigns.
+_BLACKOUT = 40  # Even a timeout that keeps doubling then ends before the verdict's window.
 _CRASHES = 64  # The median time to detect a crash only sets a scale, so few trials are enough.
 
 
 class Fault(NamedTuple):
-    """A fault that begins at time 0, while `leader` leads, and never ends."""
+    """A fault that begins at time 0, while `leader` leads, and never ends.
+
+    In a *blackout*, all other links are cut too, but only for the first `_BLACKOUT` timeouts.
+    """
 
     down: tuple[int, ...] = ()
     cut: tuple[tuple[int, ...], ...] = ()
     stale: tuple[int, ...] = ()
     has_writes: bool = False
     leader: int = 0
+    has_blackout: bool = False
 
     @property
     def size(self) -> int:
@@ -78,7 +83,9 @@ class Fault(NamedTuple):
             return tuple(sorted([ids[i] for i in servers]))
 
         cut = tuple(sorted(map(of, self.cut)))
-        return Fault(of(self.down), cut, of(self.stale), self.has_writes, ids[self.leader])
+        return self._replace(
+            down=of(self.down), cut=cut, stale=of(self.stale), leader=ids[self.leader]
+        )
 
     def spares_quorum(self, cluster: Cluster) -> bool:
         """Return whether a quorum is fully connected, and has a member that can win."""
@@ -96,6 +103,7 @@ class Fault(NamedTuple):
             "cut": [f"S{i}-S{j}" for i, j in self.cut],
         }
         parts = [f"{joined(x)} {'are' if x[1:] else 'is'} {how}" for how, x in groups.items() if x]
+        parts += ["the whole network fails for a while"] if self.has_blackout else []
         writes = "clients write" if self.has_writes else "nobody writes"
         return f"S{self.leader} led; {', '.join(parts) or 'nothing fails'}; {writes}"
 
@@ -210,6 +218,9 @@ class Judge:
     def _keys(self, fault: Fault) -> dict[str, Any]:
         events = [{"do": "crash", "who": i, "at_ms": 0} for i in fault.down]
         events += [{"do": "block", "from": i, "to": j, "at_ms": 0} for i, j in fault.cut]
+        if fault.has_blackout:
+            isolate = {"do": "isolate", "at_ms": 0, "for_ms": _BLACKOUT * self.timeout_ms}
+            events += [{**isolate, "who": i} for i in range(self._scenario.cluster.nodes)]
         writes_per_s = _WRITES_PER_TIMEOUT * 1000 / self.timeout_ms if fault.has_writes else 0
         logs = [1 if i in fault.stale else 2 for i in range(self._scenario.cluster.nodes)]
         return {

@@ -7,6 +7,7 @@ import pytest
 import raftfast
 from raftfast.output.reports.verification import run_command
 from raftfast.ranking import environments, verification
+from raftfast.runs.convergence import CONVERGES, NO_LEADER, Fault, Judge
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as command
@@ -42,6 +43,23 @@ def test_pre_vote_does_not_help_if_only_two_servers_campaign():
     board, text = ranked("two=low_ms+14*server+2*u if 1<=server<=2 else 60000")
     assert board.standings[0].verification.stuck and "No strategy passes" in text
     assert "Pre-vote does not cure" in text
+
+
+def test_a_strategy_must_recover_after_the_whole_network_has_failed(tmp_path):
+    method = "def timeout_ms(self, draw): return draw.uniform_ms if draw.lost < 20 else 1e8"
+    (tmp_path / "a.py").write_text(f"class Quitter:\n    {method}")
+    small = {"preset": "paper", "cluster.nodes": 3}
+    board, text = ranked(f"{tmp_path}/a.py:Quitter", scenario=small)
+    assert "No strategy passes" in text and "the whole network fails for a while" in text
+    stuck = board.standings[0].verification.stuck.scenario
+    assert raftfast.run(stuck, jobs=1).digest in command(*run_command(stuck)[1:], "--json").stdout
+
+
+def test_random_candidates_break_the_cycle_that_traps_rotating_slots():
+    rack = raftfast.Scenario.preset("paper").replace(**environments.suite()["rack-5"])
+    trap = Fault(down=(1,), cut=((0, 4), (2, 4)), stale=(3,), leader=1)
+    assert Judge(rack.with_strategy("rotating-slots"))(trap).outcome == NO_LEADER
+    assert Judge(rack.with_strategy("rotating-followers"))(trap).outcome == CONVERGES
 
 
 def test_the_audit_finds_timeouts_that_grow():

@@ -82,7 +82,8 @@ def run_command(scenario: Scenario) -> list[str]:
     name = next((x for x in (scenario.system, scenario.name) if x in preset.names()), "default")
     known, words = Scenario.preset(name).to_dict(), ["raftfast", "run", name]
     if strategy := scenario.timeouts.strategy:
-        words += ["--strategy", strategy]
+        origin = scenario.timeouts.code.origin if scenario.timeouts.code else None
+        words += ["--strategy", f"{origin[0]}:{origin[2]}" if origin else strategy]
         known["timeouts"] |= {"strategy": strategy, "formula": scenario.timeouts.formula}
     known["stop"]["stable_ms"] = scenario.stop.stable_ms  # It follows from the timeouts.
     for table, values in scenario.to_dict().items():

@@ -57,6 +57,7 @@ def test_a_strategy_must_recover_after_the_whole_network_has_failed(tmp_path):
 
 def test_random_candidates_break_the_cycle_that_traps_rotating_slots():
     rack = raftfast.Scenario.preset("paper").replace(**environments.suite()["rack-5"])
+    rack = rack.replace(**{"timeouts.election_ms.ratio": 1.71, "timeouts.parameters.share": 0.1})
     trap = Fault(down=(1,), cut=((0, 4), (2, 4)), stale=(3,), leader=1)
     assert Judge(rack.with_strategy("rotating-slots"))(trap).outcome == NO_LEADER
     assert Judge(rack.with_strategy("rotating-followers"))(trap).outcome == CONVERGES

@@ -129,7 +129,7 @@ def verified(
 
 
 def _with_faults(found: Verification, scenario: Scenario, jobs: int | None) -> Verification:
-    """Try the faults from the smallest on, until the strategy is stuck."""
+    """Find the worst of the smallest faults under which the strategy is stuck."""
     judge = Judge(scenario)
     faults, scope = judge.faults()
     # In a blackout, every server loses many campaigns, and a strategy must not give up then.
@@ -141,9 +141,12 @@ def _with_faults(found: Verification, scenario: Scenario, jobs: int | None) -> V
     uniform = Judge(scenario.replace(**{SCALE: scale}).with_strategy("uniform"))
     blame = partial(_blame, judge, uniform)
     with closing(each_result(blame, faults, jobs, in_order=True)) as blamed:
-        for _, (fault, is_shared) in blamed:
-            if fault:
-                return replace(found, stuck=judge(fault))
+        for forms, (fault, is_shared) in blamed:
+            worst = found.stuck
+            if worst and (worst.unavailable == 1 or forms[0].size > worst.fault.size):
+                break
+            if fault and (own := judge(fault)).unavailable > (worst.unavailable if worst else 0):
+                found = replace(found, stuck=own)
             found = replace(found, shared_faults=found.shared_faults + is_shared)
     return found
 

@@ -12,7 +12,9 @@ import tomllib
 from collections.abc import Collection
 
 from raftfast import Scenario
-from raftfast.comparisons.prices import prices_of
+from raftfast.runs.long_run.precision import ROUGH
+from raftfast.runs.long_run.stalls import of_scenario, with_stalls
+from raftfast.runs.long_run.trials import LongTrials
 from raftfast.scenarios import strategy_catalog
 
 HEAD = """\
@@ -26,6 +28,15 @@ SITUATIONS = {
     "5 % loss": {"network.latency_ms": {"uniform": [0.2, 1]}, "network.loss": 0.05},
 }
 STALLS = (1.0, (200.0, 5000.0))
+CRASHES = 1500
+
+
+def price(scenario: Scenario) -> tuple[float, float]:
+    stalling = with_stalls(scenario, STALLS)
+    # A detector needs every heartbeat, so a full sample would take many minutes.
+    size = CRASHES if scenario.timeouts.detector == "none" else ROUGH
+    figures = LongTrials(stalling, of_scenario(stalling)).expectation(size)
+    return figures.failover_ms, figures.needless_per_month
 
 
 def prices(place: str, names: Collection[str] = ()) -> dict[str, tuple[float, float]]:
@@ -37,11 +48,7 @@ def prices(place: str, names: Collection[str] = ()) -> dict[str, tuple[float, fl
         timeouts = {} if entry.key == "timeouts.detector" else TIMEOUTS
         scenario = Scenario.from_dict(tomllib.loads(entry.toml))
         sides[entry.name] = scenario.replace(**COMMON, **timeouts, **situation)
-    chosen = {name: side for name, side in sides.items() if name in (names or sides)}
-    return {
-        one.name: (one.expectation.failover_ms, one.expectation.needless_per_month)
-        for one in prices_of(chosen, STALLS)
-    }
+    return {name: price(side) for name, side in sides.items() if name in (names or sides)}
 
 
 def main() -> None:

@@ -92,7 +92,7 @@ def test_the_stored_prices_are_those_of_today(capsys):
     from validation import strategy_prices
 
     found = strategy_prices.prices(
-        "one data centre", ("timeouts.timer=keep", "protocol.pre_vote=on")
+        "one data centre", ("timeouts.timer=keep", "protocol.priority=decay")
     )
     stored = strategy_catalog.costs()["one data centre"]
     assert len(found) == 2

@@ -59,6 +59,7 @@ The table lists the old paths that appeared in documentation, in pickles or in p
 
 _NAMES = {
     ("comparisons.comparing", "Interrupted"): "ComparisonInterrupted",
+    ("comparisons.leaderboard.entrants", "Setting"): "KeyValues",
     ("comparisons.ranking", "Ranking"): "BestPoints",
     ("comparisons.ranking", "rank"): "best_points",
     ("output.reports.ranking", "RankingReport"): "BestPointsReport",

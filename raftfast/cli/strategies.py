@@ -172,7 +172,7 @@ def _best() -> list[Item]:
 
 
 def _cost(cost: Sequence[float]) -> str:
-    return f"{time(cost[0])}, {cost[1]:.0f}/month"
+    return f"{time(cost[0])}, {cost[1]:,.0f}/month"
 
 
 def _costs(entry: CatalogEntry) -> str:

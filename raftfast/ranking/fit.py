@@ -1,7 +1,7 @@
 """Finds the smallest factor for a strategy's timeouts that keeps needless elections rare enough.
 
 Long runs are simulated at the factors that bracket.py proposes. The figures at the limit are then
-interpolated between the ends of the bracket, or extrapolated from one factor that is close enough.
+interpolated between the bracket's ends, or extrapolated from one factor that is close enough.
 """
 
 from __future__ import annotations

@@ -17,6 +17,7 @@ from raftfast.runs import worker
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.traces.trace import trace
 from raftfast.runs.worker import Worker
+from raftfast.scenarios import preset
 from raftfast.statistics.columns import COLUMNS
 
 from ..support.examples import examples
@@ -121,6 +122,16 @@ def test_a_reconfigured_worker_runs_as_a_new_one(engine, change):
     after = worker.run(2, 5, 20)[0]
     assert not np.array_equal(before, after)
     assert np.array_equal(after, Worker(second, engine).run(2, 5, 20)[0])
+
+
+@pytest.mark.parametrize("name", preset.names())
+def test_reconfigured_lanes_have_the_settings_of_new_lanes(name):
+    scenario = Scenario.from_dict({"preset": name, "scenario.kind": "leader-crash"})
+    longer = {"timeouts.election_ms.low": 2 * scenario.timeouts.election_ms[0]}
+    second = engine_config(scenario.replace(**longer, **{"network.latency_ms": 9}))
+    worker, new = Worker(engine_config(scenario), "python"), Worker(second, "python")
+    worker.reconfigure(second)
+    assert (worker.lanes and worker._lane_config) == (new.lanes and new._lane_config)
 
 
 def test_a_reconfigured_worker_uses_lanes_only_without_duplicates():

@@ -132,6 +132,7 @@ def command(
     3 breached threshold, 4 no comparable baseline or an incomplete check, 130 interrupted.
     """
     from ..checks.api import check
+    from ..checks.runner import NOT_REPLACED
     from ..output.reports.check import CheckReport
     from .progress import reporting
 
@@ -163,6 +164,9 @@ def command(
                 jobs=settings.jobs, progress=progress, **column_arguments(),
             )  # fmt: skip
     report, is_saved = verdict._report, verdict._is_saved
+    if save is not None and not is_saved and asked("quiet"):
+        # -q has hidden the notice, but a script must not believe that the file was written.
+        tell(NOT_REPLACED.format(path=save))
     if junit is not None:
         from ..checks.junit import document
 

@@ -54,7 +54,11 @@ def test_a_changed_constant_of_the_state_machine_is_a_regression_that_names_the_
 ) -> None:
     here.save(LAN, "-n", 200)
     _mutant(here.path, *CONSTANT)
-    done = raftfast("check", "--against", "b.json", "-q", "-n", "200", cwd=here.path, env=PURE)
+    arguments = "check", "--against", "b.json", "-q", "-n", "200"
+    # Lanes count the votes themselves, so the replay of their trials notices the change first.
+    done = raftfast(*arguments, cwd=here.path, env=PURE)
+    assert (done.returncode, "contradicts the event loop" in done.stderr) == (1, True)
+    done = raftfast(*arguments, cwd=here.path, env=PURE | {"RAFTFAST_EVERY_EVENT": "1"})
     assert done.returncode == 3, done
     assert "The scenario changed; " in done.stdout
     assert "  breached   election_ms.mean +-1%" in done.stdout

@@ -15,9 +15,7 @@ from ..statistics.means import restricted_mean_difference
 from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample
 from ..statistics.summary import summarise
-from .thresholds import (
-    ALONE,
-)
+from .thresholds import ALONE
 
 
 class MetricEstimate(NamedTuple):

@@ -4,20 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..comparisons.elections import (
-    CHANGES,
-)
+from ..comparisons.elections import CHANGES
 from ..comparisons.metrics import AGAINST, is_rate
 from ..statistics.metric import Metric
 from .result import CheckResult
-from .thresholds import (
-    ALL,
-    OK,
-    THROUGHPUT,
-    UNCHECKED,
-    limits_slowdown,
-    status_of,
-)
+from .thresholds import ALL, OK, THROUGHPUT, UNCHECKED, limits_slowdown, status_of
 
 _BLIND = 0.2
 """The half-width of an interval, relative to the baseline, that hides even large regressions."""

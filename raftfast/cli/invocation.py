@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from .._util import prints
 from .._util.printable import as_argument, without_login
-
-if TYPE_CHECKING:
-    pass
 
 _WITHOUT_EFFECT = (
     "jobs", "form", "samples", "plot", "report", "x", "y", "facet", "save", "output", "quiet",

@@ -3,19 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 import click
 
 from .._util.printable import in_line, without_commands
 from ..readers.reading import in_brief, readings
-from .invocation import (
-    asked,
-)
-
-if TYPE_CHECKING:
-    pass
-
+from .invocation import asked
 
 _READINGS_TOLD = "raftfast.readings_told"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable
 from dataclasses import dataclass, fields
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 import click
 
@@ -13,23 +13,8 @@ from .._util import units
 from .._util.limits import INT64_MAX, SEED_MAX
 from ..errors import InputError
 from ..output.formats import FORMATS
-from .invocation import (
-    asked,
-    is_given,
-    keep,
-)
-from .option_types import (
-    percentage,
-    rate_or_zero,
-    stall_lengths,
-    stall_rate,
-    time_unit,
-    whole,
-)
-
-if TYPE_CHECKING:
-    pass
-
+from .invocation import asked, is_given, keep
+from .option_types import percentage, rate_or_zero, stall_lengths, stall_rate, time_unit, whole
 
 FILE = click.Path(dir_okay=False)
 MODES = ("auto", "bar", "plain", "none")

@@ -15,15 +15,9 @@ from .._util.printable import as_argument
 from .._util.wording import joined
 from ..errors import InputError
 from ..scenarios import builtin, preset
-from .invocation import (
-    asked,
-    divert_prints,
-)
+from .invocation import asked, divert_prints
 from .messages import advise_once, tell
-from .option_types import (
-    lengths_ms,
-    whole,
-)
+from .option_types import lengths_ms, whole
 from .options import Decorator, combined, kept_option, together
 
 if TYPE_CHECKING:

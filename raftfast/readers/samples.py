@@ -15,16 +15,7 @@ from .._util.units import TIMES_MS
 from .._util.wording import counted, duration, joined
 from ..errors import InputError
 from . import fio
-from .cells import (
-    EMPTY,
-    NEVER,
-    ONE_WAY,
-    ROUND_TRIP,
-    TimeReader,
-    Unit,
-    named_unit,
-    rough_times_ms,
-)
+from .cells import EMPTY, NEVER, ONE_WAY, ROUND_TRIP, TimeReader, Unit, named_unit, rough_times_ms
 from .headings import ChosenColumn, Wanted, find_column, why_no_time
 from .method import methods_in
 from .missing_rows import check_remarks, with_empty_lines

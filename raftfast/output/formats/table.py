@@ -13,17 +13,7 @@ import click
 
 from ..._util.printable import in_line
 from ..._util.wording import decimals, joined
-from ..reports.document import (
-    Aside,
-    Chart,
-    Heading,
-    Item,
-    Lines,
-    Report,
-    Strong,
-    Table,
-    Topic,
-)
+from ..reports.document import Aside, Chart, Heading, Item, Lines, Report, Strong, Table, Topic
 from ..reports.table_width import PROSE_MIN, columns_of, fit
 from ..reports.words import WIDTH
 

@@ -15,9 +15,7 @@ from ...scenarios.given import Layer
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, checked
 from ...scenarios.simulated import Simulated
-from .axes import (
-    scenario_key,
-)
+from .axes import scenario_key
 from .contents import comparable_value, digest
 from .grid import CHECKED_DRAWS, Grid
 from .parser import SpecParts

@@ -39,7 +39,7 @@ BENCH = Path(__file__).resolve().parent
 DOCUMENT = BENCH.parent / "docs/background/performance.md"
 README = BENCH.parent / "README.md"
 PICTURE = DOCUMENT.parents[1] / "images" / "speed.svg"
-FIGURES = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*(?=<!-- end -->)", re.DOTALL)
+FIGURES = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
 HEADLINE = re.compile(r"\*\*Speed\.\*\*.*?(?=\[Performance\])", re.DOTALL)
 
 MEAN_MS = 180.8

@@ -10,8 +10,11 @@ from __future__ import annotations
 import gc
 import json
 import os
+import sqlite3
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from functools import partial
 from itertools import combinations
 from typing import Any, NamedTuple
 
@@ -23,7 +26,7 @@ TABLE = (*STATISTICS, "click", "rich", "msgspec", "scipy")
 """The parts of the environment that must be equal for counts to be comparable."""
 
 _WARM = 5
-_POINT_TRIALS = 100
+POINT_TRIALS = 100
 _SUMMARISED = 100_000
 _SEED = 1
 
@@ -113,15 +116,41 @@ YEAR: Mapping[str, Any] = {
 }
 """Five servers for a year, with a stall a day."""
 
-_POINTS: Mapping[str, Any] = {
-    "trials": _POINT_TRIALS,
-    "sweep": {"timeouts.election_ms": [[150, 300], [200, 400]], "cluster.nodes": [3, 4, 5, 6, 7]},
-    "sample": {
-        "method": "latin-hypercube",
-        "points": 10,
-        "keys": {"network.loss": {"low": 0.0, "high": 0.05}},
-    },
-}
+
+def sweeps(points: int) -> dict[str, dict[str, Any]]:
+    """The tables of each kind of sweep. `points` must be a multiple of 50, and at least 100."""
+
+    def grid(slow: tuple[str, float, float], fast: tuple[str, float, float]) -> dict[str, Any]:
+        axes = (*slow, points // 50), (*fast, 50)
+        return {key: {"start": start, "stop": stop, "num": num} for key, start, stop, num in axes}
+
+    low, latency = "timeouts.election_ms.low", "network.latency_ms"
+    drawn = {
+        "cluster.nodes": {"choice": [3, 5]},
+        low: {"low": 300, "high": 2000},
+        latency: {"log": [1, 30]},
+    }
+    kinds = {
+        "grid with latencies": {
+            "base": {"preset": "etcd-3.5"},
+            "sweep": grid((low, 300, 2000), (latency, 1, 30)),
+        },
+        "grid of timeouts": {
+            "base": {"under": "leader-crash"},
+            "sweep": grid((low, 200, 800), ("timeouts.election_ms.ratio", 1.5, 4)),
+        },
+        "grid of parameters": {
+            "base": {"preset": "paper", "strategy": "low_ms + step * server + jitter * u"},
+            "sweep": grid(
+                ("timeouts.parameters.step", 5, 50), ("timeouts.parameters.jitter", 1, 20)
+            ),
+        },
+        "sample": {"base": {"preset": "etcd-3.5"}, "sample": {"points": points, "keys": drawn}},
+        "grid without sharing": {
+            "sweep": grid(("stop.limit_ms", 5000, 9000), ("node.drift_ppm", 1, 500)),
+        },
+    }
+    return {name: {"trials": POINT_TRIALS, **tables} for name, tables in kinds.items()}
 
 
 class Workload(NamedTuple):
@@ -153,16 +182,18 @@ def _trials(tables: Mapping[str, Any], engine: str) -> Callable[[], Callable[[in
     return prepare
 
 
-def _points() -> Callable[[int], int]:
+def _points(tables: Mapping[str, Any]) -> Callable[[int], int]:
     """Points of a sweep, run as its workers do: from the spec to the stored row."""
     from raftfast import Spec
-    from raftfast.sweeps.points import Piece, Runner
+    from raftfast.sweeps.points import Runner, Wholes
 
-    runner = Runner(Spec.from_dict(_POINTS))
+    runner = Runner(Spec.from_dict(tables))
 
     def run(count: int) -> int:
-        outcome = runner.run([Piece(point, 0, _POINT_TRIALS) for point in range(count)])
-        return sum(part.events for part in outcome.parts)
+        batch = runner.run(Wholes(range(count), runner.spec.keys)).batch
+        with closing(sqlite3.connect(":memory:")) as db:
+            db.deserialize(batch.image)
+            return db.execute("SELECT sum(events) FROM distribution").fetchone()[0]
 
     return run
 
@@ -228,7 +259,10 @@ WORKLOADS: Mapping[str, Workload] = {
     ),
     "c0, interpreted": Workload("trial", 500, INTERPRETER, _trials({}, "python")),
     "summary of a run": Workload("trial", _SUMMARISED, STATISTICS, _summaries),
-    "points of a sweep": Workload("point", 100, STATISTICS, _points),
+    **{
+        name: Workload("point", 200, STATISTICS, partial(_points, tables))
+        for name, tables in sweeps(200).items()
+    },
     "raftfast --help": Workload("start", 1, HELP, arguments=("--help",)),
     "raftfast run -n 1": Workload("start", 1, TABLE, arguments=("run", "-n", "1", "-j", "1")),
 }

@@ -68,6 +68,7 @@ if TYPE_CHECKING:
     from .sweeps.runner import SweepProgress as SweepProgress, sweep as sweep
     from .sweeps.specs.axes import Axis as Axis
     from .sweeps.specs.spec import Point as Point, Spec as Spec
+    from .sweeps.storage.opening import merge as merge
     from .sweeps.storage.store import RowBlock as RowBlock
     from .tuning.api import tune as tune
     from .tuning.findings import Finding as Finding
@@ -118,6 +119,7 @@ _NAMES = {
     "sweeps.runner": "SweepProgress sweep",
     "sweeps.specs.axes": "Axis",
     "sweeps.specs.spec": "Point Spec",
+    "sweeps.storage.opening": "merge",
     "sweeps.storage.store": "RowBlock",
     "tuning.api": "tune",
     "clusters.cluster_data": "ClusterData",
@@ -127,7 +129,7 @@ _NAMES = {
 }
 """The public names of each module. A module is imported when one of its names is first used."""
 SUPPORTED = (
-    "run", "sweep", "compare", "rank", "measure", "check", "history", "trace", "tune",
+    "run", "sweep", "merge", "compare", "rank", "measure", "check", "history", "trace", "tune",
     "Scenario", "Spec", "Draw", "Raft",
     "Result", "SweepResult", "Compared", "Leaderboard", "Failovers", "Verdict", "History",
     "Transcript", "Recommendation",

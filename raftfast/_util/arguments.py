@@ -44,6 +44,11 @@ def naming(arguments: Mapping[str, str]) -> Iterator[None]:
         _arguments.reset(token)
 
 
+def is_command() -> bool:
+    """Return whether a command is running, so that a remedy may name options."""
+    return _arguments.get() == {}
+
+
 def reworded(text: str) -> str:
     """Turn "add --per host" into "add per='host'" if the caller is a Python program."""
 
@@ -65,6 +70,7 @@ def naming_arguments(**options: str) -> Callable[[Function], Function]:
         signature = inspect.signature(function)
         arguments = {f"--{name.replace('_', '-')}": name for name in signature.parameters}
         arguments |= {option: name for name, option in options.items()}
+        is_variadic = inspect.getfullargspec(function).varargs is not None
 
         @wraps(function)
         def call(*args: Any, **keywords: Any) -> Any:
@@ -82,7 +88,8 @@ def naming_arguments(**options: str) -> Callable[[Function], Function]:
                     raise
                 except (TypeError, ValueError, AttributeError):
                     # Types are checked only now, so that every value that works stays allowed.
-                    _check_types(signature, keywords)
+                    positional = dict(zip(signature.parameters, args, strict=False))
+                    _check_types(signature, keywords if is_variadic else positional | keywords)
                     raise
 
         return cast(Function, call)
@@ -92,7 +99,7 @@ def naming_arguments(**options: str) -> Callable[[Function], Function]:
 
 def _check_types(signature: inspect.Signature, keywords: Mapping[str, object]) -> None:
     for name, parameter in signature.parameters.items():
-        kinds = re.sub(r"\[.*?\]+| \| None", "", parameter.annotation).split(" | ")
+        kinds = re.sub(r"\[.*?\]+| \| None", "", str(parameter.annotation)).split(" | ")
         if (value := keywords.get(name)) is not None and {*kinds} <= _TYPES.keys():
             types, words = zip(*map(_TYPES.__getitem__, kinds), strict=True)
             if not isinstance(value, types):

@@ -50,7 +50,6 @@ EXCEPTIONS = {
     "estimates a duration, and has no result": ["sweep --dry-run"],
     "prints documentation or writes an example": ["init", "info", "presets", "strategies"],
     "is a demonstration of the class Raft": ["live"],
-    "joins the files of shards, which `sweep` can also write to one file in turn": ["merge"],
 }  # fmt: skip
 
 
@@ -90,6 +89,7 @@ WRONG = [
     ("run", [], {}, {"trials": 0, "seed": "x", "jobs": "x", "strategy": 1.5}),
     ("trace", [], {}, {"trial": -1, "seed": -1}),
     ("sweep", [SWEEP], {}, {"shard": "1/2", "executor": "x", "scheduler": "::", "trials": 0}),
+    ("merge", ["out.db"], {}, {"parts": "a.db"}),
     ("compare", ["paper", "etcd"], {}, {"band": "1%", "where": "x", "per": "x", "delay_ms": 5}),
     ("compare", FILES, {}, {"unit": "x", "failed_if": "x", "column": 2}),
     ("check", [], {"measured": "a.csv", "save": "x"}, {"unit": "x", "failed_if": "x", "column": 2}),
@@ -131,6 +131,8 @@ def test_a_sweep_answers_the_questions_of_top(capsys):
             shown = json.loads(capsys.readouterr().out)
             assert [{x: row[x] for x in shown[0]} for row in points.top(**options)] == shown
         assert [*points.importance().effects[0].keys] == ["network.latency_ms"]
+        with pytest.raises(InputError, match=r"^count: .* must be a number"):
+            points.top("p99", "3")
         with pytest.warns(Notice, match="pass largest=True"):
             points.top("rate.availability")
     for where, differs in (("trials>0", True), ("nodes=3", False)):

@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from operator import itemgetter
 
+from ..._util.aliases import FilePath
+from ..._util.arguments import naming_arguments, reworded
 from ...errors import InputError, Notice, RunError
 from ...statistics.histograms import rows
 from ...version import VERSION
@@ -91,12 +93,13 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
     changes = begun.differences(begun_spec, (f"in {store.path}", place))
     if changes:
         problem = f"belongs to another sweep ({'; '.join(changes)})"
-        raise InputError(f"{problem}; give another file with -o", source=store.path)
+        option = " with -o" if place == "now" else ""  # `merge` has no such option.
+        raise InputError(f"{problem}; give another file{option}", source=store.path)
     if changed := differences(begun.identity, spec.identity, ("then", "now")):
         keys = ", ".join(change.key for change in changed)
         problem = f"a preset has changed since the sweep began ({keys})"
         remedy = "continuing with the old preset. To use the current one, give a new file with -o"
-        warnings.warn(f"{store.path}: {problem}; {remedy}", Notice, stacklevel=2)
+        warnings.warn(f"{store.path}: {problem}; {reworded(remedy)}", Notice, stacklevel=2)
     return begun_spec
 
 
@@ -167,18 +170,33 @@ class Lock:
         self._file = None
 
 
-def merge(out: str | os.PathLike[str], parts: Sequence[str | os.PathLike[str]]) -> SweepResult:
-    """Merge several results files from the same sweep into `out`, and return the results.
+@naming_arguments()
+def merge(out: FilePath, parts: Sequence[FilePath]) -> SweepResult:
+    """Merge several results files from the same sweep into one file.
 
-    `out` is created if it is missing. If several files contain a point, the version with the most
-    trials is kept. Unfinished points are not copied. The error of a failed point is copied only if
-    no file has results for that point.
+    If several files contain a point, the version with the most trials is kept. Unfinished points
+    are not copied. The error of a failed point is copied only if no file has results for it.
 
-    Raises InputError if the files belong to different sweeps or cannot be read. Raises RunError if
-    two files have different results for the same trials.
+    Args:
+        out: The results file to add the points to. It is created if it is missing.
+        parts: The results files to read, such as the shards of a sweep.
+
+    Returns:
+        The results. Close them when you are done, or use them in a `with` statement.
+
+    Raises:
+        InputError: The files belong to different sweeps or cannot be read.
+        RunError: Two files have different results for the same trials.
+
+    Example:
+        >>> for k in (1, 2):
+        ...     sweep({"sweep": {"nodes": [3, 5]}}, f"part{k}.db", shard=(k, 2), trials=100).close()
+        >>> with merge("whole.db", ["part1.db", "part2.db"]) as points:
+        ...     points.status()["done"]
+        2
     """
-    if not parts:
-        raise InputError("expects the files to merge", key="merge")
+    if isinstance(parts, str) or not (parts := [*parts]):
+        raise InputError("expects the files to merge, as a list", key="parts")
     with ExitStack() as opened:
         sources = [opened.enter_context(closing(Store.open(part))) for part in parts]
         spec = sources[0].spec()

@@ -99,9 +99,12 @@ class Draw(_FirstFields):
         return cls(*iterable)
 
     def _replace(self, **changes: Any) -> Self:
-        names = [name for name, member in vars(Draw).items() if isinstance(member, property)]
-        later = dict(zip(names, self._later, strict=True))
+        later = dict(zip(_LATER_FIELDS, self._later, strict=True))
         return type(self)(**{**self._asdict(), **later, **changes})
+
+
+_LATER_FIELDS = [name for name, member in vars(Draw).items() if isinstance(member, property)]
+_FIELDS = (*Draw._fields, *_LATER_FIELDS)
 
 
 @runtime_checkable
@@ -136,6 +139,7 @@ class Callback:
         self._name = name
         self._parameters = parameters
         self._of_servers = of_servers
+        self._function = _of_draw(strategy, name, parameters) if is_function(strategy) else None
         self._trial = 0
         self._methods: dict[int, Callable[[Draw], float]] = {}
 
@@ -162,8 +166,8 @@ class Callback:
     def _start(self, server: int) -> Callable[[Draw], float]:
         strategy = self._strategy
         own = {k: x[server] if isinstance(x, tuple) else x for k, x in self._parameters.items()}
-        if is_function(strategy):
-            self._methods[server] = partial(strategy, **own)
+        if self._function is not None:
+            self._methods[server] = partial(self._function, **own)
         else:
             instance = strategy(**own) if isinstance(strategy, type) else strategy
             self._methods[server] = instance.timeout_ms
@@ -179,6 +183,26 @@ class Callback:
         code = getattr(getattr(self._strategy, "timeout_ms", self._strategy), "__code__", None)
         when = f"in {self._name}, for server {draw.server} at {draw.now_ms:.1f} ms"
         return failure(error, code.co_filename if code else self._name, when)
+
+
+def _of_draw(
+    function: Callable[..., float], name: str, parameters: Mapping[str, Any]
+) -> Callable[..., float]:
+    """Return a function of a `Draw`, even if `function` takes fields, as `lambda server, u`."""
+    signature = inspect.signature(function, follow_wrapped=False)
+    given = {**getattr(function, "keywords", {}), **parameters}
+    free = [x for x in signature.parameters if x not in given]
+    fields = [x for x in free if x in _FIELDS]
+    try:
+        if free[:1] != fields[:1]:
+            signature.bind(None, **given)
+            return function
+        signature.bind(**dict.fromkeys(fields), **given)
+    except TypeError:
+        problem = f"must take either a Draw or some of its fields ({', '.join(_FIELDS)})"
+        remedy = "other arguments need a default or a value in timeouts.parameters"
+        raise InputError(f"{name}{signature}: {problem}; {remedy}", key="strategy") from None
+    return lambda draw, **own: function(**{x: getattr(draw, x) for x in fields}, **own)
 
 
 def failure(error: BaseException, path: str, when: str) -> InputError:

@@ -48,3 +48,12 @@ def test_a_doubtful_row_of_latencies_can_be_counted(tmp_path):
         raftfast.run({"latency": {"samples": path}})
     result = raftfast.run({"latency": {"samples": path, "rows": "all"}}, 20)
     assert "1.25 to 23.75 ms as measured" in str(result)
+
+
+@pytest.mark.parametrize("kind", ["cold-start", "leader-crash"])
+@pytest.mark.parametrize(
+    "keys", [{"nodes": 2}, {"down": [3, 4]}, {"down": [1, 2], "learners": [0]}]
+)
+def test_a_run_says_if_too_few_voters_are_left(kind, keys):
+    result = raftfast.run({"kind": kind, "limit": 3000, **keys}, 3)
+    assert ("There is no quorum" in str(result)) == (result["rate.censored"] == 1)

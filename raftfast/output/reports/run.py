@@ -192,7 +192,15 @@ class RunReport(Report):
         return text
 
     def _lost_quorum(self) -> list[Item]:
-        result = self.result
+        result, cluster = self.result, self.result.scenario.cluster
+        start, running = result.scenario.scenario, len({*cluster.voters} & {*cluster.running})
+        crashed = start.kind == "leader-crash" and not start.event  # An event may restart it.
+        if (left := running - crashed) < cluster.votes_needed:
+            return [
+                f"There is no quorum: a leader needs {counted(cluster.votes_needed, 'vote')}, but "
+                f"the cluster has {counted(left, 'running voter')}"
+                f"{' after the crash' if crashed else ''}."
+            ]
         if result.scenario.stop.on != "stable" or not (count := without_quorum(result)):
             return []
         which = f"at least {count:,} of {result.trials:,} trials"

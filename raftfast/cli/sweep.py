@@ -315,6 +315,8 @@ def _check_out(out: str | None) -> None:
     if out and suffix.lower()[1:] in EXPORT_FORMATS:
         command = shlex.join(["raftfast", "export", as_argument(f"{stem}.db"), "-o", out])
         meant = f"did you mean -o {shlex.quote(stem)}.db, and then `{command}`?"
+        if (form := suffix.lower()[1:]) in ("csv", "md"):
+            meant += f" For the table alone, replace -o with --format {form} > {shlex.quote(out)}"
         advise(f"{out} will be an SQLite database; {meant}")
 
 

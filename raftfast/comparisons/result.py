@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from .._util.arguments import is_command
 from .._util.deprecation import warn_renamed
 from .._util.displayed import Displayed
 from ..errors import InputError
@@ -303,9 +304,10 @@ def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
                 # Suggest the longest duration, because a shorter one might cut off some events.
                 values = (getattr(scenario.stop, key) for scenario in scenarios)
                 same = _plain(mine if isinstance(mine, str) else max(values))
+                how = "-p" if is_command() else "setting"
                 problem = (
                     f"{_plain(mine)} in {names[0]} but {_plain(other)} in {name}; must be equal to "
-                    f"be compared, for example by -p stop.{key}={same}"
+                    f"be compared, for example by {how} stop.{key}={same}"
                 )
                 raise InputError(problem, key=f"stop.{key}")
 

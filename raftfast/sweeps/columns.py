@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.arguments import is_command
 from .._util.error_messages import Origin, hint
 from ..scenarios.schema import KEYS
 from ..scenarios.short_keys import key_among
@@ -209,7 +210,8 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
         if name in METRICS:
             return f"{name}.mean"
         if name in FIGURES:
-            raise Origin("metric").wrong(name, "needs a sweep with --stalls and --stall-ms")
+            how = "--stalls and --stall-ms" if is_command() else "the argument stalls"
+            raise Origin("metric").wrong(name, f"needs a sweep with {how}")
         swept = f"the sweep varies {', '.join(self.spec.keys)}"
         if key_among(name, KEYS):
             raise Origin("metric").wrong(name, f"unknown column; {swept}")

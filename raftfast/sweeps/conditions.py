@@ -85,7 +85,8 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
     match = _FORM.fullmatch(text)
     if match is None or {*"<>="} & {*_NESTED.sub("", match[3])}:
         raise _WHERE.wrong(text, f"must be a comparison such as {_EXAMPLES}; join several with and")
-    name, sign, written = column(match[1]), match[2], match[3]
+    with _WHERE.blamed():
+        name, sign, written = column(match[1]), match[2], match[3]
     if sign in _ORDERS:
         return Condition(text, name, sign, _number(name, written, text))
     values: Sequence[Any] = [part.strip() for part in written.split(",")]

@@ -9,6 +9,7 @@ from raftfast import Scenario, run as simulate
 from raftfast.output.reports.verification import run_command
 from tests.support.checks import shorten_turns
 from tests.support.command import raftfast
+from tests.support.fake_system import write_system
 
 NAME = "-it's $a (b)"
 FILES = {
@@ -33,12 +34,13 @@ def follow(tmp_path, monkeypatch, rough_rates):
     for suffix, text in FILES.items():
         (tmp_path / f"{NAME}{suffix}").write_text(text)
 
-    def run(commands):
+    def run(commands, edit=lambda: None):
         for command in commands.split("; "):
             done = raftfast(*(x.replace("@", NAME) for x in shlex.split(command)), cwd=tmp_path)
         text = (done.stdout + done.stderr).replace("\\\n", "")
         lines = re.findall(r"^ +raftfast (.*)", text, re.MULTILINE)
         assert lines, text
+        edit()
         return done, [raftfast(*shlex.split(line), cwd=tmp_path) for line in lines]
 
     return run
@@ -74,12 +76,19 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
         "check --save a.json --measured @.log; check --against a.json --save b --measured @.log",
         slow("init -- @.new"),
         slow("init --check -- @.new"),
+        slow("init --workflow"),
         slow("tune etcd --servers 3 --stalls 1/day --stall-ms 1s..2s --save @.saved"),
     ],
 )
 def test_the_next_steps_succeed(follow, commands):
     for done in follow(commands)[1]:
         assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.slow
+def test_a_system_file_can_be_measured_once_it_is_edited(follow, tmp_path):
+    _, (done,) = follow("init --measure -- @.new", lambda: write_system(tmp_path, f"{NAME}.new"))
+    assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.parametrize("system", ["paper", "etcd", "consul", "kafka", "jraft", "nats"])

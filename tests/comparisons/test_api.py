@@ -250,7 +250,7 @@ def mean_row(first, second, looks):
         (
             [PAPER, LATER.replace(**{"stop.on": "followed"})],
             {},
-            r"^stop.on: leader in paper but followed in later; .*-p stop.on=leader",
+            r"^stop.on: leader in paper but followed in later; .*setting stop.on=leader",
         ),
     ],
 )

@@ -133,6 +133,9 @@ def test_a_sweep_answers_the_questions_of_top(capsys):
         assert [*points.importance().effects[0].keys] == ["network.latency_ms"]
         with pytest.raises(InputError, match=r"^count: .* must be a number"):
             points.top("p99", "3")
+        for name, value in {"metric": "failover_ms", "where": "x<1", "frontier": "x"}.items():
+            with pytest.raises(InputError, match=f"^{name}: [^-]*$"):
+                points.top(**{name: value})
         with pytest.warns(Notice, match="pass largest=True"):
             points.top("rate.availability")
     for where, differs in (("trials>0", True), ("nodes=3", False)):
@@ -164,3 +167,17 @@ def test_a_function_is_a_strategy_with_parameters_and_a_version():
     assert len({loaded(function)[0] for function in functions}) == 3
     with pytest.raises(InputError, match=r"parity\.py:\d+: AttributeError"):
         run(strategy=lambda draw: draw.nothing)
+
+
+def test_a_function_may_name_the_fields_that_it_needs():
+    run = partial(raftfast.run, {"timeouts.parameters.step": 7}, 20, jobs=1)
+    for function in (
+        lambda server, uniform_ms: uniform_ms + 7 * server,
+        lambda step, *, uniform_ms, server: uniform_ms + step * server,
+        lambda draw, term=7: draw.uniform_ms + term * draw.server,
+        partial(lambda server, uniform_ms, u: uniform_ms + u * server, u=7),
+    ):
+        assert run(strategy=function).digest == run(strategy="uniform_ms + step*server").digest
+    for function in (lambda attempt, u: 1, lambda u, attempt: 1):
+        with pytest.raises(InputError, match=r"attempt.*fields \(server, campaigning, lost"):
+            run(strategy=function)

@@ -34,7 +34,7 @@ BAD_SPECS = {
     "[sweep]": "wan.toml: sweep: nothing varies",
     f"[cluster]\nnodes = 3\n{NODES}": "wan.toml: cluster: unknown key; keys of a scenario belong",
     "preset = 'paper'\n[base]": "wan.toml: preset: unknown key; keys of a scenario belong in",
-    "preset = 'paper'": "wan.toml: is a scenario, in which nothing varies; use -P or -L",
+    "preset = 'paper'": "wan.toml: is a scenario, in which nothing varies; pass a dict",
     "preset = 'papier'": 'wan.toml: preset: value "papier": unknown preset; did you mean paper?',
     "[cluster]\nnode = 3": "wan.toml: cluster.node: unknown key; did you mean cluster.nodes?",
     "[swep]\ncluster.nodes = [3]": "wan.toml: swep: unknown key; did you mean sweep?",

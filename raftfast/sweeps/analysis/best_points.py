@@ -285,7 +285,8 @@ def _swept(result: SweepColumns, key: str) -> str:
 
 
 def _second_column(result: SweepColumns, name: str, by: str) -> str:
-    column = result.column(name)
+    with Origin("frontier").blamed():
+        column = result.column(name)
     if column == by:
         raise Origin("frontier").wrong(name, "must differ from the column to sort by")
     return column

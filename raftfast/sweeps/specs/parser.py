@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import asdict
 
+from ..._util.arguments import is_command
 from ..._util.error_messages import Origin, show, unknown_key
 from ..._util.wording import joined
 from ...errors import InputError
@@ -128,10 +129,13 @@ class SpecParser:
         excludes = read_excludes(self.tables.get("exclude", []), written, both, self.source)
         points = self._points()
         if not both and not any(values for _, values in points):
+            how = (
+                "use -P or -L" if is_command() else 'pass a dict like {"sweep": {"nodes": [3, 5]}}'
+            )
             if self.is_scenario:
-                problem = "is a scenario, in which nothing varies; use -P or -L"
+                problem = f"is a scenario, in which nothing varies; {how}"
                 raise InputError(problem, source=self.source)
-            problem = "nothing varies; add [sweep], [[zip]], [[point]] or [sample], or use -P or -L"
+            problem = f"nothing varies; add [sweep], [[zip]], [[point]] or [sample], or {how}"
             raise InputError(problem, key="sweep", source=self.source)
         varied = {key for axis in both for key in axis.keys}.union(*(keys for _, keys in points))
         self._check_over(typed, varied, base)

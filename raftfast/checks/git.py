@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ..errors import InputError, Notice
+from ..readers.reading import announce, collecting, readings
 
 _NO_BLOB = "0" * 40
 _SETTINGS = [
@@ -124,15 +125,21 @@ def content(name: str, most_mib: int) -> bytes:
 
 @contextmanager
 def temporary_copy(name: str, data: bytes) -> Iterator[str]:
-    """Yield the path of a file with the content of REVISION:PATH. Errors show `name` instead."""
+    """Yield the path of a file with the content of REVISION:PATH. Messages show `name` instead."""
     with tempfile.TemporaryDirectory(prefix="from-git-") as folder:
         path = Path(folder, Path(name.rpartition(":")[2]).name)
         path.write_bytes(data)
         try:
-            yield str(path)
+            with collecting(), warnings.catch_warnings(record=True, action="always") as caught:
+                yield str(path)
+                read = readings()
         except InputError as error:
             problem = error.problem.replace(str(path), name)
             raise InputError(problem, key=error.key, source=error.source) from None
+    for reading in read:
+        announce(reading._replace(file=name))
+    for warning in caught:
+        warnings.warn(str(warning.message).replace(str(path), name), warning.category, 2)
 
 
 def is_shallow(folder: str) -> bool:

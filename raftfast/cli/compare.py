@@ -53,11 +53,10 @@ _SIMULATION = {*_SCENARIO, "lists", "ranges", "trials", "seed", "jobs"}
 _VERDICTS = {"reference", "metrics", "band", "plot", "report"}
 _ALLOWED = {
     "--by": {"by", "where", "correction", "jobs", *_VERDICTS},
-    "--measured": {"measured", *COLUMN_OPTIONS, *_SIMULATION},
+    "measured times and a scenario": {"measured", "plot", "report", *COLUMN_OPTIONS, *_SIMULATION},
     "files of measured times": {"measured", *COLUMN_OPTIONS, *_VERDICTS},
 }
-"""The parameters that each special mode allows. The modes compare the points of a sweep (--by),
-measured times with a scenario (--measured), and files of measured times with each other."""
+"""The parameters that each special mode allows."""
 
 
 def _complete_side(
@@ -194,7 +193,7 @@ def command(
             )  # fmt: skip
             return
         if measured:
-            _refuse_others("--measured")
+            _refuse_others("measured times and a scenario")
         else:
             refuse_column_options("needs files of measured times")
     stalling = given_stalls(stalls, stall_ms)
@@ -208,7 +207,7 @@ def command(
     if measured:
         common, delay_ms = _without_delay(common)
         sides = variants(words, common, axes) if axes else sides_of(words, common)
-        _compare_times(sides, measured, delay_ms=delay_ms, **asdict(settings))
+        _compare_times(sides, [*dict.fromkeys(measured)], delay_ms=delay_ms, **asdict(settings))
     elif by is not None:
         options |= {"where": where, "jobs": cores.workers(settings.jobs)}
         _compare_points(words, by, options)
@@ -339,11 +338,15 @@ def _have_other_faults(scenarios: Sequence[Scenario]) -> bool:
 def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> None:
     """Compare the points of a sweep and write the result. Raises RunError if safety was
     violated."""
+    from ..comparisons.files import is_times_file
     from ..comparisons.sweep_points import compare_points
     from ..output.reports.comparison import ComparisonReport
     from ..sweeps.results import SweepResult
     from .progress import reporting
 
+    if any(map(is_times_file, words)):
+        problem = f"needs the results file of a sweep; to group measured times, use --per {by}"
+        raise InputError(problem, key="--by")
     if len(words) != 1:
         raise InputError("takes the results file of one sweep, such as results.db", key="--by")
     options["only_shown"] = asked("form") in ("table", "md")

@@ -56,6 +56,10 @@ class Reporter:
         self.bar: Progress | None = None
 
     def __call__(self, done: int, total: int) -> None:
+        if (unit := getattr(done, "unit", self.unit)) != self.unit:  # see `comparisons.misfit`
+            self.close(finished=True)
+            self.bar = None
+            self.restart(unit)
         if not self.first:
             advise_readings()
         self.total = total

@@ -46,6 +46,7 @@ class Fit:
         shares: If stalls were measured, this replaces `fits`. It compares the shares of the stalls
             that cost the leadership.
         overrides: The keys that were added to each scenario to repeat the experiment.
+        times: The measured times and the times of each scenario, by their names in a plot.
     """
 
     path: str
@@ -54,6 +55,7 @@ class Fit:
     was_searched: bool = False
     shares: Sequence[tuple[str, Result, Difference]] = ()
     overrides: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    times: Mapping[str, Elections] = field(default_factory=dict, repr=False)
 
     @property
     def results(self) -> dict[str, Result]:
@@ -76,7 +78,8 @@ class Fitter:
         if len({x.are_stalls for x in measured.values()}) > 1:
             problem = "only some files have stalls; compare them separately"
             raise InputError(problem, key="--measured")
-        fits = tuple(self._fit(path, times) for path, times in measured.items())
+        plain = [self._fit(path, times) for path, times in measured.items()]
+        fits = tuple(self._explained(fit, measured[fit.path]) for fit in plain)
         runs = [(fit.path, name, result) for fit in fits for name, result in fit.results.items()]
         pairs = [
             {_SIMULATION: self._simulated(result, measured[path].method), path: measured[path]}
@@ -97,24 +100,32 @@ class Fitter:
         times, method = measured.sample.by_trial, measured.method
         overrides = {name: _overrides(name, x, method) for name, x in self.scenarios.items()}
         results = {name: self._run(name, keys, method) for name, keys in overrides.items()}
+        drawn = {f"{name} (simulated)": self._simulated(x, method) for name, x in results.items()}
+        fit = Fit(path, (), overrides=overrides, times={path: measured, **drawn})
         if method.stall_ms:
             shares = [(name, x, compare_changes(times, x)) for name, x in results.items()]
-            return Fit(path, (), shares=shares, overrides=overrides)
+            return replace(fit, shares=shares)
         fits = []
         for name, result in results.items():
             simulated = simulated_ms(result, method, self.delay_ms)
             limit_ms = result.scenario.stop.limit_ms
             fits.append((name, result, compare_measured(times, simulated, limit_ms=limit_ms)))
-        fits.sort(key=lambda fit: fit[2].statistic)
-        _, result, best = fits[0]
+        return replace(fit, fits=sorted(fits, key=lambda x: x[2].statistic))
+
+    def _explained(self, fit: Fit, measured: Elections) -> Fit:
+        """If even the best scenario does not fit, search for a change with which it does."""
+        if not fit.fits:
+            return fit
+        times, method = measured.sample.by_trial, measured.method
+        _, result, best = fit.fits[0]
         medians = best.quantiles[1].measured, best.quantiles[1].simulated
         if best.p >= SIGNIFICANT or None in medians or result.scenario.stop.on == "duration":
-            return Fit(path, fits, overrides=overrides)
+            return fit
         explanation = explain(
             times, result, delay_ms=self.delay_ms, is_size_known=method.servers is not None,
-            jobs=self.jobs,
+            jobs=self.jobs, progress=self.progress,
         )  # fmt: skip
-        return Fit(path, fits, explanation, was_searched=True, overrides=overrides)
+        return replace(fit, explanation=explanation, was_searched=True)
 
     def _run(self, name: str, overrides: Sequence[str], method: Method) -> Result:
         scenario = self.scenarios[name].overridden(overrides)

@@ -40,6 +40,12 @@ _STEPS = 3
 Kind = Literal["size", "delay", "disk"]
 
 
+class _KindsDone(int):
+    """A count for a progress display that has so far counted trials."""
+
+    unit = "kinds of change"
+
+
 @dataclass(frozen=True, slots=True)
 class Explanation:
     """A change with which a scenario fits the measured times.
@@ -80,7 +86,7 @@ def explain(
     for done, kind in enumerate(kinds):
         candidates += kind
         if progress is not None:
-            progress(done, _STEPS)
+            progress(_KindsDone(done), _STEPS)
     # A constant and a varying write time are the same kind of change, but two sizes are not.
     best = min(candidates, key=lambda x: x.score)
     rivals = (x for x in candidates if x.kind != best.kind or (x.kind == "size" and x is not best))

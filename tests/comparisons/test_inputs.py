@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import pickle
+import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -11,6 +13,7 @@ import pytest
 from raftfast import Failovers, InputError, Notice, compare, run
 from raftfast.cli import main
 from raftfast.comparisons.failovers import Failover
+from raftfast.comparisons.misfit import explain
 from raftfast.comparisons.strategies import is_strategy
 from raftfast.readers.method import Method
 from raftfast.scenarios import preset
@@ -95,3 +98,36 @@ def test_rows_name_their_benchmark_and_a_column_selects_a_group():
         compare("a.csv", "paper", per="nodes", column="nodes=4")
     with pytest.raises(InputError, match="use per='nodes' to separate them"):
         compare("a.csv")
+
+
+def test_a_file_may_be_named_twice_beside_a_scenario():
+    assert main(["compare", "m.csv", "m.csv", "paper", "-n50"]) == 0
+
+
+@pytest.mark.slow
+def test_measured_times_are_plotted_beside_their_simulations():
+    Path("n.csv").write_text(Path("m.csv").read_text().replace("servers: 3", "servers: 5"))
+    legend = compare("m.csv", "n.csv", "paper", trials=50).plot().get_legend()
+    assert [text.get_text() for text in legend.get_texts()] == [
+        "m.csv", "paper (simulated) for m.csv", "n.csv", "paper (simulated) for n.csv",
+    ]  # fmt: skip
+    assert main(["compare", "m.csv", "etcd", "-n50", "--plot=m.svg", "--report=m.html"]) == 0
+    assert all("etcd-3.5 (simulated)" in Path(x).read_text() for x in ("m.svg", "m.html"))
+
+
+@pytest.mark.slow
+def test_the_search_for_a_misfit_shows_its_own_progress(monkeypatch, capsys):
+    monkeypatch.setattr("raftfast.comparisons.best_fit.explain", explain)
+    options = ["--column=took", "--per=none", "-n50", "--progress=plain"]
+    assert main(["compare", "b.csv", "paper", *options]) == 0
+    assert re.search(r"50 trials in .*\n.* 3 kinds of change in", capsys.readouterr().err)
+
+
+def test_times_from_git_are_named_by_their_revision(capsys):
+    Path("t.csv").write_text("election_ms,errors\n200,0\n210,1\n190,0\n220,0")
+    for line in "init", "add .", "-c user.name=a -c user.email=a@example.org commit -m times":
+        subprocess.run(["git", *line.split()], check=True, capture_output=True)
+    assert main(["check", "--measured=t.csv", "--against=HEAD:t.csv", "--json"]) == 0
+    out, err = capsys.readouterr()
+    assert "HEAD:t.csv: read 4" in err and "warning: HEAD:t.csv" in err
+    assert "from-git" not in out + err

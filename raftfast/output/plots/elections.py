@@ -29,10 +29,12 @@ def draw_measured(
         title, f"{facts}; shaded: 95 % confidence", 4.5 + 0.12 * len(sides), made=made
     )
     axes = figure.subplots()
-    if all(side.are_stalls and side.method.for_ms for side in sides.values()):
+    stalls = [side for side in sides.values() if side.are_stalls]
+    lacks_lengths = any(side.stalls_ms is None for side in stalls)
+    if lacks_lengths or (stalls and all(side.method.for_ms for side in stalls)):
         _draw_shares(axes, sides)
         return figure
-    if any(side.are_stalls for side in sides.values()):
+    if stalls:
         _draw_stalls(axes, sides)
     else:
         column = "failover_ms" if is_known("failover_ms.p50", *sides.values()) else "election_ms"

@@ -125,8 +125,7 @@ class BenchmarksReport(Report):
 def report_on_times(compared: Compared) -> Report:
     """Return the report for any comparison in which measured times take part."""
     if compared.fits:
-        shares = [(fit.path, name, x) for fit in compared.fits for name, _, x in fit.shares]
-        return ChangesReport(shares) if shares else FitReport(compared.fits)
+        return (ChangesReport if compared.fits[0].shares else FitReport)(compared.fits)
     if compared.benchmarks:
         reports = {name: FilesReport(part) for name, part in compared.benchmarks.items()}
         return BenchmarksReport(reports, compared.unmatched or {})

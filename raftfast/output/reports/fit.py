@@ -15,6 +15,8 @@ from .document import CodeText, Document, Item, Report, Strong, Table
 from .words import describe
 
 if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
     from ...comparisons.best_fit import Fit
     from ...comparisons.fit import MeasuredComparison, MeasuredQuantile
     from ...comparisons.misfit import Explanation
@@ -118,12 +120,29 @@ class FitReport(Report):
             return _QUANTILE, _rows(self.fits[0])
         return ("file", *_QUANTILE), [[fit.path, *row] for fit in self.fits for row in _rows(fit)]
 
+    def figure(self) -> Figure:
+        from ..plots.elections import draw_measured
 
-@dataclass
-class ChangesReport(Report):
+        # Files that describe different experiments each have their own simulations.
+        is_shared = all(fit.overrides == self.fits[0].overrides for fit in self.fits)
+        sides = {
+            name if is_shared or name == fit.path else f"{name} for {fit.path}": times
+            for fit in self.fits
+            for name, times in fit.times.items()
+        }
+        sizes = (f"{name}: {counted(x.sample.size, 'value')}" for name, x in sides.items())
+        items = [item for section in self.document().sections for item in section]
+        first, *others = (item for item in items if isinstance(item, Strong))
+        title = "Measured and simulated elections" if others else first
+        return draw_measured(sides, title, "; ".join(sizes))
+
+
+class ChangesReport(FitReport):
     """Shows how often a fault cost the leadership, for each measured file and each scenario."""
 
-    shares: Sequence[tuple[str, str, Difference]]
+    @property
+    def shares(self) -> list[tuple[str, str, Difference]]:
+        return [(fit.path, name, x) for fit in self.fits for name, _, x in fit.shares]
 
     def document(self, width: int | None = None) -> Document:
         findings = [

@@ -25,7 +25,7 @@ def _duration_ms(text: str) -> float:
 
 
 def _latency_ms(text: str) -> float | tuple[float, float]:
-    return 0.0 if text in ("0", "0ms") else lengths_ms(text)
+    return 0.0 if quantity(text, TIMES_MS) == 0 else lengths_ms(text)
 
 
 def _loss(text: str) -> float:

@@ -118,7 +118,8 @@ def measure(
     Raises:
         InputError: An argument or a system file is invalid, or a program is not installed.
         RunError: A server ended or did not print what its system file says, two servers led in one
-            term, or namespaces are refused. The notes of the exception show the servers' lines.
+            term, the leader outlasted an outage, or namespaces are refused. The notes of the
+            exception show the servers' lines.
         Interrupted: Ctrl-C was pressed. The attribute `measured` holds the finished rows.
 
     Example:

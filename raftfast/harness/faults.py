@@ -9,6 +9,7 @@ import time
 from statistics import median
 
 from ..comparisons.failovers import Failover
+from ..errors import RunError
 from ..readers.method import CUTS, cut_links
 from .cluster import RealCluster
 from .history import AT_ONCE_S, judge
@@ -30,6 +31,8 @@ class Injector:
         self._random = random.Random()
         self._failovers_s: list[float] = []
         self._boot_s = 0.0
+        # After a cut, TCP's backoff can keep a link silent for as long again.
+        self._backoff_s = self.method.for_ms / 1000 if self.method.fault in CUTS else 0.0
         self._rows = self._rows_followed = 0
 
     def trial(self) -> Failover:
@@ -49,7 +52,11 @@ class Injector:
             self._disturb(self._random.uniform(*method.stall_ms) / 1000)
         else:
             self._replace_leader("fault")
+        if cluster.servers:
+            self._await_agreement()
         row = judge(self.history, method)
+        if method.fault == "outage" and row.election_ms == math.inf:
+            self._check_outage_was_long_enough()
         # After a cut, TCP's backoff would reach into the next row.
         if method.fault in CUTS or row.election_ms == math.inf or self.history.episodes[-1].rivals:
             cluster.close()
@@ -70,6 +77,24 @@ class Injector:
         earlier = len(self.history.episodes[-1].claims)
         self._await_election(self._repair(0), earlier)
 
+    def _check_outage_was_long_enough(self) -> None:
+        """Raise RunError if no election followed an outage because the old leader still leads.
+
+        Such a cluster is as silent as a stuck cluster, but holds an election without that leader.
+        """
+        cluster, old, limit_s = self.cluster, self.history.leader, self.system.limit_s
+        assert old is not None
+        if self.history.given_up_s(old) < math.inf or limit_s < 2 * self._backoff_s:
+            return
+        cluster.record("force", old.server)
+        cluster.signal(old.server, signal.SIGSTOP)
+        if cluster.wait(lambda: cluster.leader != old.server, max(self._patience_s(), limit_s / 4)):
+            raise RunError(
+                f"--for: the leader of {self.system.source} seems to have outlasted an outage of "
+                f"{self.method.for_ms / 1000:g} s, which leaves no election to time; make the "
+                "outage longer, or use --fault isolate"
+            )
+
     def _replace_leader(self, kind: str) -> None:
         cluster, old = self.cluster, self.cluster.leader
         began_s = self._inject(kind, old)
@@ -82,7 +107,6 @@ class Injector:
         self.history.joined.discard(old)
         self._watch_return(self._repair(old) - began_s)
         self._has_change(0.0)  # An election that has already begun belongs to this row.
-        self._await_agreement()
 
     def _disturb(self, length_s: float) -> None:
         """Inject a fault that the leader may survive."""
@@ -161,7 +185,8 @@ class Injector:
                 return
 
     def _await_agreement(self) -> bool:
-        return self.cluster.wait(lambda: not self.history.episodes[-1].rivals, self._patience_s())
+        wait_s = self._patience_s() + self._backoff_s
+        return self.cluster.wait(lambda: not self.history.episodes[-1].rivals, wait_s)
 
     def _has_change(self, wait_s: float) -> bool:
         """Wait for another claim, and for longer if the leader may have stepped down."""

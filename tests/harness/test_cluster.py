@@ -10,6 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from raftfast import RunError
 from raftfast.harness.api import _method
 from raftfast.harness.cluster import RealCluster
 from raftfast.harness.faults import Injector
@@ -210,6 +211,33 @@ def test_a_cut_is_timed_from_the_moment_when_an_election_is_possible(script, fau
     row = script.prepare(fault)()
     assert (row[:3], row.rivals, row.restarts) == ((1500, 1, 2), (), 0)
     assert ("cut [(1, 2), (1, 3), (2, 3)]" in script.acts) == (fault == "outage")
+
+
+@pytest.mark.parametrize(
+    ("fault", "act", "late_s"),
+    [("cut", "cut [(1, 3)]", 19), ("outage", "heal", 9), ("start", "start 3", 2)],
+)
+@pytest.mark.parametrize("gives_way", [False, True])
+def test_a_deposed_leader_gets_time_to_hear_of_its_successor(script, fault, act, late_s, gives_way):
+    said = [(3, "leads", 0.3), (1, "leads", 0.4), (2, "follows", 0.4)]
+    script.instead[act] = said + [(3, "follows", late_s)] * gives_way
+    assert bool(script.prepare(fault)().rivals) != gives_way
+
+
+def test_a_leader_that_outlasts_an_outage_is_not_called_missing(script):
+    with pytest.raises(RunError, match=r"--for: .* outlasted an outage of 0\.2 s"):
+        script.prepare("outage", for_ms=200)()
+
+
+@pytest.mark.parametrize(
+    ("for_ms", "instead"),
+    [(200, {"SIGSTOP 1": []}), (200, {"heal": [(1, "follows", 0)]}), (4000, {})],
+    ids=["stuck", "stepped down", "still reconnecting"],
+)
+def test_an_outage_can_leave_no_leader(script, for_ms, instead):
+    script.instead |= instead
+    row = script.prepare("outage", for_ms=for_ms)()
+    assert (row.election_ms, row.forced_timeouts) == (math.inf, 0)
 
 
 def test_a_cold_start_is_timed_from_the_first_server_and_may_find_no_leader(script):

@@ -99,10 +99,9 @@ def caveats(measured: Failovers) -> Iterator[str]:
     if measured.method.fault == "start":
         yield "The times include the start of the servers' processes."
     if measured.method.fault == "outage":
-        yield (
-            "The times count from the repair. A leader that outlasts the outage needs no election, "
-            "and then looks like no leader."
-        )
+        yield "The times count from the repair."
+        if measured.elections.hits(CENSORED):
+            yield "If a slow reconnection may explain the missing leaders, raise limit_s."
     name, rows = measured.name, measured.failovers
     if void := sum(row.failover_ms not in (None, row.election_ms) for row in rows):
         yield (

@@ -25,7 +25,11 @@ def scenario(overrides):
         (EVENT % "isolate,who=0", [CUT, STALL]),
         (EVENT % "block,from=0,to=1", [CUT, STALL]),
         (EVENT % "pause,who=0", [STALL]),
-        (EVENT % "disk-stall,who=0,for_ms=1" + " scenario.writes_per_s=1", [STALL]),
+        (
+            EVENT % "disk-stall,who=0,for_ms=1" + " scenario.writes_per_s=1",
+            [STALL, "nobody writes"],
+        ),
+        ("stop.on=duration stop.duration_ms=9", ["the cluster keeps running"]),
         (EVENT % "transfer", ["leadership is transferred"]),
         (EVENT % "crash,who=0", []),
         (EVENT % "crash,who=0" + " node.persistence=none", ["servers restart without state"]),

@@ -53,6 +53,7 @@ FORMAT = 2
 """The version of the baseline file format."""
 
 _MIB_MAX = 16
+_OTHER_EXPERIMENT = "the experiment differs in {}: {} in the baseline, {} now"
 _OWN_KEY = re.compile(r'"(?:format": ?\d|(?:benchmarks|raftfast|scenarios)": ?\{)')
 """Distinguishes a damaged baseline from the JSON of a benchmark tool."""
 _PLACES = "in the baseline", "now"
@@ -391,6 +392,11 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         is_free = new not in pairs and old not in pairs
         if new is not None and old is not None and is_free and (changed or not (new and old)):
             pairs[new] = old
+        if not pairs and len(now) == len(known) == 1:
+            faults = [x.method.fault for x in (*known.values(), *now.values())]
+            if all(faults) and faults[0] != faults[1]:
+                problem = _OTHER_EXPERIMENT.format("fault", *faults)
+                raise BaselineError(f"{self.source}: {problem}; {self.renew}")
         if not pairs:
             lists = [", ".join(x)[:100] or "elections without a name" for x in (known, now)]
             remedy = "add --allow-changed" if None not in (new, old) else "choose one with --column"
@@ -400,9 +406,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
             if known[old].are_stalls != now[new].are_stalls:
                 raise BaselineError(f"{self.source}: only one side has stalls; {self.renew}")
             if not changed and (conflict := known[old].method.conflict(now[new].method)):
-                problem = "the experiment differs in {}: {} in the baseline, {} now".format(
-                    *conflict
-                )
+                problem = _OTHER_EXPERIMENT.format(*conflict)
                 raise BaselineError(
                     f"{self.source}: {problem}; add --allow-changed, or {self.renew}"
                 )
@@ -411,7 +415,9 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
     @property
     def renew(self) -> str:
         """The advice to show if the baseline no longer matches the scenarios."""
-        return f"save a new baseline with --save {shlex.quote(self.path)}"
+        # A file of times has no backend. Suggest another path, so that the times are kept.
+        path = shlex.quote(self.path) if self.raftfast.backend else "FILE.json"
+        return f"save a new baseline with --save {path}"
 
 
 def main_name(measured: Mapping[str, Elections]) -> str | None:

@@ -100,7 +100,9 @@ def experiment_keys(method: Method) -> dict[str, Any]:
     keys: dict[str, Any] = {"network.loss": method.loss} if method.loss else {}
     if method.latency_ms:
         keys |= {"network.latency_ms": _uniform(*method.latency_ms), "network.ordered": True}
-    if not method.stall_ms and method.fault not in ("isolate", "outage"):
+    # With loss, the longest outage is often a later one, so an isolated leader counts as crashed.
+    is_timed_cut = method.fault == "outage" or (method.fault == "isolate" and not method.loss)
+    if not method.stall_ms and not is_timed_cut:
         kind = "cold-start" if method.fault == "start" else "leader-crash"
         return keys | {"scenario.kind": kind} if method.fault else keys
     victim = 0 if method.stalls_leader or method.fault == "isolate" else 1
@@ -133,8 +135,9 @@ def simulated_ms(result: Result, method: Method, delay_ms: float = 0.0) -> Float
     if result.scenario.stop.on != "duration":
         return delayed(result, delay_ms)
     repair_ms = method.for_ms if method.fault == "outage" else 0.0
-    times_ms = np.maximum(result.samples["longest_outage_ms"] - repair_ms + delay_ms, 0.0)
-    return np.where(result.samples["leader_changes"] > 0, times_ms, np.nan)
+    outage_ms = result.samples["longest_outage_ms"]
+    has_ended = outage_ms < result.scenario.stop.horizon_ms - _SETTLED_MS[1]
+    return np.where(has_ended, np.maximum(outage_ms - repair_ms + delay_ms, 0.0), np.nan)
 
 
 def compare_changes(outcomes: Floats, result: Result) -> Difference:

@@ -103,11 +103,13 @@ def test_a_column_with_another_definition_is_not_compared():
 
 
 @pytest.mark.parametrize(
-    "fact", [{"latency_ms": (2.0, 3.5)}, {"loss": 1e-5}, {"for_ms": 8000.0}, {"who": "follower"}]
-)
+    "fact",
+    [{"latency_ms": (2.0, 3.5)}, {"loss": 1e-5}, {"for_ms": 8000.0}, {"who": "follower"},
+     {"fault": "rejoin", "for_ms": 8000.0, "stall_ms": (8000, 8000)}],
+)  # fmt: skip
 def test_a_check_notices_another_experiment(fact):
     assert raftfast.check(measured=variant("old", method=fact), against="old.csv")
-    with pytest.raises(raftfast.BaselineError, match=f"differs in {min(fact)}"):
+    with pytest.raises(raftfast.BaselineError, match=f"differs in {min(fact)}.*save=.FILE"):
         raftfast.check(measured=variant("new"), against="old.csv")
 
 
@@ -138,13 +140,21 @@ def test_the_output_of_a_benchmark_tool_serves_as_a_baseline_but_a_damaged_one_d
 @pytest.mark.parametrize(
     ("method", "low_ms", "high_ms"),
     [({"latency_ms": (75, 75)}, 1450, 1700), ({"fault": "isolate"}, 1100, 1350),
-     ({"fault": "outage", "for_ms": 20_000}, 10, 15_000)],
+     ({"fault": "outage", "for_ms": 20_000}, 10, 15_000),
+     ({"fault": "outage", "for_ms": 300}, -1, 500)],
 )  # fmt: skip
 def test_the_simulator_repeats_the_network_and_the_fault(monkeypatch, method, low_ms, high_ms):
     monkeypatch.setattr("raftfast.comparisons.best_fit.explain", lambda *_, **__: None)
     variant("real", method=method)
     fit = json.loads(said("compare", "etcd-3.5", "real.csv", "-n200", "--json")[1])
     assert low_ms < fit["quantiles"][1]["simulated"] < high_ms
+
+
+def test_later_outages_from_loss_do_not_count_as_the_simulated_failover(monkeypatch):
+    monkeypatch.setattr("raftfast.comparisons.best_fit.explain", lambda *_, **__: None)
+    variant("real", method={"fault": "isolate", "loss": 0.15})
+    fit = json.loads(said("compare", "paper", "real.csv", "-n200", "--json")[1])
+    assert 200 < fit["quantiles"][1]["simulated"] < 350
 
 
 @pytest.mark.parametrize("fault", ["cut", "rejoin"])

@@ -92,7 +92,7 @@ def join_modules(
     for path in (CORE / "primitives/arrays.py", *paths.values()):
         begins[code.count("\n")] = path
         text = path.read_text(encoding="utf-8")
-        begin = re.search(r"^(class|def) ", text, re.MULTILINE).start()
+        begin = re.search(r"^(class |def |_\w+ = )", text, re.MULTILINE).start()
         code += "\n" * text.count("\n", 0, begin) + text[begin:]
     # Objects that contain vectors get an allocator that aligns them. The garbage collector must not
     # track these objects, because it does not know that allocator.

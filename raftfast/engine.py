@@ -22,6 +22,8 @@ The lanes shortcut (core/shortcuts/lanes.py) is built once for each of these ins
 build is called a *vector path*.
 """
 
+_imported = cache(importlib.import_module)  # A sweep may ask for a module at every point.
+
 
 @cache
 def name() -> str:
@@ -75,7 +77,7 @@ def load(backend: str | None = None) -> Any:
     if the compiled backend is requested but missing.
     """
     package = "core" if (backend or name()) == PYTHON else "_compiled"
-    return importlib.import_module(f"raftfast.{package}.simulator")
+    return _imported(f"raftfast.{package}.simulator")
 
 
 def vector_path(backend: str | None = None) -> str:
@@ -105,7 +107,7 @@ def _has_path(backend: str, path: str) -> bool:
     if backend == PYTHON or not load(COMPILED).runs_width(VECTOR_WIDTHS[path]):
         return False
     try:
-        module = importlib.import_module(f"raftfast._compiled.{path}")
+        module = _imported(f"raftfast._compiled.{path}")
     except ImportError:
         return False
     # Ignore a module that is left over from an older build.
@@ -117,4 +119,4 @@ def load_vectorised(backend: str) -> Any:
     path = vector_path(backend)
     if path == PORTABLE:
         return load(backend)
-    return importlib.import_module(f"raftfast._compiled.{path}")
+    return _imported(f"raftfast._compiled.{path}")

@@ -15,5 +15,7 @@ with tempfile.TemporaryDirectory() as folder:
         if "binary=./old,./new" not in example:  # The README says that it needs two builds.
             print("$", example, flush=True)
             subprocess.run(example, shell=True, check=True, cwd=folder, stdout=subprocess.DEVNULL)
+    for code in re.findall(r"^```python\n(.*?)^```", text, re.M | re.S):
+        subprocess.run(["python", "-c", code], check=True, cwd=folder, stdout=subprocess.DEVNULL)
     for plot in re.findall(r"--plot (\S+)", text):
         assert "<svg" in Path(folder, plot).read_text(encoding="utf-8"), plot

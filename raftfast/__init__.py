@@ -151,7 +151,9 @@ def _public(name: str) -> Any:
         return getattr(importlib.import_module(f".{_MODULES[name]}", __name__), name)
     if name in _moved.MODULES:
         return importlib.import_module(f".{name}", __name__)
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    functions = ", ".join(filter(str.islower, SUPPORTED))
+    remedy = f"its functions are {functions}, and SweepResult.open reads a results file"
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}; {remedy}", name="")
 
 
 def __dir__() -> list[str]:

@@ -1,6 +1,7 @@
 """Makes the errors of a supported function name its arguments, unless a command has called it.
 
-The code below these functions serves commands and Python alike, and its messages name options.
+The code below these functions serves commands and Python alike, and its messages name options. An
+argument may also be passed under the name of its option, such as `n` for `trials`.
 """
 
 from __future__ import annotations
@@ -15,8 +16,8 @@ from functools import wraps
 from numbers import Real
 from typing import Any, TypeVar, cast
 
-from ..errors import InputError, RaftfastError
-from .error_messages import Origin
+from ..errors import InputError, RaftfastError, UnknownKeyError
+from .error_messages import Origin, close_name
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -30,8 +31,17 @@ _TYPES: dict[str, tuple[Any, str]] = {
     "FilePath": (str | os.PathLike, "a path"), "Mapping": (Mapping, "a dict"),
     "Sequence": (Iterable, "a list"), "Progress": (Callable, "a function"),
 }  # fmt: skip
+_SYNONYMS = {
+    "n": ("trials", "count"), "by": ("metric",), "out": ("output", "path"), "output": ("path",),
+    "scenario": ("under",), "under": ("scenario",), "strategy": ("strategies",),
+}  # fmt: skip
+"""The arguments that a keyword stands for, if the function has no free argument of its name."""
 
 _arguments: ContextVar[Mapping[str, str] | None] = ContextVar("arguments", default=None)
+
+
+class UnknownArgumentError(InputError, TypeError):
+    """The error for an unknown keyword argument, for which Python itself raises a TypeError."""
 
 
 @contextmanager
@@ -74,12 +84,15 @@ def naming_arguments(**options: str) -> Callable[[Function], Function]:
 
         @wraps(function)
         def call(*args: Any, **keywords: Any) -> Any:
+            keywords = _with_own_names(signature, args, keywords)
             if _arguments.get() is not None:
                 return function(*args, **keywords)
             with naming(arguments):
                 try:
                     return function(*args, **keywords)
                 except RaftfastError as error:
+                    if isinstance(error, UnknownKeyError):
+                        _check_names(signature, {str(error.key).partition(".")[0]} & {*keywords})
                     error.args = (reworded(str(error)),)
                     if isinstance(error, InputError):
                         error.problem = reworded(error.problem)
@@ -87,6 +100,8 @@ def naming_arguments(**options: str) -> Callable[[Function], Function]:
                         error.source = error.source and reworded(error.source)
                     raise
                 except (TypeError, ValueError, AttributeError):
+                    if "keys" not in signature.parameters:
+                        _check_names(signature, keywords)
                     # Types are checked only now, so that every value that works stays allowed.
                     positional = dict(zip(signature.parameters, args, strict=False))
                     _check_types(signature, keywords if is_variadic else positional | keywords)
@@ -95,6 +110,27 @@ def naming_arguments(**options: str) -> Callable[[Function], Function]:
         return cast(Function, call)
 
     return decorate
+
+
+def _with_own_names(
+    signature: inspect.Signature, args: tuple[Any, ...], keywords: dict[str, Any]
+) -> dict[str, Any]:
+    for name in _SYNONYMS.keys() & keywords.keys():
+        free = signature.parameters.keys() - signature.bind_partial(*args).arguments.keys()
+        if name not in free and (meant := free.intersection(_SYNONYMS[name]) - {*keywords}):
+            keywords[min(meant)] = keywords.pop(name)
+    return keywords
+
+
+def _check_names(signature: inspect.Signature, names: Iterable[str]) -> None:
+    known = [name for name in signature.parameters if name not in ("self", "keys")]
+    for name in (name for name in names if name not in known):
+        remedy = f"the arguments are {', '.join(known)}"
+        if "keys" in signature.parameters:
+            remedy += ", and the keys of a scenario, as in nodes=3 or election_ms=[500, 1000]"
+        if near := close_name(name, known):
+            remedy = f"did you mean {near}?"
+        raise UnknownArgumentError(f"unknown argument; {remedy}", key=name) from None
 
 
 def _check_types(signature: inspect.Signature, keywords: Mapping[str, object]) -> None:

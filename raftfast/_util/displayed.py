@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from functools import partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -39,17 +40,20 @@ class Displayed:
         html: str | None = Displayed.viewer().html(self)
         return html
 
-    def plot(self) -> Axes | NDArray[np.object_]:
+    def plot(self, path: str | os.PathLike[str] | None = None) -> Axes | NDArray[np.object_]:
         """Draw the same plot as the `--plot` option of the command line.
+
+        Args:
+            path: A .svg, .png or .pdf file in which to save the plot.
 
         Returns:
             The matplotlib axes, or an array of axes if the plot has several panels.
 
         Raises:
-            InputError: matplotlib is not installed.
+            InputError: matplotlib is not installed, or the file cannot be written.
         """
         extras.load("matplotlib.pyplot")
-        axes: Axes | NDArray[np.object_] = Displayed.viewer().plot(self)
+        axes: Axes | NDArray[np.object_] = Displayed.viewer().plot(self, path)
         return axes
 
     def to_pandas(self, *, drop_constant: bool = False) -> pd.DataFrame:

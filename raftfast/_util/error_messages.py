@@ -83,12 +83,18 @@ def kind_of(value: object) -> str:
     return words.get(type(value), "date or time" if hasattr(value, "isoformat") else "object")
 
 
-def suggestion(word: object, known: Iterable[str]) -> str:
+def suggestion(word: object, known: Iterable[str], cutoff: float = 0.6) -> str:
     """Return the known name closest to a mistyped one, or "" if none is close."""
     from difflib import get_close_matches
 
-    near = get_close_matches(str(word), list(known), n=1, cutoff=0.6)
+    near = get_close_matches(str(word), list(known), n=1, cutoff=cutoff)
     return near[0] if near else ""
+
+
+def close_name(word: str, known: Sequence[str]) -> str:
+    """Like `suggestion`, but only for a typo or a part of a name, not for another word."""
+    longer = (name for name in known if len(word) > 2 and word in name)
+    return suggestion(word, known, 0.72) or next(longer, "")
 
 
 def hint(word: object, known: Iterable[str], otherwise: str = "") -> str:

@@ -135,6 +135,12 @@ def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> fl
     return value * factor if factor >= 1 else value / round(1 / factor)
 
 
+def with_common_unit(low: str, high: str) -> tuple[str, str]:
+    """Give the lower end of a range such as 1..5s the unit of the upper end, if it has none."""
+    (number, unit), (_, common) = (split(end) or ("", "") for end in (low, high))
+    return (low + common if number and not unit else low), high
+
+
 def split_rate(text: str) -> tuple[str, float] | None:
     """Split a rate such as "2/min" or "1 a day" into its count and its period in ms.
 

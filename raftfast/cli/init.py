@@ -12,6 +12,8 @@ from .._util.printable import as_argument
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Lines
+from .messages import advise
+from .scenario_options import is_preset_name
 
 _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/raftfast.yml"
 _SYSTEM = "system.toml"
@@ -19,6 +21,7 @@ _SYSTEM = "system.toml"
 
 @click.command("init", short_help="Write an example file for `sweep`, `check` or `measure`.")
 @click.argument("path", required=False, metavar="[FILE]")
+@click.option("-o", "--output", "--out", "out", metavar="FILE", help="Another way to give FILE.")
 @click.option("--check", is_flag=True, help=f"Write {_CHECK} for `raftfast check` instead.")
 @click.option(
     "--workflow", is_flag=True,
@@ -26,7 +29,9 @@ _SYSTEM = "system.toml"
 )  # fmt: skip
 @click.option("--measure", is_flag=True, help=f"Write {_SYSTEM} for `raftfast measure` instead.")
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
-def command(path: str | None, check: bool, workflow: bool, measure: bool, force: bool) -> None:
+def command(
+    path: str | None, out: str | None, check: bool, workflow: bool, measure: bool, force: bool
+) -> None:
     """Write a commented example file that you can edit.
 
     By default, this writes the sweep file sweep.toml for `raftfast sweep`. The example sweep and
@@ -39,6 +44,14 @@ def command(path: str | None, check: bool, workflow: bool, measure: bool, force:
     kinds = {"--check": check, "--workflow": workflow, "--measure": measure}
     if sum(kinds.values()) > 1:
         raise InputError("cannot be combined", key=", ".join(x for x in kinds if kinds[x]))
+    if is_preset_name(path):
+        remedy = f"`raftfast presets {path}` prints the preset as a scenario file"
+        advise(
+            f"{path} is taken as the name of the file, and does not change the example; {remedy}"
+        )
+    if path is not None and out is not None:
+        raise InputError(f"cannot be combined with the file name {path}", key="--output")
+    path = path if out is None else out
     folder = git.subfolder() if workflow else ""
     if path is None:
         path = _CHECK if check else _WORKFLOW if workflow else _SYSTEM if measure else _SWEEP

@@ -19,6 +19,7 @@ from .._util.units import (
     split,
     split_rate,
     whole as as_whole,
+    with_common_unit,
 )
 from ..errors import InputError
 
@@ -104,11 +105,8 @@ def lengths_ms(text: str) -> tuple[float, float]:
     """Parse a range of times such as 200..2000 or 0.2s..2s, and return both ends in
     milliseconds."""
     match = _RANGE.fullmatch(text.strip())
-    ends = [*(match.groups() if match else (text, text))]
-    first, last = (split(end) or ("", "") for end in ends)
-    if first[0] and not first[1]:  # "1..5s" is in seconds.
-        ends[0] += last[1]
-    for number, _ in (first, last):
+    ends = with_common_unit(*(match.groups() if match else (text, text)))
+    for number, _ in filter(None, map(split, ends)):
         if problem := ambiguous(number):
             raise click.BadParameter(f"{text!r}: {number} {problem}")
     low, high = (quantity(end, TIMES_MS) for end in ends)

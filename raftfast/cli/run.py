@@ -50,7 +50,7 @@ class _WithScenarios(click.Command):
 @scenario_options
 @run_options
 @click.option(
-    "--samples", type=OUTPUT, metavar="FILE",
+    "--samples", "-o", "--output", "--out", "samples", type=OUTPUT, metavar="FILE",
     help="Also write the measurements of every trial to a .csv, .npz or .parquet file.",
 )  # fmt: skip
 @click.option(

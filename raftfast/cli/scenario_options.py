@@ -61,6 +61,8 @@ class ScenarioSource:
             scenario = self._point_of_sweep(self.point)
         elif self.preset is None and is_preset_name(self.path):
             scenario = Scenario.preset(str(self.path), self.overrides)
+        elif self.builtin is None and builtin.is_name(self.path):
+            return replace(self, path=None, builtin=self.path)._scenario(defaults)
         elif self.path is not None:
             _check_path(self.path)
             scenario = Scenario.load(self.path, self.overrides, self.preset)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import click
 
-from .._util.error_messages import hint
+from .._util.error_messages import close_name, hint
 
 _NAME = "raftfast"
 _NO_COMMANDS = {
@@ -16,6 +16,12 @@ _NO_COMMANDS = {
     "report": "add --report FILE.html to run, compare, top, check, trace or tune",
 }
 """Hints for words that users often mistake for commands."""
+_OTHER_WORDS = {
+    "--by": ("--sort", "--sort-by", "--order-by"), "--largest": ("--worst", "--reverse", "--desc"),
+    "--where": ("--filter",), "--per": ("--group-by",), "--preset": ("--system",),
+    "--threshold": ("--require", "--limit"), "--against": ("--baseline",),
+}  # fmt: skip
+"""What other tools call some options."""
 
 
 def line(error: click.UsageError, words: Sequence[str]) -> str:
@@ -72,8 +78,13 @@ def _meant(error: click.NoSuchOption) -> str:
         return f"; did you mean {_NAME} top RESULTS.db --by COLUMN, after the sweep?"
     if "-p" in known and (key := _key_called(error.option_name)):
         return f"; did you mean -p {key}=VALUE?"
-    meant = hint(error.option_name, (name for name in known if name.startswith("--")))
-    return meant and f"; {meant}"
+    names = [name[2:] for name in known if name.startswith("--")]
+    if near := close_name(error.option_name.lstrip("-"), names):
+        return f"; did you mean --{near}?"
+    for option, guesses in _OTHER_WORDS.items():
+        if error.option_name in guesses and option in known:
+            return f"; did you mean {option}?"
+    return ""
 
 
 def _key_called(option: str) -> str | None:

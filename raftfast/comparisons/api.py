@@ -78,6 +78,7 @@ def compare(
     per: str | None = None,
     failed_if: str | Sequence[str] | None = None,
     delay_ms: float | None = None,
+    **keys: Any,
 ) -> Compared:
     """Compare scenarios, strategies or measured times with a reference, metric by metric.
 
@@ -127,6 +128,7 @@ def compare(
             groups of a single file are compared with each other.
         failed_if: The rules that mark failed elections in measured files, as for `check`.
         delay_ms: A constant to add to simulated times before comparing them with measured times.
+        **keys: Keys to change in every scenario, as for `run`.
 
     Returns:
         The difference in each metric, with its confidence interval, its p-value and a verdict.
@@ -150,7 +152,7 @@ def compare(
             "cannot be combined with by", names=[*names], trials=trials, seed=seed, until=until,
             max_trials=max_trials, stalls=stalls, strategies=strategies, scenario=scenario,
             measured=measured, column=column, unit=unit, per=per, failed_if=failed_if,
-            delay_ms=delay_ms,
+            delay_ms=delay_ms, **keys,
         )  # fmt: skip
         return _of_sweep(
             sides, by, reference=reference, band=band, correction=correction, metrics=metrics,
@@ -158,7 +160,7 @@ def compare(
             jobs=1 if jobs is None else cores.workers(jobs),
         )  # fmt: skip
     refuse_given("needs by and the results of a sweep", where=where)
-    given = Inputs(sides, measured, strategies, scenario, names)
+    given = Inputs(sides, measured, strategies, scenario, names, keys)
     if given.paths:
         given.read(column, unit, per, failed_if)
     else:

@@ -9,13 +9,14 @@ from typing import Any
 import numpy as np
 
 from .._util.array_types import Floats
-from .._util.error_messages import Origin
+from .._util.error_messages import Origin, refuse_given
 from .._util.units import unit_length_ms
 from ..errors import InputError
 from ..readers.elections import POOLED, ElectionTimes
 from ..runs.result import Result
 from ..scenarios import preset
 from ..scenarios.scenario import Scenario
+from ..scenarios.settings import keyword_keys
 from ..sweeps.storage.database import is_database
 from .best_fit import with_time
 from .elections import Elections, elections_of, joined_elections, read_files
@@ -37,18 +38,23 @@ class Inputs:
         strategies: Any,
         builtin: str | None,
         names: Sequence[str],
+        keys: Mapping[str, Any],
     ) -> None:
         items = [x for side in sides for x in _unpacked(side)]
         if measured or any(isinstance(x, _TIMES) or is_times_file(x) for x in items):
             items = [_times_of(x) if isinstance(x, Result) else x for x in items]
         named = [_named(x, i) for i, x in enumerate(items, 1) if not is_strategy(x)]
         if strategies := [*filter(is_strategy, items), *_as_list(strategies)]:
-            named = _with_strategies(named, strategies)
+            keys = keyword_keys(keys, strategies)
+            named = _with_strategies(named, strategies, keys)
             if [*map(is_strategy, items)] == [True, False] and len(named) == 2:
                 named.reverse()  # The first argument is the reference.
-        if builtin is not None:
+        if keys and not any(_is_simulated(x) for _, x in named):
+            Scenario.of(None, **keys)  # A mistyped argument gets its own error.
+            refuse_given("needs a scenario to change", **keys)
+        if builtin is not None or keys:
             named = [
-                (name, scenario_of(x).under(builtin) if _is_simulated(x) else x)
+                (name, Scenario.of(scenario_of(x), builtin, **keys) if _is_simulated(x) else x)
                 for name, x in named
             ]
         own = [name for name, _ in named]
@@ -120,8 +126,14 @@ def _as_list(items: Any) -> list[Any]:
     return [items] if isinstance(items, str | os.PathLike) or is_strategy(items) else [*items]
 
 
+def _is_side(item: object) -> bool:
+    if isinstance(item, str):
+        return preset.full_name(item) in preset.names() or os.path.isfile(item)
+    return isinstance(item, Failovers | Result | Scenario)
+
+
 def _unpacked(side: Any) -> list[Any]:
-    if isinstance(side, list | tuple) and side and isinstance(side[0], Failovers):
+    if isinstance(side, list | tuple) and side and _is_side(side[0]):
         return [*side]
     return [side.to_numpy() if hasattr(side, "to_numpy") else side]
 
@@ -141,10 +153,12 @@ def _named(side: Any, number: int) -> tuple[str, Any]:
     raise Origin("sides").wrong(side, "must be a scenario, a strategy, a run or measured times")
 
 
-def _with_strategies(named: list[tuple[str, Any]], strategies: list[Any]) -> list[tuple[str, Any]]:
+def _with_strategies(
+    named: list[tuple[str, Any]], strategies: list[Any], keys: Mapping[str, Any]
+) -> list[tuple[str, Any]]:
     times = [(name, x) for name, x in named if not _is_simulated(x)]
-    bases = [(name, scenario_of(x)) for name, x in named if _is_simulated(x)]
-    name, base = bases[0] if bases else ("", Scenario.of(None))
+    bases = [(name, Scenario.of(scenario_of(x), **keys)) for name, x in named if _is_simulated(x)]
+    name, base = bases[0] if bases else ("", Scenario.of(None, **keys))
     chosen = listed(strategies, is_alone=len(bases) < 2, has_own=base.strategy is not None)
     if len(chosen) == 1:
         return [*((name, x.with_strategy(chosen[0])) for name, x in bases), *times]

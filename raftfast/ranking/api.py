@@ -12,7 +12,7 @@ from typing import Any, Literal
 from .._util import cores
 from .._util.aliases import FilePath, Progress
 from .._util.arguments import naming_arguments
-from .._util.error_messages import Origin
+from .._util.error_messages import Origin, refuse_given
 from .._util.wording import joined
 from ..errors import Interrupted
 from ..runs.long_run.expectation import FAILOVERS
@@ -23,6 +23,7 @@ from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
+from ..scenarios.settings import keyword_keys
 from .entrants import entrants, searched_key
 from .environments import environments_of
 from .result import Leaderboard, Standing, placed, standing
@@ -65,6 +66,7 @@ def rank(
     jobs: int | None = None,
     progress: Progress | None = None,
     on_estimate: Callable[[float], object] | None = None,
+    **keys: Any,
 ) -> Leaderboard:
     """Rank timeout strategies by their failover, as `raftfast rank` does.
 
@@ -98,6 +100,7 @@ def rank(
         progress: A function that is called with the number of finished fits and the expected total.
         on_estimate: A function that is called at the start with the expected duration in seconds,
             if a strategy is a class. The estimate assumes that the class has to be verified.
+        **keys: Keys of the scenario to change, as for `run`.
 
     Returns:
         The strategies in their order, with their settings, factors and figures.
@@ -119,12 +122,13 @@ def rank(
         raise Origin("by").wrong(by, f"must be {joined(FAILOVERS, 'or')}")
     if not 0 <= band < math.inf:
         raise Origin("band").wrong(band, "must be a fraction, 0 or above")
-    base = Scenario.of(scenario)
-    base = base.replace(trials=trials, seed=base.seed if seed is None else seed)
-    scenarios = environments_of(base, environments or {}, suite, stalls)
     chosen: list[object] = (
         [strategies] if isinstance(strategies, str) or callable(strategies) else [*strategies]
     )
+    refuse_given("does not apply, because a ranking has its own faults", under=keys.get("under"))
+    base = Scenario.of(scenario, **keyword_keys(keys, chosen))
+    base = base.replace(trials=trials, seed=base.seed if seed is None else seed)
+    scenarios = environments_of(base, environments or {}, suite, stalls)
     if not chosen and base.strategy not in (None, *named()):
         check_loaded(base.timeouts)
         chosen = [None, "all"]

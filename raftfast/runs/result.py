@@ -7,6 +7,7 @@ import math
 import os
 import time
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -17,6 +18,7 @@ from msgspec.structs import replace
 from .. import engine as engines
 from .._util import cores, memory
 from .._util.aliases import Progress
+from .._util.arguments import naming_arguments
 from .._util.array_types import Floats, Ints
 from .._util.displayed import Displayed
 from .._util.error_messages import Origin, hint
@@ -25,6 +27,7 @@ from ..core import constants
 from ..core.config import EngineConfig
 from ..errors import InputError, Interrupted
 from ..scenarios.scenario import Scenario
+from ..scenarios.settings import keyword_keys
 from ..statistics import summary
 from ..statistics.columns import COLUMNS, TIMES, Columns
 from ..statistics.histograms.counted import SLOWEST, UNSAFE_MAX, CountedTrials
@@ -63,6 +66,7 @@ it for a statistic.
 """
 
 
+@naming_arguments()
 def run(
     scenario: Scenario | str | os.PathLike[str] | Mapping[str, Any] | None = None,
     trials: int | None = None,
@@ -72,6 +76,8 @@ def run(
     *,
     engine: str | None = None,
     strategy: object = None,
+    under: str | None = None,
+    **keys: Any,
 ) -> Result:
     """Simulate the trials of a scenario.
 
@@ -89,6 +95,8 @@ def run(
         engine: "compiled" or "python"; by default `raftfast.backend`.
         strategy: A timeout strategy to use instead of the scenario's own. It can be a name such as
             "slots", a formula, a function, or anything else that `Scenario.with_strategy` accepts.
+        under: A built-in scenario to apply, such as "rolling-restart".
+        **keys: Keys of the scenario to change, as in `nodes=3` or `latency="10..40ms"`.
 
     Returns:
         The measurements of every trial, with their summary and digest. If the trials do not fit
@@ -103,7 +111,7 @@ def run(
         >>> run("etcd-3.5", trials=100_000, seed=7)
         <Result of 'etcd-3.5': 100000 trials, seed 7, election_ms p50 1073.8>
     """
-    scenario = Scenario.of(scenario)
+    scenario = Scenario.of(scenario, under, **keyword_keys(keys, [strategy]))
     if trials is not None:
         scenario = scenario.replace(trials=trials)
     if seed is not None:
@@ -288,6 +296,15 @@ class Result(Displayed):
         return math.nan if value is None else value
 
     __iter__ = None  # A result is no sequence, although it has items.
+
+    if not TYPE_CHECKING:  # Type checkers should still report a mistyped attribute.
+
+        def __getattr__(self, name: str) -> Any:
+            if not name.startswith("_") and "_exact" in vars(self):
+                with suppress(KeyError):
+                    return self[name]
+            remedy = "use a metric such as p99, the array election_ms, summary() or to_pandas()"
+            raise AttributeError(f"a Result has no attribute {name!r}; {remedy}")
 
     def estimate(self, metric: str) -> Estimate:
         """Return the value of a metric, and the ends of its 95 % interval.

@@ -7,6 +7,7 @@ as its description.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -34,6 +35,11 @@ def names() -> list[str]:
 def describe(name: str) -> str:
     """Return the description of a built-in scenario."""
     return (_BUILTIN[name].__doc__ or "").strip()
+
+
+def is_name(argument: object) -> bool:
+    """Return whether an argument names a built-in scenario. A file takes precedence."""
+    return isinstance(argument, str) and argument in names() and not os.path.isfile(argument)
 
 
 def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:

@@ -137,6 +137,9 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
         key = STRATEGY if name == "strategy" and not table else full_key(dotted(table, str(name)))
         if key == SETTINGS:
             yield from _walk_settings(value, source)
+        elif key == "scenario" and isinstance(value, str):
+            remedy = 'set kind = "leader-crash", or choose a built-in scenario with --scenario'
+            raise Origin(key, source).wrong(value, f"must be a table, [scenario]; {remedy}")
         elif name and key in TABLES:
             yield from _walk(Origin(key, source).table(value, f"[{key}]"), key, source)
         elif _has_parts(key, value):
@@ -246,7 +249,7 @@ def _unknown(table: str, name: str, value: object) -> str:
     siblings = {key.rpartition(".")[2]: key for key in KEYS if key.rpartition(".")[0] == table}
     others: dict[str, str] = {}
     if not table:
-        siblings["preset"] = "preset"
+        siblings |= dict.fromkeys(("preset", "system"), "preset")
         others = {key.rpartition(".")[2]: key for key in KEYS}
         others |= {known: known for known in settings.known()}
         others |= dict.fromkeys(("timeout", "election_timeout"), "timeouts.election_ms.low")

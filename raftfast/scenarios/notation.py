@@ -1,4 +1,4 @@
-"""Converts values such as "150ms", "5%", "2/min", "10k" and 1e3 to plain numbers.
+"""Converts values such as "150ms", "5%", "2/min", "10k", "1..5s" and 1e3 to plain numbers.
 
 A number without a unit is in the key's own unit, which is milliseconds for times.
 """
@@ -9,12 +9,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 
-from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split_rate, whole
+from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split_rate, whole, with_common_unit
 from ..errors import InputError
 from .distributions import FILE_KEYS
 from .named_strategies import is_parameter
 from .range_parts import PART_KEYS
-from .schema import KEYS, checked
+from .schema import KEYS, RECORDS, checked
+from .short_keys import full_key
 from .value_types import integer
 
 _SWITCHES: Mapping[object, object] = {"on": True, "off": False, True: "on", False: "off"}
@@ -49,8 +50,30 @@ def _in_numbers(key: str, value: object, is_time: bool) -> object:
         return integer(value) if takes_whole_numbers(key) else value
     if not _has_text(value) or (not KEYS[key].is_distribution and _takes(key, value)):
         return value
-    number = _converted(key, value)
+    number = _range(key, value) or _converted(key, value)
     return whole(number) if takes_whole_numbers(key) else number
+
+
+def _range(key: str, value: object) -> object:
+    """Convert "LOW..HIGH" to a range of times or a uniform distribution. Otherwise return None."""
+    shape = KEYS[key]
+    if not (isinstance(value, str) and value.count("..") == 1):
+        return None
+    low, high = (parse(end, TIMES_MS) for end in with_common_unit(*value.split("..")))
+    if low is None or high is None or not (shape.is_distribution or shape.is_range):
+        return None
+    ends = [integer(low), integer(high)]
+    return {"uniform": ends} if shape.is_distribution else ends
+
+
+def is_one_value(name: str, value: object) -> bool:
+    """Return False for a list of several values of a key, but True for a range or a list of ids."""
+    if not isinstance(value, list):
+        return True
+    key = full_key(name)
+    if key not in KEYS or KEYS[key].is_distribution:
+        return False
+    return key in RECORDS or _takes(key, in_numbers(key, value))
 
 
 @cache

@@ -150,19 +150,34 @@ class Scenario(Simulated):
         return cls.from_layers(_with_overrides(preset_layers(name), overrides))
 
     @classmethod
-    def of(cls, given: Scenario | str | os.PathLike[str] | Mapping[str, Any] | None) -> Scenario:
+    def of(
+        cls,
+        given: Scenario | str | os.PathLike[str] | Mapping[str, Any] | None,
+        under: str | None = None,
+        **keys: Any,
+    ) -> Scenario:
         """Convert any supported description of a scenario to a `Scenario`.
 
         Args:
-            given: A `Scenario`, the name of a preset, the path of a scenario file, or a dict of
-                tables. None stands for the defaults.
+            given: A `Scenario`, the name of a preset or a built-in scenario, the path of a scenario
+                file, or a dict of tables. None stands for the defaults.
+            under: A built-in scenario to apply, such as "rolling-restart".
+            **keys: Values to change, as for `replace`. They also override the built-in scenario.
 
         Returns:
-            The validated scenario. A `Scenario` is returned unchanged.
+            The validated scenario. Without further arguments, a `Scenario` is returned unchanged.
 
         Raises:
             InputError: The preset or file is not found, or the scenario is invalid.
         """
+        if under is None and builtin.is_name(given):
+            given, under = None, str(given)
+        if keys:
+            changed = cls.of(keys.pop("preset", None) if given is None else given).replace(**keys)
+            # A built-in scenario is adapted to the changed cluster.
+            return changed if under is None else changed.under(under).replace(**keys)
+        if under is not None:
+            return cls.of(given).under(under)
         if isinstance(given, Scenario):
             return given
         if isinstance(given, str) and not is_file(given):
@@ -203,7 +218,7 @@ class Scenario(Simulated):
             7
         """
         formulas = [keys.get("strategy"), keys.get("formula"), self.timeouts.formula]
-        keys = {settings.as_parameter(key, formulas): value for key, value in keys.items()}
+        keys = settings.keyword_keys(keys, formulas)
         return self.layered(plain_data(keys), source=_REPLACED, folder=".")
 
     def overridden(self, overrides: Sequence[str]) -> Scenario:

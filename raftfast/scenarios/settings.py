@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 import operator
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import cache, cached_property
@@ -190,6 +190,17 @@ def whole_key(key: str) -> str:
     return _DOT + name if name in known() else key
 
 
+def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[str, Any]:
+    """Expand the parameters of the formulas, and restore the hyphens in the names of settings."""
+
+    def expanded(key: str) -> str:
+        key = as_parameter(key, formulas)
+        may_be_setting = "_" in key and full_key(key) not in KEYS and key not in known()
+        return name if may_be_setting and (name := key.replace("_", "-")) in known() else key
+
+    return {expanded(key): value for key, value in keys.items()}
+
+
 def as_parameter(key: str, formulas: Iterable[object]) -> str:
     """Expand a word of one of the formulas to timeouts.parameters.NAME, unless it is a key."""
     is_used = any(key in re.findall(r"\w+", x) for x in formulas if isinstance(x, str))
@@ -362,7 +373,8 @@ def of_preset(name: object) -> Iterator[None]:
             own = f"{name} has no settings here, only the keys that `raftfast presets {name}` shows"
         else:
             raise
-        raise InputError(f"{_NOT_SIMULATED}; {own}", key=error.key, source=error.source) from None
+        problem = f"{_NOT_SIMULATED}; {own}"
+        raise UnknownKeyError(problem, key=error.key, source=error.source) from None
 
 
 def is_time(name: str) -> bool:

@@ -13,10 +13,12 @@ from .._util.error_messages import Origin
 from ..errors import InputError
 from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
+from ..scenarios.scenario import Scenario
 from .executors import make
 from .reproducer import with_stored_code
 from .results import SweepResult
 from .session import OnProgress, SweepProgress, SweepSession
+from .specs.keywords import around
 from .specs.spec import Spec
 from .storage.database import is_database
 from .storage.meta_table import options_meta
@@ -32,7 +34,7 @@ FIXED = "holds the results of a sweep, whose keys cannot be changed: remove"
 
 @naming_arguments(path="-o")
 def sweep(
-    spec: Spec | FilePath | Mapping[str, Any],
+    spec: Spec | Scenario | FilePath | Mapping[str, Any] | None = None,
     path: FilePath | None = None,
     *,
     jobs: int | None = None,
@@ -47,6 +49,9 @@ def sweep(
     crashes_per_month: float = 1.0,
     trials: int | None = None,
     seed: int | None = None,
+    vary: Mapping[str, Any] | None = None,
+    under: str | None = None,
+    **keys: Any,
 ) -> SweepResult:
     """Simulate every point of a sweep.
 
@@ -55,7 +60,7 @@ def sweep(
 
     Args:
         spec: A `Spec`, the path of a sweep file, or its tables as a dict. The path of a results
-            file resumes its sweep.
+            file resumes its sweep. With `vary`, it is a scenario in any form that `run` accepts.
         path: The results file. If it already holds the same sweep, only the missing trials are
             run. Without a path, the results stay in memory.
         jobs: The number of workers, by default one for each core.
@@ -74,6 +79,10 @@ def sweep(
         crashes_per_month: The number of leader crashes per month, for `stalls`.
         trials: The number of trials per point. A larger number adds trials to a stored sweep.
         seed: The random seed. If given, it overrides the sweep's value.
+        vary: The values to try for each key, as in the table [sweep] of a sweep file.
+        under: A built-in scenario for all points, such as "rolling-restart".
+        **keys: Keys of the scenario to set for all points. A list, as in `nodes=[3, 5]`, is varied
+            instead, unless it is a single value of its key, such as a range of timeouts.
 
     Returns:
         The results. Close them when you are done, or use them in a `with` statement.
@@ -85,11 +94,15 @@ def sweep(
         KeyboardInterrupt: Ctrl-C was pressed. The message says how many points are stored.
 
     Example:
-        >>> with sweep({"trials": 1000, "sweep": {"cluster.nodes": [3, 5]}}) as points:
+        >>> with sweep(vary={"nodes": [3, 5]}, trials=1000) as points:
         ...     points["election_ms.p99"].round(1).tolist()
         [273.3, 243.5]
     """
-    if isinstance(spec, str | os.PathLike) and is_database(spec):
+    if isinstance(path, Mapping):
+        raise Origin("path").wrong(path, "must be a path; pass the keys to vary as vary={...}")
+    if vary or under or keys or spec is None or isinstance(spec, Scenario):
+        spec = around(spec, vary or {}, under, keys, strategy)
+    elif isinstance(spec, str | os.PathLike) and is_database(spec):
         path = path or spec
         spec, has_samples = stored_sweep(spec, strategy)
         samples, strategy = samples or has_samples, None

@@ -24,6 +24,8 @@ BAD_USAGE = {
     "file": (["lan.toml"], "to simulate a file: raftfast run lan.toml;"),
     "option": (["run", "--sed", "3"], "raftfast run: --sed: unknown option; did you mean --seed?"),
     "no option": (["run", "--xyz"], "raftfast run: --xyz: unknown option; see raftfast run --help"),
+    "other word": (["top", "a.db", "--sort", "p99"], "--sort: unknown option; did you mean --by?"),
+    "no typo": (["sweep", "--points", "9"], "--points: unknown option; see raftfast sweep --help"),
     "key": (["run", "--nodes", "7"], NODES),
     "key=": (["compare", "--cluster.nodes=7"], NODES),
     "key alone": (["run", "--election-ms"], "-p timeouts.election_ms=VALUE?"),

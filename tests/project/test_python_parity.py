@@ -28,7 +28,7 @@ OTHER_NAMES = {
     "--crashes": "crashes_per_month", "--needless": "needless_per_month",
     "run --samples": "Result.write_samples", "run --metrics": "Result.estimate",
     "run --clients": "Scenario.replace", "trace --trials": "Scenario.replace",
-    "sweep --out": "path", "sweep -L": "spec", "sweep -P": "spec",
+    "sweep --out": "path", "sweep -L": "vary", "sweep -P": "vary",
     "top --by": "metric", "top -n": "count", "top --importance": "SweepResult.importance",
     "top --columns": "SweepResult.rows_of", "export --samples": "SweepResult.write_samples",
     "compare -L": "sides", "compare -P": "sides", "compare --strategy": "strategies",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import os
 from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -10,6 +11,9 @@ from typing import TYPE_CHECKING, Any
 import click
 import numpy as np
 
+from ..._util.aliases import FilePath
+from ..._util.arguments import naming_arguments
+from ..._util.files import check_name
 from ...checks.history import History
 from ...comparisons.failovers import Failovers
 from ...comparisons.result import Compared
@@ -73,10 +77,16 @@ def text(result: Any) -> str | None:
     return None
 
 
-def plot(result: Any) -> Axes | NDArray[np.object_]:
+@naming_arguments(path="--plot")
+def plot(result: Any, path: FilePath | None = None) -> Axes | NDArray[np.object_]:
     """Draw a result so that notebooks and pyplot.show() can display it, and return its axes."""
     pyplot = importlib.import_module("matplotlib.pyplot")
     figure = report(result).figure()
+    if path is not None:
+        from ..plots.style import SUFFIXES, write
+
+        check_name(os.fspath(path), SUFFIXES, "--plot")
+        write(figure, path)
     pyplot.figure(FigureClass=lambda **_: figure)
     shown = [
         axes

@@ -7,16 +7,21 @@ from dataclasses import replace
 from typing import Any, Literal
 
 from ..._util.aliases import FilePath
+from ..._util.arguments import naming_arguments
 from ..._util.error_messages import Origin
 from ...scenarios.scenario import Scenario
 from ..result import Result, run
 from .trace import Transcript, trace as replay
 
 
+@naming_arguments()
 def trace(
     scenario: Scenario | Result | FilePath | Mapping[str, Any] | None = None,
     trial: int | Literal["worst"] = 0,
     seed: int | None = None,
+    *,
+    under: str | None = None,
+    **keys: Any,
 ) -> Transcript:
     """Replay one trial of a run, event by event, as `raftfast trace` does.
 
@@ -25,6 +30,8 @@ def trace(
         trial: The number of the trial, from 0, or "worst" for the slowest trial. Unless a result is
             given, finding the slowest trial runs the scenario first.
         seed: The random seed. If given, it overrides the scenario's value.
+        under: A built-in scenario to apply, as for `run`.
+        **keys: Keys of the scenario to change, as for `run`.
 
     Returns:
         The events and the outcome of the trial, which can be printed and plotted.
@@ -38,9 +45,10 @@ def trace(
         >>> trace(result, "worst").outcome["election_ms"] == result["election_ms.max"]
         True
     """
-    loaded = scenario.scenario if isinstance(scenario, Result) else Scenario.of(scenario)
+    given = scenario.scenario if isinstance(scenario, Result) else scenario
+    loaded = Scenario.of(given, under, **keys)
     if isinstance(trial, str) and trial == "worst":
-        is_run = isinstance(scenario, Result) and seed in (None, loaded.seed)
+        is_run = isinstance(scenario, Result) and loaded is given and seed in (None, loaded.seed)
         result: Any = scenario if is_run else run(loaded, seed=seed)
         return replace(replay(loaded, result.worst_trial, seed), slowest_of=result.trials)
     if not hasattr(trial, "__index__"):

@@ -1,0 +1,103 @@
+"""The supported functions take scenario keys, and the names of options, as keyword arguments."""
+
+from __future__ import annotations
+
+import copy
+import json
+import pickle
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast import InputError, Scenario
+from raftfast.cli import main
+from raftfast.scenarios import builtin
+from raftfast.scenarios.schema import KEYS
+
+FORMULA = "low_ms + k * u"
+
+
+@pytest.mark.parametrize("under", builtin.names())
+def test_keys_and_a_built_in_scenario_mean_the_same_as_in_the_shell(under, capsys):
+    keys = {"nodes": 7, "latency": "10..40ms", "duration": 40_000, "k": 300}
+    options = [f"-p{key}={value}" for key, value in keys.items()]
+    main(["run", "etcd", "-n2", "--json", "--scenario", under, "--strategy", FORMULA, *options])
+    digest = json.loads(capsys.readouterr().out)["digest"]
+    keys |= {"n": 2, "scenario": under, "strategy": FORMULA}
+    assert raftfast.run("etcd", **keys).digest == digest
+    assert raftfast.compare(["etcd", "nomad"], **keys).sides[0].digest == digest
+    for base in ("etcd", Scenario.preset("etcd")):
+        with raftfast.sweep(base, loss=[0], executor="threads", **keys) as points:
+            assert next(points.rows())["digest"] == digest
+
+
+def test_a_built_in_scenario_can_stand_alone(capsys):
+    assert main(["run", "rejoin", "-n3", "--json"]) == 0
+    digest = raftfast.run(Scenario.of(None).under("rejoin"), 3).digest
+    assert json.loads(capsys.readouterr().out)["digest"] == digest
+    assert raftfast.run("rejoin", 3).digest == digest
+
+
+def test_a_sweep_varies_each_list_that_is_not_one_value():
+    keys = {"nodes": range(5, 8, 2), "latency": np.array([1, 9]), "election": [400, 900]}
+    with raftfast.sweep(down=[0], vary={"loss": [0, "1%"]}, n=2, jobs=1, **keys) as points:
+        assert [*points.keys_swept] == ["network.loss", "cluster.nodes", "network.latency_ms"]
+        assert points.scenario(7).timeouts.election_ms == (400, 900)
+        assert points.top(by="mean", n=3) == points.top("mean", 3)
+    with pytest.raises(InputError, match="as vary="):
+        raftfast.sweep("etcd", {"nodes": [3, 5]})
+
+
+def test_trace_and_rank_apply_their_keys():
+    worst = raftfast.trace(raftfast.run(n=50), "worst", nodes=3)
+    assert worst.outcome["election_ms"] == raftfast.run(n=50, nodes=3)["max"]
+    board = raftfast.rank("paper", "uniform", nodes=3, n=100, fixed_parameters=True, verify=False)
+    assert board.scenario().cluster.nodes == 3
+
+
+def test_keys_are_not_ignored_beside_measured_times():
+    with pytest.raises(InputError, match="nodes: needs a scenario"):
+        raftfast.compare([1, 2], [3, 4], nodes=3)
+
+
+@pytest.mark.parametrize("name", [*filter(str.islower, raftfast.SUPPORTED)])
+@pytest.mark.parametrize("value", [4, {"a": 1}])
+def test_an_unknown_argument_is_an_input_error_and_still_a_type_error(name, value):
+    for positional in ([], ["etcd"]):
+        with pytest.raises(InputError, match=r"^xyz: unknown argument; the arguments") as caught:
+            getattr(raftfast, name)(*positional, xyz=value)
+        assert isinstance(caught.value, TypeError)
+
+
+def test_a_mistyped_argument_or_key_gets_a_suggestion():
+    for name, meant in {"job": "jobs", "latncy": "latency"}.items():
+        with pytest.raises(InputError, match=f"did you mean .*{meant}"):
+            raftfast.run("etcd", **{name: 3})
+
+
+def test_a_setting_is_written_with_underscores():
+    assert Scenario.of("etcd", election_timeout="2s").timeouts.election_ms == (2000, 4000)
+
+
+def test_metrics_are_attributes_of_a_result():
+    result = raftfast.run(n=200)
+    for same in (result, copy.copy(result), pickle.loads(pickle.dumps(result))):
+        assert (same.median, same.election_ms.size) == (result["election_ms.p50"], 200)
+    with pytest.raises(AttributeError, match="the array election_ms"):
+        _ = result.times
+
+
+def test_a_plot_can_be_saved(tmp_path):
+    result = raftfast.run(n=20)
+    result.plot(tmp_path / "run.svg")
+    assert "<svg" in (tmp_path / "run.svg").read_text("utf-8")
+    with pytest.raises(InputError, match=r"^path: .*must end in"):
+        result.plot(tmp_path / "run.txt")
+
+
+@pytest.mark.parametrize("key", [x for x in KEYS if KEYS[x].is_distribution or KEYS[x].is_range])
+def test_two_dots_are_a_range_or_a_uniform_distribution(key):
+    meant = {"uniform": [200, 300]} if KEYS[key].is_distribution else [200, 300]
+    for text in ("200..300", "0.2..0.3s", "200ms..0.3s"):
+        assert Scenario.of("paper", **{key: text}).value(key) == meant

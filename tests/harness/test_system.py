@@ -64,6 +64,15 @@ def test_wrong_options_are_refused(tmp_path, words, said):
     assert (done.returncode, said in done.stderr) == (2, True), done.stderr
 
 
+def test_one_message_names_every_wrong_key(tmp_path):
+    path = tmp_path / "guess.toml"
+    path.write_text('nodes = 3\ncommand = "raft {peers}"\nleader = "won"\nlimit_s = 0')
+    said = "follows: missing.* peer: missing.* --servers.* mean leads.* above 0.* init --measure"
+    with pytest.raises(raftfast.InputError, match=said) as caught:
+        System.load(path, {})
+    assert "leads: missing" not in str(caught.value)
+
+
 def test_a_value_stays_one_word_and_a_path_becomes_absolute(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     loaded = System.load(write_system(tmp_path), {"habit": "a; rm {id}", "delay_ms": "./x"})

@@ -41,6 +41,7 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "leadership is transferred": lambda scenario: _has_event(scenario, "transfer"),
     "servers have priorities": lambda scenario: scenario.protocol.priority != "none",
     "clients are left out": lambda scenario: scenario.clients.lease == "none",
+    "the leader crashes": lambda scenario: scenario.scenario.kind == "leader-crash",
     "nobody writes": lambda scenario: not scenario.scenario.writes_per_s,
     "the cluster keeps running": lambda scenario: scenario.stop.on == "duration",
     "servers restart without state": lambda scenario: (

@@ -29,6 +29,7 @@ def scenario(overrides):
             EVENT % "disk-stall,who=0,for_ms=1" + " scenario.writes_per_s=1",
             [STALL, "nobody writes"],
         ),
+        ("scenario.kind=leader-crash", [START, "the leader crashes"]),
         ("stop.on=duration stop.duration_ms=9", ["the cluster keeps running"]),
         (EVENT % "transfer", ["leadership is transferred"]),
         (EVENT % "crash,who=0", []),

@@ -123,7 +123,7 @@ def suggestions(word: str, known: Sequence[str]) -> list[str]:
 def mismatch(value: object, expected: str, choices: Sequence[str] = ()) -> str:
     """Return the error text for an invalid value, suggesting a similar choice if there is one."""
     got = kind_of(value)
-    article = "" if got in ("null", "true or false") else "a "
+    article = {"null": "", "true or false": "", "object": "an "}.get(got, "a ")
     understood = got in expected or (got == "string" and '"' in expected)
     wrong = "" if understood else f", not {article}{got}"
     near = suggestion(value, choices) if isinstance(value, str) else ""

@@ -41,6 +41,7 @@ from .scenario_options import (
     parse_axes,
     preset_option,
     strategy_option,
+    with_parameters,
 )
 
 if TYPE_CHECKING:
@@ -202,6 +203,10 @@ def command(
     options |= {"metrics": _names(metrics), "band": band / 100}
     from .variants import named, sides_of, variants, with_strategies
 
+    overrides, ranges, lists = (
+        tuple(with_parameters(x, strategy)) for x in (overrides, ranges, lists)
+    )
+    common = replace(common, overrides=overrides)
     axes = parse_axes(ranges, lists, preset or next(iter(words), None))
     common, axes = with_strategies(strategy, words, common, axes)
     if measured:

@@ -111,11 +111,11 @@ def parse_axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) 
         ]
 
 
-def with_parameters(texts: Sequence[str]) -> list[str]:
-    """Expand each KEY=VALUE whose key is a parameter of a formula that --strategy gives."""
+def with_parameters(texts: Sequence[str], strategies: tuple[str, ...] = ()) -> list[str]:
+    """Expand each KEY=VALUE whose key is a parameter of a formula, by default from --strategy."""
     from ..scenarios.settings import as_parameter
 
-    given = click.get_current_context().params.get("strategy")
+    given = strategies or click.get_current_context().params.get("strategy")
     formulas = given if isinstance(given, tuple) else [given]
     parts = (text.partition("=") for text in texts)
     return [as_parameter(key, formulas) + sign + value for key, sign, value in parts]

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from .._util import cores
 from .._util.aliases import FilePath, Progress
-from .._util.arguments import naming_arguments
+from .._util.arguments import is_command, naming_arguments
 from .._util.error_messages import hint, refuse_given
 from .._util.interrupts import interruptible
 from ..callbacks import Strategy
@@ -24,11 +24,10 @@ from ..scenarios import preset
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
 from ..statistics.metric import full_metric
-from ..sweeps.storage.database import is_database
 from . import metrics as known
 from .best_fit import Fitter
 from .failovers import Failovers
-from .files import compare_files
+from .files import compare_files, is_times_file
 from .inputs import ONE_SWEEP, Inputs, scenario_of
 from .metric_rows import BAND, Trials, find
 from .result import DECIDED, Compared, Side, Unjudged, check_options, check_stops, judged
@@ -115,7 +114,7 @@ def compare(
             (1, (200, 2000)) or (1, {"lognormal": [400, 0.8]}), or "own" to use each scenario's own
             stalls. If `stalls` is given, the result includes `prices`.
         progress: A function that is called periodically with the number of finished trials and the
-            total number of trials.
+            total number of trials. The search for the cause of a misfit then counts its steps.
         crashes_per_month: The number of leader crashes per month, for `prices`.
         strategies: More strategies, or "all". Several strategies are compared in one scenario. A
             single strategy is compared with a single scenario, or applied to each of several.
@@ -144,15 +143,15 @@ def compare(
         'lower'
     """
     check_options(band, correction, until)
-    if band >= 1:
+    if band >= 1 and not is_command():  # The option is in per cent.
         warnings.warn(f"a band of {band:g} is {100 * band:g} % of the reference", Notice, 3)
-    metrics = [metrics] if isinstance(metrics, str) else metrics
+    metrics = known.split(metrics) if isinstance(metrics, str) else metrics or ()
     if by is not None:
         refuse_given(
-            "cannot be combined with by", names=[*names], trials=trials, seed=seed, until=until,
-            max_trials=max_trials, stalls=stalls, strategies=strategies, scenario=scenario,
-            measured=measured, column=column, unit=unit, per=per, failed_if=failed_if,
-            delay_ms=delay_ms, **keys,
+            "cannot be combined with by", names=names or None, trials=trials, seed=seed,
+            until=until, max_trials=max_trials, stalls=stalls, strategies=strategies,
+            scenario=scenario, measured=measured, column=column, unit=unit, per=per,
+            failed_if=failed_if, delay_ms=delay_ms, **keys,
         )  # fmt: skip
         return _of_sweep(
             sides, by, reference=reference, band=band, correction=correction, metrics=metrics,
@@ -174,6 +173,7 @@ def compare(
         return fitter.compare(given.single_times(), band, metrics)
     refuse_given("needs a scenario and measured times", delay_ms=delay_ms)
     if given.has_times:
+        refuse_given("needs a preset beside the measured times", scenario=scenario)
         files = given.benchmarks()
         return compare_files(files, [*files][_reference_index([*files], reference)], band, metrics)
     if stalls is not None and stalls != "own":
@@ -204,10 +204,10 @@ def _of_sweep(sides: Sequence[object], by: str, **options: Any) -> Compared:
     match sides:
         case [SweepResult() as result]:
             return compare_points(result, by, **options)
-        case [str() | os.PathLike() as path] if is_database(path):
+        case [str() | os.PathLike() as path] if not is_times_file(path):
             with SweepResult.open(path) as result:
                 return compare_points(result, by, **options)
-    raise InputError(ONE_SWEEP, key="by")
+    raise InputError(f"{ONE_SWEEP}; to group measured times, use per", key="by")
 
 
 def with_prices(
@@ -335,7 +335,9 @@ def _reference_index(labels: Sequence[str], reference: str | None) -> int:
         raise InputError(f"needs at least two sides, not {len(labels)}", key="compare")
     if reference is None:
         return 0
-    reference = reference if reference in labels else preset.full_name(reference)
+    if reference not in labels:
+        groups = [label for label in labels if label.partition("=")[2] == str(reference)]
+        reference = groups[0] if len(groups) == 1 else preset.full_name(reference)
     if reference not in labels:
         problem = f"not among the sides; {hint(reference, labels)} they are {', '.join(labels)}"
         raise InputError(f"{reference}: {problem}", key="reference")

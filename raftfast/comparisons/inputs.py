@@ -14,7 +14,7 @@ from .._util.units import unit_length_ms
 from ..errors import InputError
 from ..readers.elections import POOLED, ElectionTimes
 from ..runs.result import Result
-from ..scenarios import preset
+from ..scenarios import named_strategies, preset
 from ..scenarios.scenario import Scenario
 from ..scenarios.settings import keyword_keys
 from ..sweeps.storage.database import is_database
@@ -69,12 +69,13 @@ class Inputs:
         self.paths = [side for side in self.sides.values() if isinstance(side, str)]
         self.has_times = not all(map(_is_simulated, self.sides.values()))
         self._files: dict[str, dict[str, ElectionTimes]] = {}
-        self._is_grouped = False
+        self._is_grouped = self._is_one_group = False
 
     def read(self, column: str | None, unit: str | None, per: str | None, failed_if: Any) -> None:
         key = "--measured" if any(map(_is_simulated, self.sides.values())) else "compare"
         self._files = read_files(self.paths, key, column, unit_length_ms(unit), per, failed_if)
         self._is_grouped = per not in (None, POOLED)
+        self._is_one_group = self._is_grouped and any(column in x for x in self._files.values())
 
     def scenarios(self, trials: int | None, seed: int | None) -> dict[str, Scenario]:
         keys = {key: x for key, x in {"trials": trials, "seed": seed}.items() if x is not None}
@@ -85,7 +86,8 @@ class Inputs:
         """Return the elections of each side by benchmark. A single file has its groups as sides."""
         if len(self.sides) == len(self.paths) == 1:
             if not self._has_groups(path := self.paths[0]):
-                problem = f"{path}: add another file of measured times, or a scenario"
+                lack = "has only one group; " if self._is_grouped else ""
+                problem = f"{path}: {lack}add another file of measured times, or a scenario"
                 raise InputError(problem, key="compare")
             return {name: {"": x} for name, x in joined_elections([self._files[path]]).items()}
         return {
@@ -99,7 +101,7 @@ class Inputs:
         """Return each set of times with which a scenario can be compared."""
         times = {}
         for name, side in self.sides.items():
-            if isinstance(side, str) and (self._is_grouped or self._has_groups(side)):
+            if isinstance(side, str) and (self._is_one_group or self._has_groups(side)):
                 for group, part in self._files[side].items():
                     times[f"{name} ({group})"] = with_time(f"{name} ({group})", {group: part})
             elif isinstance(side, str):
@@ -123,13 +125,18 @@ def _is_simulated(side: object) -> bool:
 
 
 def _as_list(items: Any) -> list[Any]:
-    return [items] if isinstance(items, str | os.PathLike) or is_strategy(items) else [*items]
+    return (
+        [items] if isinstance(items, str | os.PathLike) or is_strategy(items) else [*(items or ())]
+    )
 
 
 def _is_side(item: object) -> bool:
     if isinstance(item, str):
-        return preset.full_name(item) in preset.names() or os.path.isfile(item)
-    return isinstance(item, Failovers | Result | Scenario)
+        return preset.full_name(item) in (
+            *preset.names(),
+            *named_strategies.named(),
+        ) or os.path.isfile(item)
+    return isinstance(item, Failovers | Result | Scenario | os.PathLike)
 
 
 def _unpacked(side: Any) -> list[Any]:

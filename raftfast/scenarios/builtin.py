@@ -11,6 +11,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from .._util.arguments import is_command
 from .._util.error_messages import Origin, suggestions
 from .._util.units import DAY_MS, MS_MAX
 from .._util.wording import joined
@@ -50,7 +51,8 @@ def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
     """
     at = Origin("scenario")
     if name in ("cold-start", "steady"):
-        raise at.wrong(name, f"is a kind of start; use -p scenario.kind={name}")
+        remedy = f"-p scenario.kind={name}" if is_command() else f"kind={name!r}"
+        raise at.wrong(name, f"is a kind of start; use {remedy}")
     if name not in _BUILTIN:
         near = suggestions(str(name), names())
         meant = f"did you mean {joined(near, 'or')}? " if near else ""

@@ -37,6 +37,7 @@ def files(tmp_path, monkeypatch):
         ("a.csv b.csv", {"column": "took", "per": "none", "unit": "s", "failed_if": "mark=y"}),
         ("a.csv b.csv", {"column": "took", "per": "nodes", "reference": "b.csv"}),
         ("a.csv", {"column": "took", "per": "nodes", "reference": "nodes=5"}),
+        ("a.csv", {"column": "took", "per": "nodes", "reference": 5, "metrics": "p50,mean"}),
         ("paper a.csv", {"column": "took", "per": "nodes", "trials": 50}),
         ("m.csv etcd paper", {"trials": 50, "seed": 3, "scenario": "slow-disk"}),
         ("m.csv paper uniform slots", {"trials": 50}),
@@ -131,3 +132,19 @@ def test_times_from_git_are_named_by_their_revision(capsys):
     out, err = capsys.readouterr()
     assert "HEAD:t.csv: read 4" in err and "warning: HEAD:t.csv" in err
     assert "from-git" not in out + err
+
+
+def test_a_formula_among_the_arguments_has_short_parameters():
+    assert main(["compare", "uniform", "low_ms+k*server+j*u", "-Lk=5,9", "-pj=3", "-n20"]) == 0
+
+
+def test_the_sides_may_be_in_one_list():
+    assert compare(["uniform", "slots"], trials=20).reference == "uniform"
+    assert compare([Path("a.csv"), Path("b.csv")], column="took", per="none").reference == "a.csv"
+
+
+def test_the_only_group_of_a_file_keeps_the_name_of_the_file():
+    Path("one.csv").write_text("host,ms\nx,200\nx,230\nx,190")
+    assert compare("one.csv", "paper", per="host", trials=20).fits[0].path == "one.csv"
+    with pytest.raises(InputError, match="has only one group"):
+        compare("one.csv", per="host")

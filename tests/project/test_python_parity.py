@@ -91,7 +91,8 @@ WRONG = [
     ("sweep", [SWEEP], {}, {"shard": "1/2", "executor": "x", "scheduler": "::", "trials": 0}),
     ("merge", ["out.db"], {}, {"parts": "a.db"}),
     ("compare", ["paper", "etcd"], {}, {"band": "1%", "where": "x", "per": "x", "delay_ms": 5}),
-    ("compare", FILES, {}, {"unit": "x", "failed_if": "x", "column": 2}),
+    ("compare", FILES, {}, {"by": "second", "unit": "x", "failed_if": "x", "column": 2}),
+    ("compare", FILES, {"column": "first"}, {"scenario": "deaf"}),
     ("check", [], {"measured": "a.csv", "save": "x"}, {"unit": "x", "failed_if": "x", "column": 2}),
     ("history", FILES, {}, {"metrics": ["x"], "unit": "x", "failed_if": "x"}),
     ("rank", ["paper"], {}, {"by": "x", "needless_per_month": 0, "band": -1}),
@@ -141,7 +142,8 @@ def test_a_sweep_answers_the_questions_of_top(capsys):
     for where, differs in (("trials>0", True), ("nodes=3", False)):
         assert main(["top", "r.db", "--per=latency", "-n2", "--where", where]) == 0
         assert ("rows also differ in cluster.nodes" in capsys.readouterr().out) == differs
-    assert len(raftfast.compare("r.db", by="nodes", where="latency=1", metrics="mean").pairs) == 1
+    compared = raftfast.compare("r.db", by="nodes", where="latency=1", metrics="mean", names=None)
+    assert len(compared.pairs) == 1
 
 
 def late(draw, extra=50):

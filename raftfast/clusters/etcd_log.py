@@ -49,11 +49,14 @@ _MARKS = (
     b"since quorum is not active",
     b"because lease has expired",
     _LOST_LEASE,
+    b" shutting down",
     # The journal stores a message with control characters as a list of byte values.
     b'"MESSAGE":[',
     b'"MESSAGE": [',
     b'"MESSAGE" : [',
 )
+_PROBE_MARKS = (b"prober detected unhealthy", b"health check for peer")
+"""These frequent warnings are read only from logs without info lines, which hide campaigns."""
 _LINE_MAX = 8192
 """The number of bytes that are read from each line. The longest line that etcd logs is its startup
 message, at about 3 kB."""
@@ -115,6 +118,11 @@ _TIMEOUT = re.compile(rb"election[-_]timeout" + _VALUE + rb"|election = (\w+)")
 _SLOW_SYNC = re.compile(rb"slow fdatasync|sync duration of ")
 _SYNC = re.compile(rb"\btook" + _VALUE + rb"|sync duration of ([^,]+),")
 _LOST_PEER = re.compile(rb"remote-peer-id\W{1,8}" + _HEX + rb"\b|connection with peer " + _HEX)
+_FAILED_PROBE = re.compile(
+    rb"unhealthy status.*remote-peer-id\W{1,8}%(id)s\b|for peer %(id)s could not connect"
+    % {b"id": _HEX}
+)
+_STOP = re.compile(rb"received (?:\w+ )?signal[;,] shutting down")
 _VERSION = re.compile(
     rb"(?:(?:etcd|local-server)-version\W{1,8}|etcd Version: |\[version: )"
     rb"(\d{1,3}\.\d{1,3}\.\d+[\w.+-]*)"
@@ -206,6 +214,9 @@ class EtcdLog:
     pauses: list[Pause] = field(default_factory=list)
     lost_peers: list[tuple[float, str]] = field(default_factory=list)
     """The Unix time and the peer's id for each broken connection to another member."""
+    failed_probes: list[tuple[float, str]] = field(default_factory=list)
+    """The Unix time and the peer's id for each report that a peer is unreachable."""
+    stops_s: list[float] = field(default_factory=list)
     voters: tuple[float, frozenset[str]] | None = None
     """The Unix time of the latest membership configuration, and the ids of its voting members."""
     all_voters: set[str] = field(default_factory=set)
@@ -241,6 +252,10 @@ class EtcdLog:
         """Whether the log reports late heartbeats, which proves that its member was once leader."""
         return any(pause.known_from == "heartbeats" for pause in self.pauses)
 
+    @property
+    def unreachable(self) -> set[str]:
+        return {peer for _, peer in self.failed_probes}
+
     def add(self, block: bytes) -> None:
         self._clock.look_at(block)
         self._recognise(block[:_SAMPLE])
@@ -256,7 +271,7 @@ class EtcdLog:
                 if own := _OWN_ID.search(entry.text):
                     self._writers.setdefault(entry.writer, own[1].decode())
                     self.own_ids.add(own[1].decode())
-        for line in _marked_lines(block):
+        for line in _marked_lines(block, _MARKS if self.has_info else _MARKS + _PROBE_MARKS):
             for entry in entries(line, self._clock):
                 self._add_entry(entry)
         if b">\n" in block:
@@ -276,6 +291,8 @@ class EtcdLog:
         self.raft = [replace(event, at_s=settled(event.at_s)) for event in self.raft]
         self.pauses = [replace(pause, end_s=settled(pause.end_s)) for pause in self.pauses]
         self.lost_peers = [(settled(at_s), peer) for at_s, peer in self.lost_peers]
+        self.failed_probes = [(settled(at_s), peer) for at_s, peer in self.failed_probes]
+        self.stops_s = [*map(settled, self.stops_s)]
         self.step_downs = [(settled(at_s), member) for at_s, member in self.step_downs]
         self.campaigns_s = [(settled(at_s), member) for at_s, member in self.campaigns_s]
         self.lost_leases_s = [*map(settled, self.lost_leases_s)]
@@ -362,6 +379,7 @@ class EtcdLog:
             self.all_voters |= voters
         else:
             self._add_campaign(line, at_s)
+            self._add_absence(line, at_s)
             self._add_settings(entry, line, at_s)
             return False
         return True
@@ -403,6 +421,12 @@ class EtcdLog:
             self.own_ids.add(match[1].decode())
         else:
             self.campaigns.add(LoggedCampaign("response", match[4].decode(), int(match[5])))
+
+    def _add_absence(self, line: bytes, at_s: float) -> None:
+        if peer := _FAILED_PROBE.search(line):
+            self.failed_probes.append((at_s, _id(peer)))
+        elif _STOP.search(line):
+            self.stops_s.append(at_s)
 
     def _add_settings(self, entry: LogEntry, line: bytes, at_s: float) -> None:
         if match := _VERSION.search(line):
@@ -463,10 +487,10 @@ def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
     return duration_ms if duration_ms < DAY_MS else 0.0
 
 
-def _marked_lines(block: bytes) -> Iterator[bytes]:
-    """Yield the lines that contain any of the strings in `_MARKS`, in their original order."""
+def _marked_lines(block: bytes, marks: tuple[bytes, ...]) -> Iterator[bytes]:
+    """Yield the lines that contain any of the marks, in their original order."""
     starts = set()
-    for mark in _MARKS:
+    for mark in marks:
         at = block.find(mark)
         while at >= 0:
             starts.add(block.rfind(b"\n", 0, at) + 1)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import os
 import re
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -18,11 +19,21 @@ from ..scenarios import preset
 from ..scenarios.scenario import Scenario
 from .cluster_data import ClusterData, Election, Histogram, Member, Outage, Stall, needless
 from .etcd_log import EtcdLog, Pause
-from .etcd_metrics import LATE, LEADERS, MEMBER, STARTED, Page
+from .etcd_metrics import HAS_LEADER, LATE, LEADERS, MEMBER, STARTED, Page
 from .member_facts import described, with_logs, with_metrics
 from .member_series import Spans, by_member, removed_members
 from .metric_history import LONGER, MetricHistory, history_of
-from .outages import COLLECTED_S, Sign, in_history, in_last_pages, outages
+from .outages import (
+    COLLECTED_S,
+    Sign,
+    cold_starts_s,
+    distinct,
+    in_history,
+    in_last_pages,
+    of_probes,
+    outages,
+    while_down,
+)
 from .term_history import TermHistory
 
 _ETCD = "etcd-3.5"
@@ -41,6 +52,7 @@ _EXIT_S = 10
 _SIGNS: Mapping[str, Literal["lacks", "found", "start"]] = {
     "lost": "lacks", "elected": "found", "led": "found", "started": "start",
 }  # fmt: skip
+_MEMBERS_MIN = 3
 _UNNAMED = "leader"
 """The placeholder id for a leader whose real id is unknown."""
 
@@ -85,16 +97,19 @@ class EtcdSummary:
             any(log.is_alone for log in self.logs)
             or any(x.leads and x.has_id and x.taken_s and x.version for x in self.pages)
         )
+        known = self.ids.union(*(log.unreachable for log in self.logs)) - self.removed
         for log in self.logs:
             # A leader logs late heartbeats to every member but itself, so if a log mentions all
             # members but one, the remaining member wrote it.
-            if not log.own_ids and len(rest := self.ids - log.other_ids) == 1:
+            rest = known - log.other_ids - log.unreachable
+            if not log.own_ids and len(rest) == 1 and rest <= self.ids:
                 log.own_ids |= rest
             elif log.of_leader and not log.own_ids and self.ids == log.other_ids:
                 # The log contains only late heartbeats, and no other log names its writer.
                 log.own_ids.add(_UNNAMED)
                 self.ids |= log.own_ids
         self._name_writers()
+        self._size = max(len(known), len(self.ids))
         self.covered = self._covered()
 
     def _name_writers(self) -> None:
@@ -217,22 +232,50 @@ class EtcdSummary:
 
     def _outages(self, elections: Sequence[Election], timeout_ms: float) -> tuple[Outage, ...]:
         """Return the outages in the logs, and the further outages that only metrics show."""
-        signs: list[Sign] = []
-        for log in self.logs:
-            signs += (Sign(at_s, member, "lacks") for at_s, member in log.campaigns_s)
-            signs += (Sign(x.at_s, x.member, _SIGNS[x.kind]) for x in log.raft if x.kind in _SIGNS)
+        signs, downs, size = [*self._signs()], [*self._downs()], self._size
         covered = {x: Spans(spans) for x, spans in self.covered.items() if x not in self.removed}
-        pages, size = [x for x in self.all_pages if x.member not in self.removed], len(self.ids)
-        found = [*outages(signs, covered, size, timeout_ms)]
-        logged = Spans((x.start_s, x.end_s) for x in found)
-        measured = in_history(pages, size, timeout_ms)
-        found += (x for x in measured if not logged.between(x.start_s, x.end_s).spans)
+        pages = [x for x in self.all_pages if x.member not in self.removed]
+        logged = [*outages(signs, covered, size, timeout_ms), *while_down(downs, size, timeout_ms)]
+        found = distinct(logged, in_history(pages, size, timeout_ms))
         # Leave out the time for which the first member of a new cluster waited for the others.
         first_s = min((x.at_s for x in elections if x.cause == "first"), default=-math.inf)
         found = [outage for outage in found if outage.start_s > first_s]
+        began_s = min((log.span[0] for log in self.logs if log.span), default=0.0)
+        known = [(0.0, max(first_s, began_s)), *downs, *((x.start_s, x.end_s) for x in found)]
+        if unexplained_s := [*cold_starts_s(signs, size, known)]:
+            day = datetime.fromtimestamp(unexplained_s[-1], UTC).date()
+            self.notes.append(
+                f"A majority of the members started again on {day}. No shutdown was logged, so the "
+                "time without a leader before that is unknown."
+            )
         if not any(outage.is_ongoing for outage in found):
             found += in_last_pages(pages, size, max((x.at_s for x in elections), default=0.0))
         return tuple(found)
+
+    def _signs(self) -> Iterator[Sign]:
+        for log in self.logs:
+            yield from (Sign(at_s, member, "lacks") for at_s, member in log.campaigns_s)
+            yield from (
+                Sign(x.at_s, x.member, _SIGNS[x.kind]) for x in log.raft if x.kind in _SIGNS
+            )
+            if len(log.own_ids) == 1 and log.span and not log.has_info:
+                failed = [x for x in log.failed_probes if x[1] not in self.removed]
+                yield from of_probes(min(log.own_ids), failed, self._size, log.span[1])
+
+    def _downs(self) -> Iterator[tuple[float, float]]:
+        """Yield the Unix times of each logged shutdown and of the member's next start."""
+        for member in self.ids:
+            own = [log for log in self.logs if log.own_ids == {member}]
+            stops_s = sorted(at_s for log in own for at_s in log.stops_s)
+            since_s, term = -math.inf, math.inf
+            for event in sorted((x for log in own for x in log.raft), key=lambda x: x.at_s):
+                if event.kind == "started":
+                    last = bisect_left(stops_s, event.at_s) - 1
+                    # A higher term shows that the member ran in between, but that log is missing.
+                    if last >= 0 and stops_s[last] > since_s and event.term <= term + 1:
+                        yield stops_s[last], event.at_s
+                    since_s = event.at_s
+                term = event.term
 
     def _assumed_ms(self, heartbeat_ms: float) -> float:
         is_default = heartbeat_ms == self.default_heartbeat_ms
@@ -334,8 +377,11 @@ class EtcdSummary:
                 seen = counted(round(max(counts)), "new leader")
                 yield f"Since they started, members have seen up to {seen}."
         elif missing and data.stalls_from == "logs":
-            logs = f"Logs of {len(missing)} of {len(self.ids)} members"
+            unseen = 0 if self.is_size_known else max(0, _MEMBERS_MIN - len(self.ids))
+            logs = f"Logs of {len(missing) + unseen} of {len(self.ids) + unseen} members"
             yield f"{logs} are missing or do not name their member."
+        if data.stalls_from == "metrics" and not any(HAS_LEADER in x.kept for x in self.all_pages):
+            yield f"The metrics lack {HAS_LEADER}, so they can hide time without a leader."
         assumed = ["fast disks"] if data.fsyncs is None else []
         if any(None in row for row in data.rtt_ms):
             assumed.append("short round trips")

@@ -2,20 +2,22 @@
 
 A member without a leader keeps saying so, because it campaigns again after each election timeout.
 A single such member may merely be cut off. The whole cluster had no leader if a majority of its
-members were campaigning or down.
+members were campaigning or down. Members that are all down report nothing, so such an outage is
+found from the times at which they stopped and started.
 """
 
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import Literal, NamedTuple
 
 from .cluster_data import Outage
-from .etcd_metrics import HAS_LEADER, Page
-from .member_series import Spans, by_member
+from .etcd_metrics import HAS_LEADER, IS_LEADER, Page
+from .member_series import MemberSeries, Spans, by_member
 
 GAP_S = 120.0
 """A member that has not campaigned for this many seconds has found a leader, or has stopped."""
@@ -23,6 +25,10 @@ COLLECTED_S = 3600.0
 """Logs that end within this many seconds were collected together."""
 _SHORTEST_S, _SHORTEST_TIMEOUTS = 10.0, 6
 """An outage exceeds both of these lengths, which ordinary elections with split votes do not."""
+_PROBED_S = 7.5
+"""A peer counts as unreachable for this long after a report, which etcd repeats every 5 s."""
+_MISSED_STEPS = 3
+"""A member was down if it started at the end of a gap of more than this many samples."""
 
 
 class Sign(NamedTuple):
@@ -69,6 +75,14 @@ def _searches(signs: Iterable[Sign], gap_s: float) -> Iterator[_LeaderSearch]:
         yield search
 
 
+def _majority(size: int) -> int:
+    return max(size, 3) // 2 + 1  # The files may show too few members.
+
+
+def _shortest_s(timeout_ms: float) -> float:
+    return max(_SHORTEST_S, _SHORTEST_TIMEOUTS * timeout_ms / 1000)
+
+
 def outages(
     signs: Iterable[Sign],
     covered: Mapping[str, Spans],
@@ -77,8 +91,7 @@ def outages(
     gap_s: float = GAP_S,
 ) -> Iterator[Outage]:
     """Yield the outages of a cluster of `size` members, whose data cover the given periods."""
-    shortest_s = max(_SHORTEST_S, _SHORTEST_TIMEOUTS * timeout_ms / 1000)
-    majority = max(size, 3) // 2 + 1  # The files may show too few members.
+    shortest_s, majority = _shortest_s(timeout_ms), _majority(size)
     for search in _searches((x for x in signs if x.member in covered), gap_s):
         end_s = search.end_s
         since_s = {x: at_s for x, at_s in search.since_s.items() if x not in search.restarted}
@@ -101,18 +114,97 @@ def outages(
             yield Outage(min(since_s.values()), end_s, (*members,), is_ongoing)
 
 
+def while_down(
+    downs: Iterable[tuple[float, float]], size: int, timeout_ms: float
+) -> Iterator[Outage]:
+    """Yield the outages in which a majority was down, given when each member was down."""
+    majority, shared = _majority(size), []
+    ends_s: list[float] = []
+    for start_s, end_s in sorted(downs):
+        ends_s = sorted(x for x in (*ends_s, end_s) if x > start_s)
+        if len(ends_s) >= majority:
+            shared.append((start_s, ends_s[-majority]))
+    for start_s, end_s in Spans(shared).spans:
+        if end_s - start_s >= _shortest_s(timeout_ms):
+            yield Outage(start_s, end_s, (), is_ongoing=False)
+
+
+def cold_starts_s(
+    signs: Iterable[Sign], size: int, known: Iterable[tuple[float, float]]
+) -> Iterator[float]:
+    """Yield each time by which a majority had started anew, unless a `known` period explains it."""
+    explained = Spans((start_s, end_s + GAP_S) for start_s, end_s in known)
+    started: set[str] = set()
+    for at_s, member, kind in sorted(signs):
+        if kind == "found":
+            started.clear()
+        elif kind == "start":
+            started.add(member)
+            if len(started) == _majority(size) and not explained.has(at_s):
+                yield at_s
+
+
+def distinct(*sources: Iterable[Outage]) -> list[Outage]:
+    """Keep one of each set of overlapping outages: the gravest one of the first source."""
+    kept: list[Outage] = []
+    for source in sources:
+        for new in sorted(source, key=lambda x: (not x.is_ongoing, x.members, x.start_s - x.end_s)):
+            at = bisect_left(kept, new.end_s, key=lambda x: x.start_s)
+            if not at or kept[at - 1].end_s <= new.start_s:
+                kept.insert(at, new)
+    return kept
+
+
+def of_probes(
+    member: str, failed: Iterable[tuple[float, str]], size: int, end_s: float
+) -> Iterator[Sign]:
+    """Yield signs for the times at which a member reported a majority as unreachable."""
+    latest_s: dict[str, float] = {}
+    times_s = []
+    for at_s, peer in sorted(failed):
+        latest_s[peer] = at_s
+        if sum(at_s - x < _PROBED_S for x in latest_s.values()) >= _majority(size):
+            times_s.append(at_s)
+    for at_s, next_s in pairwise([*times_s, end_s]):
+        yield Sign(at_s, member, "lacks")
+        if next_s - at_s > _PROBED_S:
+            yield Sign(at_s, member, "found")
+
+
 def in_history(pages: Sequence[Page], size: int, timeout_ms: float) -> Iterator[Outage]:
     """Yield the outages in a history of metrics, each from its first to its last sample."""
     signs: list[Sign] = []
     covered, gap_s = {}, GAP_S
-    pages = [page for page in pages if page.has_history and HAS_LEADER in page.kept]
-    for member, series in by_member(pages).items():
-        points = sorted(x for page in pages if page.member == member for x in page.kept[HAS_LEADER])
+    pages = [page for page in pages if page.has_history]
+    members = by_member(pages)
+    yield from while_down(chain(*map(_downs, members.values())), size, timeout_ms)
+    for member, series in members.items():
+        own = (page for page in pages if page.member == member)
+        points = sorted(x for page in own for x in page.kept.get(HAS_LEADER, ()))
+        points = points or _might_have_leader(series, [*members.values()], size)
         signs += (Sign(at_s, member, "lacks") for at_s, has_leader in points if not has_leader)
         signs += (Sign(a[0], member, "found") for a, b in pairwise(points) if a[1] < b[1])
         covered[member] = Spans((at_s, at_s + series.step_s) for at_s, _ in points)
         gap_s = max(gap_s, 2 * series.step_s)
-    return outages(signs, covered, size, timeout_ms, gap_s)
+    yield from outages(signs, covered, size, timeout_ms, gap_s)
+
+
+def _downs(series: MemberSeries) -> Iterator[tuple[float, float]]:
+    """Yield each gap that ends with the member's start. Other gaps may be those of Prometheus."""
+    times_s = sorted({at_s for step in series.late for at_s in (step.start_s, step.end_s)})
+    for last_s, next_s in pairwise(times_s):
+        if next_s - last_s > _MISSED_STEPS * series.step_s:
+            starts_s = [x for x in series.starts if 0 <= next_s - x <= 2 * series.step_s]
+            yield from ((last_s + series.step_s, start_s) for start_s in starts_s[:1])
+
+
+def _might_have_leader(
+    own: MemberSeries, members: Sequence[MemberSeries], size: int
+) -> list[tuple[float, float]]:
+    """Replace etcd_server_has_leader by a series that is 0 while all members deny leading."""
+    following = [Spans(x for x in one.is_leader if not (x.before or x.after)) for one in members]
+    times_s = (step.end_s for step in own.is_leader)
+    return [(at_s, sum(x.has(at_s) for x in following) < max(size, 3)) for at_s in times_s]
 
 
 def in_last_pages(pages: Sequence[Page], size: int, last_s: float) -> Iterator[Outage]:
@@ -126,8 +218,17 @@ def in_last_pages(pages: Sequence[Page], size: int, last_s: float) -> Iterator[O
         if HAS_LEADER in page.kept and not page.kept[HAS_LEADER][-1][1]
         if _taken_s(page) + GAP_S > last_s
     )
+    newest_s = max((last_s, *map(_taken_s, latest.values())))
+    followers = [
+        member
+        for member, page in latest.items()
+        if HAS_LEADER not in page.kept and IS_LEADER in page.kept and not page.leads
+        if _taken_s(page) + GAP_S >= newest_s
+    ]
+    if len(followers) >= max(size, 3):
+        members = followers
     if members:
-        is_majority = 2 * len(members) > max(size, 3)
+        is_majority = len(members) >= _majority(size)
         yield Outage(last_s, last_s, () if is_majority else (*members,), is_ongoing=True)
 
 

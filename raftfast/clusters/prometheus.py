@@ -12,6 +12,7 @@ import time
 from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
 from .._util.printable import without_login
+from .._util.wording import duration
 from ..errors import InputError
 from .etcd_metrics import (
     HAS_LEADER,
@@ -94,6 +95,8 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
     # A cluster that is down has no current values. Query the time of its last scrape instead, to
     # get its round trips and disk latencies.
     if not series and (times_s := _scraped_s(server, end_s, since_s)):
+        ago = duration(end_s - max(times_s))
+        notes.append(f"The metrics of all members ended {ago} ago; check that the cluster runs.")
         since_s, end_s = since_s - (end_s - max(times_s)), max(times_s)
         series = server.ask("query", _NOW, time=end_s)
     if series:

@@ -2,6 +2,7 @@
 
 import json
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import get_args
 
 import pytest
@@ -75,6 +76,76 @@ def test_metrics_show_outages(tmp_path):
     files = history.write_prometheus(tmp_path, 3)
     assert outages(files) == [(7200, (), False)]
     assert outages(files + history.write_logs(tmp_path, 3)) == [(7202, (), False)]
+
+
+@pytest.mark.parametrize("form", get_args(Form))
+def test_logs_show_for_how_long_a_majority_was_shut_down(tmp_path, form):
+    def read(*stops_s, missed_terms=0):
+        history = running()
+        for member, at_s in enumerate(stops_s):
+            history._log(member, DAY_S + at_s, "received signal; shutting down")
+        history.term += missed_terms
+        history.start(DAY_S + 900)
+        files = history.write_logs(tmp_path, 9, form)
+        return outages(files), "No shutdown was logged" in str(read_cluster(files).notes)
+
+    assert read(0, 100, 200) == ([(800, (), False)], False)
+    assert read(0, 895, 895) == ([], False)
+    assert read() == read(0, 100, 200, missed_terms=2) == ([], True)
+
+
+@pytest.mark.parametrize(
+    "warning",
+    [
+        'prober detected unhealthy status","remote-peer-id":"{}',
+        "health check for peer {} could not connect",
+    ],
+)
+def test_warnings_show_a_member_that_reaches_no_majority(tmp_path, warning):
+    def found(times_s, peers):
+        line = '{{"level":"warn","ts":"{}","caller":"rafthttp/a.go:1","msg":"{}"}}\n'.format
+        times = (datetime.fromtimestamp(START_S + s, UTC).isoformat() for s in times_s)
+        lines = (line(at, warning.format(peer)) for at in times for peer in peers)
+        (tmp_path / "a.log").write_text("".join(lines))
+        return outages([tmp_path / "a.log"])
+
+    assert found(range(0, 301, 5), IDS[1:]) == [(300, ("a.log",), True)]
+    assert found(range(0, 301, 5), IDS[2:]) == found(range(0, 301, 60), IDS[1:]) == []
+
+
+def edited(history, folder, edit):
+    """Write a history of metrics without has_leader, with each value edited or, if None, lost."""
+    path = Path(*history.write_prometheus(folder, 3))
+    answer = json.loads(path.read_text())
+    for series in answer["data"]["result"]:
+        name, member = series["metric"]["__name__"], series["metric"]["instance"]
+        values = (
+            (s, edit(name, member, x) if DAY_S <= s - START_S <= 1.5 * DAY_S else x)
+            for s, x in series["values"]
+        )
+        series["values"] = [(s, x) for s, x in values if x is not None]
+        series["metric"]["__name__"] = name.replace("has_leader", "other")
+    path.write_text(json.dumps(answer))
+    return [path]
+
+
+def test_a_gap_in_the_metrics_is_an_outage_if_a_majority_starts_at_its_end(tmp_path):
+    history = running()
+    assert outages(edited(history, tmp_path, lambda *_: None)) == []
+    history.start(1.5 * DAY_S + 60)
+    assert outages(edited(history, tmp_path, lambda *_: None)) == [(43_260, (), False)]
+    assert outages(edited(history, tmp_path, lambda _, m, x: None if m == "m1" else x)) == []
+
+
+def test_there_is_no_leader_if_all_members_deny_leading(tmp_path):
+    files = edited(running(), tmp_path, lambda name, _, x: "0" if "is_leader" in name else x)
+    assert outages(files) == [(43_200, (), False)]
+    files = edited(running(), tmp_path, lambda _, member, x: None if member == "m0" else x)
+    assert outages(files) == [] and "can hide time without" in str(read_cluster(files).notes)
+    pages = [*map(Path, running().write_pages(tmp_path, 1))]
+    for page in pages:
+        page.write_text(page.read_text().replace("has_l", "x").replace("leader 1", "leader 0"))
+    assert (outages(pages), outages(pages[1:])) == ([(0, (), True)], [])
 
 
 LINES = {

@@ -27,6 +27,7 @@ _UNKNOWN_RATE = (
     "members, or give an estimate with --stalls and --stall-ms."
 )
 _MINUTE_S = 60
+_NEARLY_ALL = 0.98
 _FAR = 2.0
 """The headline states the upper end of a rate's interval if it is this many times the lower end."""
 
@@ -64,7 +65,7 @@ def days(advice: Recommendation) -> str:
 def recorded(advice: Recommendation) -> str:
     """Return how much data there is about stalls, such as "14 days of logs"."""
     data = advice.data
-    is_part = data is not None and 2 * (data.leader_days or 0.0) < (data.days or 0.0)
+    is_part = data is not None and (data.leader_days or 0.0) < _NEARLY_ALL * (data.days or 0.0)
     return f"{days(advice)} of {_source(advice)}{' from a leader' if is_part else ''}"
 
 

@@ -123,12 +123,13 @@ def check(
     column: str | None = None,
     unit: str | None = None,
     per: str | None = None,
+    overrides: Sequence[str] = (),
     progress: Progress | None = None,
 ) -> Verdict:
     """Check scenarios, measured elections or both against thresholds, as `raftfast check` does.
 
     Args:
-        checks: The path of a TOML file with scenarios and their thresholds.
+        checks: The path of a TOML file with scenarios and their thresholds, or a preset.
         against: The path of a baseline, or "REVISION:PATH" for a baseline in git. A result of
             `measure`, or any file of measured elections, can serve as the baseline, too.
         measured: The path of a file of measured elections, a result of `measure`, a list of
@@ -136,7 +137,7 @@ def check(
             election that produced no leader. Each of several results of `measure` is compared with
             the result in `against`. Several files are pooled.
         thresholds: The thresholds for the measured elections, in the same form as the
-            [measured.thresholds] table.
+            [measured.thresholds] table. Without `measured`, they apply to every scenario.
         save: The path to which the results are written as a new baseline. A failed check does not
             replace the baseline that it was compared with.
         allow_changed: Whether to compare a scenario even if it has changed since the baseline was
@@ -154,6 +155,7 @@ def check(
         column: The column, sheet or benchmark that holds the times in measured files.
         unit: The unit of measured times if their files state none, such as "us".
         per: The columns by which to group the rows of measured files, or "none" to pool them.
+        overrides: "KEY=VALUE" strings for every scenario, as accepted by the -p option.
         progress: A function that is called periodically, as for `run`.
 
     Returns:
@@ -177,13 +179,18 @@ def check(
     with declared_output("--save", save):
         if not isinstance(checks, Checklist | None):
             checklist = Checklist.load(
-                checks, trials=trials, seed=seed, is_measured=measured is not None
+                checks,
+                trials=trials,
+                seed=seed,
+                is_measured=measured is not None,
+                limits=thresholds,
+                overrides=overrides,
             )
+        elif overrides or (thresholds and measured is None):
+            raise InputError("must be a file of scenarios or a preset", key="checks")
         if strategy is not None:
             checklist = checklist.with_strategy(strategy)
-    if thresholds is not None:
-        if measured is None:
-            raise InputError("apply only to measured times; pass `measured`, too", key="thresholds")
+    if thresholds is not None and measured is not None:
         checklist = Checklist(checklist.source, checklist.entries, read_measured(thresholds, None))
     if against is save is None and checklist.needs_baseline(is_measured=measured is not None):
         problem = "all thresholds are relative to a baseline; pass `against`, or `save` a baseline"

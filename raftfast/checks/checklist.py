@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import resources
 from pathlib import Path
@@ -14,6 +14,7 @@ from typing import Any
 from .._util.error_messages import Origin, unknown_key
 from ..comparisons.elections import CHANGES, OF_INCIDENTS
 from ..errors import InputError
+from ..scenarios import preset
 from ..scenarios.given import Layer
 from ..scenarios.layers import from_keys, read_toml
 from ..scenarios.scenario import Scenario
@@ -63,19 +64,31 @@ class Checklist:
         trials: int | None = None,
         seed: int | None = None,
         is_measured: bool = False,
+        limits: Mapping[str, Any] | None = None,
+        overrides: Sequence[str] = (),
     ) -> Checklist:
-        """Read a TOML file, whose paths are relative to its folder.
+        """Read a TOML file, whose paths are relative to its folder, or check a preset of that name.
 
         The number of trials and the seed come from the arguments, the [[scenario]] table, the top
         level or the scenario itself, in this order. With `is_measured`, the file needs no scenario.
+        The thresholds in `limits` override the file's: with `is_measured` for the measured
+        elections, and otherwise for every scenario.
         """
-        tables = read_toml(path, what="scenarios to check")
         source = os.fspath(path)
+        tables: Mapping[str, Any]
+        if not os.path.isfile(source) and (name := preset.full_name(source)) in preset.names():
+            tables = {"scenario": [{"name": name, "preset": name}]}
+        else:
+            tables = read_toml(path, what="scenarios to check")
         replaced = {"trials": trials, "seed": seed}
         fixed = {key: value for key, value in replaced.items() if value is not None}
-        reader = _ChecklistReader(tables, source, fixed)
+        for_times, for_scenarios = (limits or {}, {}) if is_measured else ({}, limits or {})
+        reader = _ChecklistReader(tables, source, fixed, for_scenarios, overrides)
         entries = () if is_measured and "scenario" not in tables else reader.entries()
-        return cls(source, entries, reader.measured())
+        if overrides and not entries:
+            raise InputError("needs a scenario to simulate", key="-p")
+        measured = {**reader.measured(), **thresholds.read_measured(for_times, None)}
+        return cls(source, entries, measured)
 
     def needs_baseline(self, *, is_measured: bool) -> bool:
         """Return whether every threshold is relative and therefore needs a baseline."""
@@ -97,14 +110,21 @@ class Checklist:
 class _ChecklistReader:
     """Reads the TOML tables of a checklist. All methods raise InputError for invalid input."""
 
-    def __init__(self, tables: Mapping[str, Any], source: str, fixed: Mapping[str, int]) -> None:
+    def __init__(
+        self,
+        tables: Mapping[str, Any],
+        source: str,
+        fixed: Mapping[str, int],
+        limits: Mapping[str, Any],
+        overrides: Sequence[str],
+    ) -> None:
         for key in tables:
             if key not in _TOP:
                 raise InputError(_unknown(key), key=key, source=source)
         self.tables = tables
         self.source = source
         self.folder = Path(os.path.abspath(source)).parent
-        self.fixed = fixed
+        self.fixed, self.limits, self.overrides = fixed, limits, overrides
         self.numbers = _numbers(tables, source)
         self.common = thresholds.read(tables.get("thresholds", {}), source)
 
@@ -140,6 +160,7 @@ class _ChecklistReader:
         scenario = self._scenario(name, table, at)
         main_time = scenario.stop.main_time
         own = thresholds.read(table.get("thresholds", {}), at, main_time)
+        own |= thresholds.read(self.limits, None, main_time)
         common = thresholds.read(self.tables.get("thresholds", {}), self.source, main_time)
         for metric in own:
             if not _has(scenario, metric):
@@ -157,7 +178,8 @@ class _ChecklistReader:
         base = Base(BaseSources(None, None, None), layer, (), at, self.folder)
         base.sources = base.sources_of({key: table[key] for key in BASE_KEYS if key in table})
         top = {"name": name, **self.numbers, **_numbers(table, at), **self.fixed}
-        return Scenario.from_layers((*base.layers({}), Layer(at, self.folder, top)))
+        scenario = Scenario.from_layers((*base.layers({}), Layer(at, self.folder, top)))
+        return scenario.overridden(self.overrides) if self.overrides else scenario
 
 
 def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[ChecklistEntry]) -> str:

@@ -28,6 +28,7 @@ from .evaluate import Evaluation, MeasuredEvaluation
 from .result import CheckResult
 from .thresholds import (
     BREACHED,
+    DEFAULTS,
     MEASURED,
     THROUGHPUT,
     UNCHECKED,
@@ -203,7 +204,11 @@ class CheckRun:
     def gaps(self) -> list[str]:
         """A clause for each reason why a regression could have passed."""
         gaps = []
-        if unchecked := sum(result.status == UNCHECKED for result in self.results):
+        unchecked = sum(result.status == UNCHECKED for result in self.results)
+        if not self.baseline:  # A user who sets absolute limits has not asked for the default "*".
+            limited = (x.thresholds for x in self.checklist.entries if x.thresholds[1:])
+            unchecked -= sum(own[-1] is DEFAULTS[0] for own in limited)
+        if unchecked:
             reason = "" if self.baseline else ", and there is no baseline"
             gaps.append(f"{counted(unchecked, 'threshold')} could not be checked{reason}")
         if self.too_small and not self.breaches:
@@ -221,8 +226,9 @@ class CheckRun:
             if (old := x.reference)
         ]
         counts += [
-            (x.name, x.sample.size - x.sample.seen, x.sample.size, then.size - then.seen, then.size)
+            (name, x.sample.size - x.sample.seen, x.sample.size, then.size - then.seen, then.size)
             for x in self.measured
+            for name in [f"elections of {x.benchmark}" if x.benchmark else x.name]
             if (then := x.reference)
         ]
         return [

@@ -146,13 +146,15 @@ def read_measured(table: object, source: str | None) -> ByMetric:
     return by_metric
 
 
-def table_of(texts: Sequence[str]) -> dict[str, list[str]]:
-    """Return a valid table for `read_measured`, given strings such as "rate.censored <= 0"."""
+def table_of(texts: Sequence[str], *, is_measured: bool = True) -> dict[str, list[str]]:
+    """Return a valid table of thresholds, given strings such as "rate.censored <= 0"."""
     table: dict[str, list[str]] = {}
     for text in map(str.strip, texts):
         metric = re.split(r"[\s<>=+]", text)[0]
-        table.setdefault(metric, []).append(text.removeprefix(metric).lstrip("= "))
-    read_measured(table, None)
+        limit = text.removeprefix(metric).lstrip("= ")
+        # For a change, which is judged by its interval, "<" means the same as "<=".
+        table.setdefault(metric, []).append(re.sub(r"^([<>])\s*(?=[+-])", r"\1= ", limit))
+    (read_measured if is_measured else read)(table, None)
     return table
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -25,7 +25,7 @@ from .options import (
     run_options,
 )
 from .output import picture_options, show
-from .scenario_options import strategy_option
+from .scenario_options import is_preset_name, keys_option, strategy_option
 
 if TYPE_CHECKING:
     from ..checks.checklist import Checklist
@@ -45,11 +45,12 @@ _SHOWN = 3
         "raftfast init --check",
         "raftfast check --save baseline.json",
         "raftfast check --against baseline.json",
+        "raftfast check etcd -p nodes=3 --threshold 'p99 <= 4s'",
         "raftfast check --measured before.csv --save baseline.json",
         "raftfast check --measured after.csv --against baseline.json",
     ),
 )
-@click.argument("checklist", default=_DEFAULT, metavar=f"[{_DEFAULT}]")
+@click.argument("checklist", default=_DEFAULT, metavar=f"[{_DEFAULT}|PRESET]")
 @click.option("--save", type=OUTPUT, metavar="FILE", help="Save the results as a baseline.")
 @click.option(
     "--against", metavar="FILE",
@@ -73,6 +74,12 @@ _SHOWN = 3
     "--strict", is_flag=True,
     help="Exit with 4 if a threshold is unchecked, or if a sample could not have shown a doubling.",
 )  # fmt: skip
+@click.option(
+    "--threshold", "thresholds", metavar="'METRIC LIMIT'", multiple=True,
+    help="A threshold such as 'p99 <= +10%', for the --measured elections, or else for all "
+    "scenarios. Repeatable.",
+)  # fmt: skip
+@keys_option("Set a key in all scenarios, such as nodes=3. Repeatable.")
 @strategy_option("It applies to all scenarios.")
 @click.option(
     "--github", is_flag=True, help="Also write a GitHub step summary and annotations.",
@@ -94,6 +101,8 @@ def command(
     allow_changed: bool,
     allow_missing: bool,
     strict: bool,
+    thresholds: tuple[str, ...],
+    overrides: tuple[str, ...],
     strategy: str | None,
     github: bool,
     junit: str | None,
@@ -145,7 +154,7 @@ def command(
             refuse_column_options("needs --measured")
         _check_folder("--save", save)
         _check_folder("--junit", junit)
-        wanted = _checklist(checklist, settings, is_measured=bool(measured))
+        wanted = _checklist(checklist, settings, thresholds, overrides, is_measured=bool(measured))
         if strategy is not None:
             wanted = wanted.with_strategy(strategy)
         advise_once(entry.scenario.strategy_note for entry in wanted.entries)
@@ -184,15 +193,28 @@ def command(
         raise click.exceptions.Exit(report.exit_code)
 
 
-def _checklist(path: str, settings: RunOptions, *, is_measured: bool) -> Checklist:
+def _checklist(
+    path: str,
+    settings: RunOptions,
+    limits: Sequence[str],
+    overrides: Sequence[str],
+    *,
+    is_measured: bool,
+) -> Checklist:
     """Load the check file, which may be missing if only measured elections are checked."""
     from ..checks.checklist import Checklist
+    from ..checks.thresholds import read_measured, table_of
 
-    if os.path.lexists(path):
-        trials, seed = settings.trials, settings.seed
-        return Checklist.load(path, trials=trials, seed=seed, is_measured=is_measured)
+    table = table_of(limits, is_measured=is_measured)
+    if os.path.lexists(path) or is_preset_name(path):
+        return Checklist.load(
+            path, trials=settings.trials, seed=settings.seed, is_measured=is_measured, limits=table,
+            overrides=overrides,
+        )  # fmt: skip
     if is_measured and not is_given("checklist"):
-        return Checklist(path, ())
+        if overrides:
+            raise InputError("needs a scenario to simulate", key="-p")
+        return Checklist(path, (), read_measured(table, None))
     raise InputError("no such file; `raftfast init --check` writes an example", source=path)
 
 

@@ -11,6 +11,7 @@ import pytest
 
 import raftfast
 from raftfast.checks.checklist import template
+from raftfast.cli import main
 from raftfast.statistics.ranks import chance_of_ranks
 
 from ..support.checks import Folder
@@ -119,3 +120,32 @@ def test_a_selected_benchmark_may_not_be_missing(here, column, code):
     here.check("--measured", "old.txt", "--save", "b.json")
     done = here.check("--measured", "new.txt", "--column", column, "--against", "b.json")
     assert done.code == code
+
+
+def code(*words):
+    return main(["check", "-q", *words])
+
+
+def test_a_preset_can_be_checked_without_a_file():
+    words = ["etcd", "-n", "50", "--threshold", "p50 <= 2s", "--strict"]
+    assert (code(*words), code(*words, "-p", "election-timeout=5000")) == (0, 3)
+    assert code(*words, "--threshold", "mean<+10%") == code(*words, "--threshold", "* +-1%") == 4
+    options = {"trials": 50, "thresholds": {"p50": "<= 2s"}}
+    assert raftfast.check("etcd", **options)
+    assert not raftfast.check("etcd", overrides=["election-timeout=5000"], **options)
+
+
+def test_a_threshold_option_adds_to_the_thresholds_for_measured_times():
+    Path("a.csv").write_text("\n".join(["election_ms", *map(str, MANY)]))
+    words = ["--measured", "a.csv", "--threshold", "p50 <= 2s"]
+    assert (code(*words), code(*words, "--threshold", "max <= 1s")) == (0, 3)
+    assert code(*words, "-p", "nodes=3") == 2
+    Path("raftfast.toml").write_text('[measured.thresholds]\nmax = "<= 1s"')
+    assert code(*words) == 3
+
+
+def test_a_plain_function_is_checked_as_a_strategy():
+    raftfast.check("paper", trials=50, strategy=lambda draw: draw.uniform_ms, save="b.json")
+    options = {"trials": 50, "against": "b.json", "allow_changed": True}
+    assert raftfast.check("paper", strategy=lambda draw: 1 * draw.uniform_ms, **options)
+    assert not raftfast.check("paper", strategy=lambda draw: 2 * draw.uniform_ms, **options)

@@ -9,6 +9,7 @@ from .. import engine as engines
 from ..core import constants
 from ..core.config import EngineConfig
 from ..core.shortcuts import lane_config
+from ..scenarios.distributions import share_above
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
 from .engine_config import engine_config
@@ -67,6 +68,7 @@ KEYS = {
 
 _CUTS = ("partition", "block", "isolate", "pause")
 _PROBE_TRIALS = 64
+_NEARLY_ALWAYS = 0.9
 
 
 class Obstacle(NamedTuple):
@@ -128,7 +130,11 @@ def _against_heartbeats(scenario: Scenario, config: EngineConfig) -> str | None:
         return latency
     if any(config.link_losses or config.probabilities) and 2 * latency_ns >= config.heartbeat_ns:
         return f"network.loss together with {latency}"
-    return None
+    # After the first event, some message is then always in flight.
+    half_ms, usual = scenario.timeouts.heartbeat_ms / 2, network.latency_ms
+    overlaps = usual is not None and share_above(usual, half_ms) > _NEARLY_ALWAYS
+    setting = f"network.latency_ms above half the heartbeat interval ({half_ms:g} ms)"
+    return setting if overlaps and scenario.scenario.event else None
 
 
 def _setting(field: str, scenario: Scenario) -> str:

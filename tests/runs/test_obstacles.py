@@ -13,6 +13,7 @@ from raftfast.runs import obstacles
 from raftfast.runs.obstacles import Obstacle, obstacle_of
 
 STEADY = {"scenario.kind": "steady"}
+CRASH = {**STEADY, "scenario.event": [{"do": "crash", "who": "leader", "at_ms": 900}]}
 LINK = {"from": 0, "to": 1}
 LONG_TAIL = {"network.latency_ms": {"lognormal": [2, 0.4]}}
 
@@ -55,6 +56,8 @@ def test_every_condition_of_lanes_has_keys():
         ({**STEADY, "network.link": [{**LINK, "latency_ms": 101}]}, "latency of network.link"),
         ({**STEADY, "network.link": [{**LINK, "duplicate": 0.1}]}, "network.link"),
         ({**STEADY, "network.latency_ms": 26, "network.loss": 0.01}, "network.loss together with"),
+        ({**CRASH, "network.latency_ms": 24}, None),
+        ({**CRASH, "network.latency_ms": 26}, "above half the heartbeat interval"),
         ({**STEADY, **LONG_TAIL}, None),
         ({**STEADY, **LONG_TAIL, "network.loss": 0.01}, "network.loss together with"),
     ],

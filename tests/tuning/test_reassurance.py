@@ -1,5 +1,7 @@
 """`raftfast tune` reports the trouble that it has read, and no figure that its input rules out."""
 
+import json
+import shlex
 from pathlib import Path
 
 import pytest
@@ -141,3 +143,14 @@ def test_only_a_file_that_needs_attention_has_its_own_line(tmp_path):
         and "NUL" in lines[1]
     )
     assert len(tune(*files)["read"]) == 6
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("strategy", ["by-log", "1.1*uniform_ms", "{}/own.py:plain"])
+def test_the_command_that_checks_the_advice_runs_with_a_strategy(tmp_path, strategy):
+    options = ["--strategy", strategy.format(tmp_path), "--save", tmp_path / "a.toml"]
+    (tmp_path / "own.py").write_text("def plain(draw): return draw.uniform_ms")
+    shown = text("etcd", *stalls("1/day", "200..3000"), *options)
+    words = shlex.split(shown.rpartition(" raftfast ")[2])
+    ran = json.loads(command(*words, "-n", "1", "-p", "duration_ms=9000", "--json").stdout)
+    assert f"--election-timeout={ran['scenario']['timeouts']['election_ms'][0]:g} " in shown

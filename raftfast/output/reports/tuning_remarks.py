@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import math
 import shlex
+import tomllib
 from typing import TYPE_CHECKING
 
 from ..._util.toml import inline
@@ -16,6 +17,7 @@ from .document import Lines
 from .rates import DAYS, RARE, yearly
 from .tuning_answer import crashes, named, recorded
 from .tuning_findings import habit, times
+from .words import differing_keys, strategy_argument
 
 if TYPE_CHECKING:
     from ...clusters.cluster_data import ClusterData
@@ -160,6 +162,12 @@ def check(advice: Recommendation, saved: str | None) -> list[Item]:
     best, now = advice.best.settings, advice.current.settings
     names = [name for name in best if best[name] != now[name]] or advice.varied[-1:]
     keys = [word for x in names for word in ("-p", f"{x}={inline(best[x]).replace(' ', '')}")]
+    scenario = advice.cluster.scenario
+    if "preset" not in tomllib.loads(scenario.to_short_toml()):
+        # Without its preset, the saved scenario does not know the system's settings.
+        if scenario.declared_settings:
+            keys = differing_keys(scenario.replace(**best), scenario.to_dict())
+        keys += ["--strategy", strategy_argument(scenario)] if scenario.timeouts.code else []
     command = shlex.join(["raftfast", "run", saved or "cluster.toml", *keys])
     save = "" if saved else "add --save cluster.toml, and "
     return [f"To check this, {save}count the changes of leader with:", Lines([command])]

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from ..._util.toml import inline
 from ..._util.wording import counted, duration, joined, plural
 from ...scenarios.caveats import begins_too_late
 
@@ -105,3 +106,19 @@ def obstacle_text(obstacle: Obstacle) -> str:
         return f"{obstacle.setting} turns off the lanes, which compute several elections at once"
     verb = "interrupts" if obstacle.is_partial else "turns off"
     return f"{obstacle.setting} {verb} the skipping of uneventful heartbeats"
+
+
+def strategy_argument(scenario: Scenario) -> str:
+    """Return the value of --strategy that selects a scenario's strategy."""
+    origin = scenario.timeouts.code.origin if scenario.timeouts.code else None
+    return f"{origin[0]}:{origin[2]}" if origin else scenario.timeouts.strategy or ""
+
+
+def differing_keys(scenario: Scenario, known: dict[str, Any]) -> list[str]:
+    """Return a -p option for each key of a scenario that differs from the `known` tables."""
+    words = []
+    for table, values in scenario.to_dict().items():
+        for key, value in values.items() if isinstance(values, dict) else ():
+            if known.get(table, {}).get(key) != value:
+                words += ["-p", f"{table}.{key}={inline(value).replace(' = ', '=')}"]
+    return words

@@ -163,7 +163,7 @@ def _best() -> list[Item]:
         for name in next(iter(known.values()))
         if name not in {*beaten, "default"}
     ]
-    rows.append(["all others, about", *(_cost(known[place]["default"]) for place in known)])
+    rows.append(["default, for comparison", *(_cost(known[place]["default"]) for place in known)])
     return [
         Strong("Rules that no other rule beats in both failover time and needless elections"),
         Table(["", *known], rows),

@@ -246,13 +246,19 @@ class Leaderboard(Displayed):
 
 
 def placed(board: Leaderboard) -> Leaderboard:
-    """Sort the strategies and give them places. A strategy ties with the first of its group."""
+    """Sort the strategies and give them places.
+
+    A strategy ties with the fastest of its group. In a tie, those with a weakness come last.
+    """
     ordered = sorted(board.standings, key=lambda x: (x.problem is not None, x.figure(board.by)))
     standings: list[Standing] = []
     place = 1
     for number, one in enumerate(ordered, 1):
         place = number if board.differ(ordered[place - 1], one) else place
         standings.append(replace(one, place=None if one.problem else place))
+    standings.sort(
+        key=lambda x: (x.place or math.inf, bool(x.verification and x.verification.is_weak))
+    )
     return replace(board, standings=(*standings,))
 
 

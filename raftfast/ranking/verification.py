@@ -12,6 +12,7 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import islice
+from statistics import mode
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -29,7 +30,9 @@ from ..runs.long_run.stalls import MONTH_MS, own_stalls, steady
 from ..runs.timeout_samples import follower_timeouts
 from ..runs.worker import Worker
 from ..scenarios.distributions import share_above
+from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
+from ..statistics.columns import COLUMNS
 from ..statistics.counts import binomial_tail, poisson_tail
 from .fit import SCALE, Fitted
 
@@ -47,6 +50,8 @@ _MOSTLY, _WORSE = 0.5, 0.25
 """A fault counts if it costs most of the time, and a quarter of the time more than with uniform
 timeouts. Clusters that flap alike differ by less."""
 _SCREEN_ERROR = 0.1  # A screen seldom understates the share of time without a leader by more.
+_SLOW = 3
+"""A recovery is reported if it takes this many times as long as with uniform timeouts."""
 _SPIKES_SHARE = 0.1
 """Spikes of latency matter if they could cause this share of the limit on needless elections."""
 
@@ -75,6 +80,14 @@ class Audit(NamedTuple):
         return self.is_slower or (self.is_restless and not self.has_spikes)
 
 
+class SlowRecovery(NamedTuple):
+    """The median time without a leader after a fault, and the same time with uniform timeouts."""
+
+    fault: Fault
+    own_ms: float
+    uniform_ms: float
+
+
 @dataclass(frozen=True)
 class Verification:
     """The results of the checks, up to the first one that failed.
@@ -84,6 +97,8 @@ class Verification:
         shared_faults: How many faults leave no working leader with uniform timeouts either.
         stuck: The smallest fault under which only uniform timeouts have a working leader.
         pre_vote_helps: Whether no fault is left with pre-vote and check-quorum, or None.
+        slow: A loss of servers from which the strategy recovers only slowly, or None.
+        flaw: What is known against a named strategy that passed, or an empty string.
     """
 
     audits: tuple[Audit, ...]
@@ -91,6 +106,12 @@ class Verification:
     shared_faults: int = 0
     stuck: JudgedFault | None = None
     pre_vote_helps: bool | None = None
+    slow: SlowRecovery | None = None
+    flaw: str = ""
+
+    @property
+    def is_weak(self) -> bool:
+        return not self.problem and bool(self.slow or self.flaw)
 
     @property
     def problem(self) -> str | None:
@@ -104,8 +125,13 @@ class Verification:
         audits = [
             {k: None if x == math.inf else x for k, x in a._asdict().items()} for a in self.audits
         ]
-        fault = self.stuck and str(self.stuck.fault)
-        return {"audits": audits, "fault": fault, "pre_vote_helps": self.pre_vote_helps}
+        return {
+            "audits": audits,
+            "fault": self.stuck and str(self.stuck.fault),
+            "pre_vote_helps": self.pre_vote_helps,
+            "slow": self.slow and {**self.slow._asdict(), "fault": str(self.slow.fault)},
+            "flaw": self.flaw or None,
+        }
 
 
 def verified(
@@ -120,6 +146,9 @@ def verified(
         if found.problem:
             return found
     for scenario in scenarios.values():
+        known = named().get(scenario.timeouts.strategy or "")
+        if known and scenario.protocol.pre_vote == "off":
+            found = replace(found, flaw=known.flaw)
         if not found.stuck and scenario.cluster.nodes not in found.scopes:
             found = _with_faults(found, scenario, jobs)
             if found.stuck and (cured := _with_pre_vote(scenario)):
@@ -148,7 +177,42 @@ def _with_faults(found: Verification, scenario: Scenario, jobs: int | None) -> V
             if fault and (own := judge(fault)).unavailable > (worst.unavailable if worst else 0):
                 found = replace(found, stuck=own)
             found = replace(found, shared_faults=found.shared_faults + is_shared)
-    return found
+    if found.stuck or found.slow:
+        return found
+    return replace(found, slow=_without_favourites(judge, uniform, scenario))
+
+
+def _without_favourites(judge: Judge, uniform: Judge, scenario: Scenario) -> SlowRecovery | None:
+    """Crash the usual winner, then its successor, and so on. The last successor only falls behind.
+
+    The search for faults judges a late window, so it accepts a leader that comes after 99 timeouts.
+    """
+    cluster = scenario.cluster
+    first = next(i for i in cluster.voters if i not in cluster.witnesses)
+    _, winner = _recovery(judge, Fault(down=(first,), leader=first))
+    fault = Fault(down=(winner,), leader=winner)
+    while winner >= 0 and fault.spares_quorum(cluster):
+        (own_ms, winner), (uniform_ms, _) = _recovery(judge, fault), _recovery(uniform, fault)
+        if own_ms > _SLOW * uniform_ms:
+            return SlowRecovery(fault, own_ms, uniform_ms)
+        if fault.stale:
+            break
+        worse = fault._replace(down=(*fault.down, winner))
+        fault = worse if worse.spares_quorum(cluster) else fault._replace(stale=(winner,))
+    return None
+
+
+def _recovery(judge: Judge, fault: Fault) -> tuple[float, int]:
+    """Return the median time without a leader in ms, and the most frequent new leader, or -1."""
+    scenario = judge(fault).scenario.replace(
+        scenario={"kind": "leader-crash", "event": []},
+        cluster={"down": [i for i in fault.down if i != fault.leader]},
+        stop={"on": "leader"},
+    )
+    worker = Worker(engine_config(scenario), engine.name())
+    values = worker.run(scenario.seed, 0, scenario.trials)[0]
+    median_ns = float(np.median(values[COLUMNS.index("unavailable_ms")]))
+    return median_ns / NS_PER_MS, int(mode(values[COLUMNS.index("leader")]))
 
 
 def _blame(judge: Judge, uniform: Judge, forms: list[Fault]) -> tuple[Fault | None, bool]:

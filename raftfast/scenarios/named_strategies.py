@@ -50,6 +50,8 @@ class NamedStrategy(Struct, frozen=True, forbid_unknown_fields=True):
         bounds: The range in which `rank` searches each parameter, and the `ratio` of the timeouts.
         keys: The values of other keys that the strategy sets.
         widths: The times that the strategy sets, as multiples of the width of timeouts.election_ms.
+        flaw: A sentence on faults that trap the strategy without pre-vote, but that are too rare
+            for `rank` to find them with every seed.
     """
 
     what: str
@@ -61,6 +63,7 @@ class NamedStrategy(Struct, frozen=True, forbid_unknown_fields=True):
     bounds: dict[str, tuple[float, float]] = {}
     keys: dict[str, str] = {}
     widths: dict[str, float] = {}
+    flaw: str = ""
 
 
 @cache

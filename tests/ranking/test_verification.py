@@ -45,6 +45,22 @@ def test_pre_vote_does_not_help_if_only_two_servers_campaign():
     assert "Pre-vote does not cure" in text
 
 
+@pytest.mark.parametrize(("nodes", "words"), [(3, "S2 is behind"), (5, "S1 and S2 are down")])
+def test_a_winner_that_relies_on_two_servers_gets_a_warning(nodes, words):
+    formula = "two=low_ms + 150*server if 1<=server<=2 else 20*low_ms"
+    board, text = ranked(formula, scenario={"preset": "etcd", "cluster.nodes": nodes})
+    assert "two relies on a few servers" in text and words in text
+    assert board.to_dict()["strategies"][0]["verification"]["slow"]["own_ms"] > 15_000
+
+
+def test_a_tie_goes_to_the_strategy_without_a_known_flaw():
+    small = {"preset": "paper", "cluster.nodes": 3}
+    board, text = ranked("rotating-slots", "uniform", scenario=small, band=0.9)
+    first, second = board.standings
+    assert second.figure(board.by) < first.figure(board.by) and second.place == 1
+    assert board.scenario().strategy == "uniform" and "rotating-followers survives" in text
+
+
 def test_a_strategy_must_recover_after_the_whole_network_has_failed(tmp_path):
     method = "def timeout_ms(self, draw): return draw.uniform_ms if draw.lost < 20 else 1e8"
     (tmp_path / "a.py").write_text(f"class Quitter:\n    {method}")
@@ -103,6 +119,7 @@ def test_rotating_slots_get_stuck_only_where_uniform_timeouts_do(pre_vote):
     )
     assert board.standings[0].verdict == "passed"
     assert ("even uniform timeouts" in text) == (pre_vote == "on")
+    assert ("rare faults" in text) == (pre_vote == "off") and "relies on" not in text
 
 
 def test_the_audit_crashes_the_leaders_of_a_long_run():

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 
-from ..._util.toml import inline
 from ..._util.wording import counted, joined, time
 from ...ranking.result import Standing
 from ...ranking.verification import Verification
@@ -14,7 +13,7 @@ from ...scenarios.named_strategies import named
 from ...scenarios.scenario import Scenario
 from .document import Item, Lines
 from .rates import often
-from .words import shell
+from .words import differing_keys, shell, strategy_argument
 
 
 def passed(one: Standing, checks: Verification, scenario: Scenario) -> list[str]:
@@ -24,6 +23,14 @@ def passed(one: Standing, checks: Verification, scenario: Scenario) -> list[str]
         f"{one.strategy} passed an audit by plain runs of {length}, and the search for faults "
         f"(with {counted(nodes, 'server')}, {checks.scopes[nodes]})."
     ]
+    if slow := checks.slow:
+        texts.append(
+            f"However, {one.strategy} relies on a few servers. Without them ({slow.fault}), there "
+            f"is no leader for {time(slow.own_ms)}, against {time(slow.uniform_ms)} with uniform "
+            "timeouts."
+        )
+    if checks.flaw:
+        texts.append(checks.flaw)
     if checks.shared_faults:
         faults = counted(checks.shared_faults, "fault")
         texts.append(f"Under {faults}, even uniform timeouts can stay without a working leader.")
@@ -82,12 +89,8 @@ def run_command(scenario: Scenario) -> list[str]:
     name = next((x for x in (scenario.system, scenario.name) if x in preset.names()), "default")
     known, words = Scenario.preset(name).to_dict(), ["raftfast", "run", name]
     if strategy := scenario.timeouts.strategy:
-        origin = scenario.timeouts.code.origin if scenario.timeouts.code else None
-        words += ["--strategy", f"{origin[0]}:{origin[2]}" if origin else strategy]
+        words += ["--strategy", strategy_argument(scenario)]
         known["timeouts"] |= {"strategy": strategy, "formula": scenario.timeouts.formula}
     known["stop"]["stable_ms"] = scenario.stop.stable_ms  # It follows from the timeouts.
-    for table, values in scenario.to_dict().items():
-        for key, value in values.items() if isinstance(values, dict) else ():
-            if known.get(table, {}).get(key) != value:
-                words += ["-p", f"{table}.{key}={inline(value).replace(' = ', '=')}"]
+    words += differing_keys(scenario, known)
     return [*words, "-n", str(scenario.trials), "-s", str(scenario.seed)]

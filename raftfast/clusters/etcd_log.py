@@ -22,6 +22,7 @@ _MARKS = (
     b"raft.node: ",
     b" became leader at term ",
     b"candidate at term ",
+    b" is starting a new election",
     b"Resp message with higher term",
     b"newRaft ",
     b"received MsgTimeoutNow",
@@ -122,6 +123,7 @@ _FAILED_PROBE = re.compile(
     rb"unhealthy status.*remote-peer-id\W{1,8}%(id)s\b|for peer %(id)s could not connect"
     % {b"id": _HEX}
 )
+_NEW_ELECTION = re.compile(_HEX + rb" is starting a new election")
 _STOP = re.compile(rb"received (?:\w+ )?signal[;,] shutting down")
 _VERSION = re.compile(
     rb"(?:(?:etcd|local-server)-version\W{1,8}|etcd Version: |\[version: )"
@@ -412,6 +414,9 @@ class EtcdLog:
         self.pauses.append(pause)
 
     def _add_campaign(self, line: bytes, at_s: float) -> None:
+        if match := _NEW_ELECTION.search(line):
+            self.campaigns_s.append((at_s, _id(match)))
+            self.own_ids.add(_id(match))
         if not (match := _CAMPAIGN.search(line)):
             return
         if match[1]:

@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
-from itertools import chain
+from itertools import chain, pairwise
 from typing import Any, Literal
 
 from .._util.units import DAY_S
@@ -25,6 +25,7 @@ from .member_series import Spans, by_member, removed_members
 from .metric_history import LONGER, MetricHistory, history_of
 from .outages import (
     COLLECTED_S,
+    GAP_S,
     Sign,
     cold_starts_s,
     distinct,
@@ -258,7 +259,18 @@ class EtcdSummary:
             yield from (
                 Sign(x.at_s, x.member, _SIGNS[x.kind]) for x in log.raft if x.kind in _SIGNS
             )
-            if len(log.own_ids) == 1 and log.span and not log.has_info:
+            if len(log.own_ids) != 1 or not log.span:
+                continue
+            # Filtering a log for "leader" removes the campaigns between these two lines.
+            for lost, found in pairwise(() if log.campaigns_s else log.raft):
+                if (
+                    lost.kind == "lost"
+                    and _SIGNS.get(found.kind) == "found"
+                    and lost.at_s >= log.span[0]
+                ):
+                    times_s = range(math.ceil(lost.at_s), int(found.at_s), int(GAP_S / 2))
+                    yield from (Sign(at_s, lost.member, "lacks") for at_s in times_s)
+            if not log.has_info:
                 failed = [x for x in log.failed_probes if x[1] not in self.removed]
                 yield from of_probes(min(log.own_ids), failed, self._size, log.span[1])
 

@@ -113,6 +113,20 @@ def test_warnings_show_a_member_that_reaches_no_majority(tmp_path, warning):
     assert found(range(0, 301, 5), IDS[2:]) == found(range(0, 301, 60), IDS[1:]) == []
 
 
+@pytest.mark.parametrize("word", ["leader", "elect"])
+def test_logs_that_were_filtered_for_a_word_show_an_outage(tmp_path, word):
+    history = running()
+    for member in (1, 2):
+        history.campaign(DAY_S, member, 899)
+        for after_s in range(0, 900, 30):
+            history._log(member, DAY_S + after_s, f"{IDS[member]} is starting a new election")
+    history.elect(DAY_S + 900, 0)
+    files = [*map(Path, history.write_logs(tmp_path, 9))]
+    for file in files:
+        file.write_text("".join(x for x in file.read_text().splitlines(True) if word in x))
+    assert outages(files) == [(900, (), False)]
+
+
 def edited(history, folder, edit):
     """Write a history of metrics without has_leader, with each value edited or, if None, lost."""
     path = Path(*history.write_prometheus(folder, 3))

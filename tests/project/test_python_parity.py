@@ -36,7 +36,7 @@ OTHER_NAMES = {
     "rank --strategy": "strategies", "rank --save": "Leaderboard.scenario",
     "measure --for": "for_ms", "measure -p": "variables", "measure -L": "vary",
     "measure --check": "check:against", "measure --strict": "check:strict",
-    "measure --threshold": "check:thresholds",
+    "measure --threshold": "check:thresholds", "check --threshold": "thresholds",
     "tune --since": "since_days", "tune --lost-leases": "lost_leases_per_month",
     "tune -p": "overrides", "tune --stalls": "stalls_per_day",
 }  # fmt: skip

@@ -6,6 +6,7 @@ import os
 import re
 import warnings
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -17,6 +18,7 @@ from .._util.units import unit_length_ms
 from .._util.wording import joined
 from ..comparisons.elections import Elections, elections_of, joined_elections, read_files
 from ..comparisons.failovers import Failovers
+from ..comparisons.files import is_times_file
 from ..errors import InputError, Notice
 from . import runner
 from .baseline import Baseline
@@ -172,6 +174,8 @@ def check(
     """
     if checks is None and measured is None:
         raise InputError("pass a file of scenarios, measured times, or both", key="check")
+    if measured is None and holds_times(checks):
+        checks, measured = None, str(checks)
     if not (paths := _paths(measured)):
         problem = "applies only to a file of measured times"
         refuse_given(problem, column=column, unit=unit, per=per, failed_if=failed_if)
@@ -210,7 +214,7 @@ def check(
         baseline = Baseline.load(against, None if measured is None else partial(read, "--against"))
     elections = read("--measured", *paths) if paths else _elections(measured)
     report = runner.check(
-        checklist,
+        checklist if strict else _comparable(checklist, baseline),
         baseline,
         elections=elections,
         allow_changed=allow_changed,
@@ -226,6 +230,21 @@ def check(
         warnings.warn(reworded(runner.NOT_REPLACED.format(path=os.fspath(save))), Notice, 3)
         return Verdict(report)
     return Verdict(report, save is not None)
+
+
+def _comparable(checklist: Checklist, baseline: Baseline | None) -> Checklist:
+    """Leave out the scenarios, with a warning, if the baseline is only a file of times."""
+    if baseline is None or baseline.is_saved or not checklist.entries:
+        return checklist
+    left_out = f"the scenarios of {checklist.source} are not checked"
+    warnings.warn(f"{left_out}, because {baseline.source} holds only measured times", Notice, 4)
+    return replace(checklist, entries=())
+
+
+def holds_times(checks: object) -> bool:
+    """Return whether a file of measured times stands in the place of the check file."""
+    # A name without a suffix is more likely a check file with a syntax error.
+    return is_times_file(checks) and bool(os.path.splitext(str(checks))[1])
 
 
 def _variants(measured: object) -> list[Failovers]:

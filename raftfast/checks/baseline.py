@@ -258,9 +258,11 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
 
     Attributes:
         source: The path, or REVISION:PATH, as the user wrote it.
+        is_saved: False if measured times stand in for a baseline that `check` has saved.
     """
 
     source: str
+    is_saved: bool = True
 
     @classmethod
     def load(
@@ -301,7 +303,9 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
     @classmethod
     def of(cls, measured: Mapping[str, Elections], source: str) -> Baseline:
         """Return a baseline that holds only these elections."""
-        return cls(**msgspec.structs.asdict(_file_of({}, "", measured)), source=source)
+        return cls(
+            **msgspec.structs.asdict(_file_of({}, "", measured)), source=source, is_saved=False
+        )
 
     @classmethod
     def parse(cls, data: str | bytes, source: str, *, whole: bool = True) -> Baseline:

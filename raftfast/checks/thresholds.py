@@ -152,8 +152,9 @@ def table_of(texts: Sequence[str], *, is_measured: bool = True) -> dict[str, lis
     for text in map(str.strip, texts):
         metric = re.split(r"[\s<>=+]", text)[0]
         limit = text.removeprefix(metric).lstrip("= ")
-        # For a change, which is judged by its interval, "<" means the same as "<=".
-        table.setdefault(metric, []).append(re.sub(r"^([<>])\s*(?=[+-])", r"\1= ", limit))
+        # For a time or a change, "<" means the same as "<=". For a count, it would not.
+        start = "[-+0-9.]" if Metric.of(full_metric(metric)).is_time else "[-+]"
+        table.setdefault(metric, []).append(re.sub(rf"^([<>])\s*(?={start})", r"\1= ", limit))
     (read_measured if is_measured else read)(table, None)
     return table
 

@@ -50,7 +50,7 @@ _SHOWN = 3
         "raftfast check --measured after.csv --against baseline.json",
     ),
 )
-@click.argument("checklist", default=_DEFAULT, metavar=f"[{_DEFAULT}|PRESET]")
+@click.argument("checklist", default=_DEFAULT, metavar=f"[{_DEFAULT}|SCENARIO|TIMES.csv]")
 @click.option("--save", type=OUTPUT, metavar="FILE", help="Save the results as a baseline.")
 @click.option(
     "--against", metavar="FILE",
@@ -140,11 +140,14 @@ def command(
     Exit codes: 0 success, 1 failure or a safety violation, 2 invalid usage or input,
     3 breached threshold, 4 no comparable baseline or an incomplete check, 130 interrupted.
     """
-    from ..checks.api import check
+    from ..checks.api import check, holds_times
     from ..checks.runner import NOT_REPLACED
     from ..output.reports.check import CheckReport
     from .progress import reporting
 
+    is_named = is_given("checklist")
+    if not measured and holds_times(checklist):
+        checklist, measured, is_named = _DEFAULT, (checklist,), False
     with _annotating(github, checklist):
         if allow_changed and against is None:
             raise InputError("needs --against", key="--allow-changed")
@@ -154,7 +157,14 @@ def command(
             refuse_column_options("needs --measured")
         _check_folder("--save", save)
         _check_folder("--junit", junit)
-        wanted = _checklist(checklist, settings, thresholds, overrides, is_measured=bool(measured))
+        wanted = _checklist(
+            checklist,
+            settings,
+            thresholds,
+            overrides,
+            is_measured=bool(measured),
+            is_named=is_named,
+        )
         if strategy is not None:
             wanted = wanted.with_strategy(strategy)
         advise_once(entry.scenario.strategy_note for entry in wanted.entries)
@@ -200,6 +210,7 @@ def _checklist(
     overrides: Sequence[str],
     *,
     is_measured: bool,
+    is_named: bool,
 ) -> Checklist:
     """Load the check file, which may be missing if only measured elections are checked."""
     from ..checks.checklist import Checklist
@@ -211,7 +222,7 @@ def _checklist(
             path, trials=settings.trials, seed=settings.seed, is_measured=is_measured, limits=table,
             overrides=overrides,
         )  # fmt: skip
-    if is_measured and not is_given("checklist"):
+    if is_measured and not is_named:
         if overrides:
             raise InputError("needs a scenario to simulate", key="-p")
         return Checklist(path, (), read_measured(table, None))

@@ -59,7 +59,10 @@ def command(
             path = "../" * folder.count("/") + path
             os.makedirs(os.path.dirname(path), exist_ok=True)
     if os.path.exists(path) and not force:
-        raise InputError("already exists; use --force to overwrite it", source=path)
+        remedy = "use --force to overwrite it with the example, or give a new name"
+        if check and path != _CHECK:
+            remedy += "; to check a scenario file, pass it to `raftfast check`"
+        raise InputError(f"already exists; {remedy}", source=path)
     quoted = shlex.quote(as_argument(path))
     lines = [f"{path} written. Edit it, then run:"]
     if workflow:

@@ -175,6 +175,7 @@ def _environments(
     word: str | None, common: ScenarioSource, ranges: Sequence[str], lists: Sequence[str]
 ) -> tuple[Scenario, dict[str, Scenario]]:
     """Return the scenario, and a variant of it for each combination of the listed values."""
+    from ..scenarios.named_strategies import is_parameter
     from .variants import sides_of, variants
 
     words = [word] if word else []
@@ -183,6 +184,11 @@ def _environments(
         if axis.keys[0].removeprefix("timeouts.") in ("strategy", "formula", "scale"):
             problem = "is what rank chooses, so it cannot be an environment; use --strategy"
             raise InputError(problem, key=axis.keys[0], source=axis.source)
+        if is_parameter(axis.keys[0]):
+            advise(
+                f"warning: each value of {axis.keys[0]} is an environment, and the ranking "
+                f"averages over them; to find the best value, use -P {axis.keys[0]}=LOW..HIGH"
+            )
     sides = variants(words, common, axes) if axes else sides_of(words, common)
     labels = [side.label for side in sides]
     names = labels if len({*labels}) == len(sides) else [side.name for side in sides]

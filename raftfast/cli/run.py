@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from .._util import extras
-from .._util.files import check_name
+from .._util.files import check_name, whole_file
 from ..scenarios import builtin
 from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
@@ -50,7 +50,11 @@ class _WithScenarios(click.Command):
 @scenario_options
 @run_options
 @click.option(
-    "--samples", "-o", "--output", "--out", "samples", type=OUTPUT, metavar="FILE",
+    "-o", "--output", "--out", "out", type=OUTPUT, metavar="FILE",
+    help="Also write the summary to a .json file. For other files, this is the same as --samples.",
+)  # fmt: skip
+@click.option(
+    "--samples", type=OUTPUT, metavar="FILE",
     help="Also write the measurements of every trial to a .csv, .npz or .parquet file.",
 )  # fmt: skip
 @click.option(
@@ -63,6 +67,7 @@ class _WithScenarios(click.Command):
 def command(
     source: ScenarioSource,
     settings: RunOptions,
+    out: str | None,
     samples: str | None,
     metrics: str | None,
     clients: str | None,
@@ -73,12 +78,18 @@ def command(
     for each statistic of each metric, and one for each rate. Rates are fractions from 0 to 1, and
     missing values are left empty.
     """
+    from ..output.formats import json
     from ..output.reports.run import RunReport
     from ..runs.result import RunInterrupted, checked_metrics, need_samples
+    from ..runs.sample_files import SUFFIXES
 
     if clients is not None:
         source = replace(source, overrides=(f"clients.lease={clients}", *source.overrides))
     scenario = source.load()
+    if out is not None:
+        check_name(out, (".json", *(SUFFIXES if samples is None else ())), "--output")
+        if not out.lower().endswith(".json"):
+            samples, out = out, None
     if samples is not None:
         _check_samples(samples)
         need_samples(settings.trials or scenario.trials, settings.jobs)
@@ -92,11 +103,15 @@ def command(
         show(RunReport(error.result, wanted, named), wanted, error.result.seed)
         raise
     _warn_missed_events(result)
+    report = RunReport(result, named=named)
     try:
         if samples is not None:
             result.write_samples(samples)
+        if out is not None:
+            with whole_file(out, "--output") as file:
+                file.write(json.text(report).encode())
     finally:
-        show(RunReport(result, named=named), result.trials, result.seed)
+        show(report, result.trials, result.seed)
     if result.violations:
         report_violations(result, source)
         raise click.exceptions.Exit(1)

@@ -133,6 +133,7 @@ def command(
     from .progress import reporting
     from .strategy_options import Loader
 
+    files = (*("/dev/stdin" if x == "-" and not os.path.exists(x) else x for x in files),)
     is_folder_of_logs = files and files[0] in SHORT_NAMES and os.path.isdir(files[0])
     if preset is None and files and is_preset_name(files[0]) and not is_folder_of_logs:
         preset, files = files[0], files[1:]

@@ -15,6 +15,7 @@ from .._util.displayed import Displayed
 from .._util.processes import each_result
 from .._util.toml import inline
 from .._util.units import MONTH_DAYS
+from .._util.wording import joined
 from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
 from ..runs.long_run.expectation import Expectation
@@ -162,6 +163,15 @@ class Recommendation(Displayed):
         if self.reason in _WITHOUT_FIGURES:
             return f"<Recommendation for {self.preset!r}: no change ({self.reason})>"
         return f"<Recommendation for {self.preset!r}: {settings}, {failover}{needless}>"
+
+    def __getitem__(self, name: str) -> Any:
+        """Return the recommended value of a setting, or raise KeyError. `best` has the figures."""
+        for setting, value in self.best.settings.items():
+            if name in (setting, setting.replace("-", "_")):
+                return value
+        raise KeyError(f"{name}: must be {joined([*self.best.settings], 'or')}")
+
+    __iter__ = None  # A result is no sequence, although it has items.
 
     @property
     def present(self) -> Option | None:

@@ -15,6 +15,8 @@ from raftfast.cli import main
 from raftfast.scenarios import builtin
 from raftfast.scenarios.schema import KEYS
 
+from ..support.fake_system import write_system
+
 FORMULA = "low_ms + k * u"
 
 
@@ -86,6 +88,21 @@ def test_metrics_are_attributes_of_a_result():
         assert (same.median, same.election_ms.size) == (result["election_ms.p50"], 200)
     with pytest.raises(AttributeError, match="the array election_ms"):
         _ = result.times
+
+
+def test_a_recommendation_has_its_settings_as_items():
+    advice = raftfast.tune(demo=True)
+    assert advice["election_timeout"] == advice["election-timeout"] == 1700
+    with pytest.raises(KeyError, match="election-timeout"):
+        advice["timeout"]
+
+
+def test_measured_failovers_have_the_items_of_a_run(tmp_path):
+    measured = raftfast.measure(write_system(tmp_path), n=3)
+    assert measured["mean"] == pytest.approx(measured["election_ms"].mean())
+    assert (measured["censored"], measured["unplanned"].size) == (0, 3)
+    with pytest.raises(KeyError):
+        measured["messages.mean"]
 
 
 def test_a_plot_can_be_saved(tmp_path):

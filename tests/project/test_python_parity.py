@@ -45,6 +45,7 @@ EXCEPTIONS = {
     "only decides how or where a result is shown": [
         "--format", "--quiet", "--progress", "--verbose", "--plot", "--report", "--x", "--y",
         "--facet", "check --github", "check --junit", "trace --summary", "export --out",
+        "run --out",
     ],
     "does not affect the result": ["trace --jobs"],
     "estimates a duration, and has no result": ["sweep --dry-run"],

@@ -75,11 +75,7 @@ class Checklist:
         elections, and otherwise for every scenario.
         """
         source = os.fspath(path)
-        tables: Mapping[str, Any]
-        if not os.path.isfile(source) and (name := preset.full_name(source)) in preset.names():
-            tables = {"scenario": [{"name": name, "preset": name}]}
-        else:
-            tables = read_toml(path, what="scenarios to check")
+        tables = _tables(source)
         replaced = {"trials": trials, "seed": seed}
         fixed = {key: value for key, value in replaced.items() if value is not None}
         for_times, for_scenarios = (limits or {}, {}) if is_measured else ({}, limits or {})
@@ -105,6 +101,18 @@ class Checklist:
             raise InputError("needs a scenario to simulate", key="strategy")
         entries = (replace(x, scenario=x.scenario.with_strategy(strategy)) for x in self.entries)
         return replace(self, entries=tuple(entries))
+
+
+def _tables(source: str) -> Mapping[str, Any]:
+    if not os.path.isfile(source) and (name := preset.full_name(source)) in preset.names():
+        return {"scenario": [{"name": name, "preset": name}]}
+    try:
+        return read_toml(source, what="scenarios to check")
+    except InputError:
+        if not source.lower().endswith((".csv", ".tsv", ".json", ".jsonl", ".xlsx")):
+            raise
+        options = "times with --measured, or a baseline with --against"
+        raise InputError(f"is not a check file; give {options}", source=source) from None
 
 
 class _ChecklistReader:

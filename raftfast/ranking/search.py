@@ -133,13 +133,26 @@ class SettingSearch:
     def _try_finalists(self) -> Steps[KeyValues]:
         """Try the best settings in the deferred environments, or all if they fail only there."""
         ranked = sorted(self._tried, key=self._cost)
+        costs = {setting: self._cost(setting)[1] for setting in ranked}
         for settings in (ranked[:_FINALISTS], ranked):
             yield from self._try(settings, self._deferred)
             best = min(settings, key=self._cost)
             failed = {i for i, x in self._tried[best].items() if x.problem}
             if not failed or failed - {*self._deferred}:
                 break
-        return best
+        first = ranked[0]
+        if self._cost(first)[0] or costs[best] - costs[first] <= _FLAT:
+            return best
+        # With loss, a rough factor can be off by a quarter, so it must not overturn a clear lead.
+        size = _REMEASURED * self._contest.search_size
+        yield from self._fit(
+            [
+                Attempt(self._entrant, i, setting, size, self._tried[best][i].scale)
+                for setting in (first, best)
+                for i in self._deferred
+            ]
+        )
+        return min(first, best, key=self._cost)
 
     def _try(self, settings: list[KeyValues], environments: list[int]) -> Steps[None]:
         """Fit the new settings. The first setting and environment predict the others' factors."""

@@ -159,3 +159,15 @@ def test_the_command_warns_about_keys_that_it_does_not_use(monkeypatch):
     done = command(*line.split(), "--fixed-parameters", "--no-verify", "-j1")
     assert "7 environments" in done.stdout and "nodes=7" not in done.stdout
     assert "cluster.nodes: the suite overrides" in done.stderr and "no effect" in done.stderr
+
+
+@pytest.mark.parametrize("is_noise", [True, False])
+def test_only_a_precise_fit_with_loss_overturns_a_clear_lead(monkeypatch, is_noise):
+    def fitted(scenario, limit, crashes, size, guess):
+        ratio = scenario.value("timeouts.election_ms.ratio")
+        is_worse = fit.is_lossy(scenario) and ratio == 1.5 and (size < 1000 or not is_noise)
+        return fit.Fitted(1, 1, expectation(100 * ratio * (2 if is_worse else 1)), 1)
+
+    monkeypatch.setattr(search, "fit", fitted)
+    board = raftfast.rank("paper", "uniform", suite=True, verify=False, jobs=1)
+    assert (board.standings[0].ratio == 1.5) == is_noise

@@ -49,7 +49,7 @@ def test_pre_vote_does_not_help_if_only_two_servers_campaign():
 def test_a_winner_that_relies_on_two_servers_gets_a_warning(nodes, words):
     formula = "two=low_ms + 150*server if 1<=server<=2 else 20*low_ms"
     board, text = ranked(formula, scenario={"preset": "etcd", "cluster.nodes": nodes})
-    assert "two relies on a few servers" in text and words in text
+    assert "two is slow if the servers" in text and words in text
     assert board.to_dict()["strategies"][0]["verification"]["slow"]["own_ms"] > 15_000
 
 
@@ -119,7 +119,7 @@ def test_rotating_slots_get_stuck_only_where_uniform_timeouts_do(pre_vote):
     )
     assert board.standings[0].verdict == "passed"
     assert ("even uniform timeouts" in text) == (pre_vote == "on")
-    assert ("rare faults" in text) == (pre_vote == "off") and "relies on" not in text
+    assert ("rare faults" in text) == (pre_vote == "off") and "is slow" not in text
 
 
 def test_the_audit_crashes_the_leaders_of_a_long_run():

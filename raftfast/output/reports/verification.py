@@ -25,9 +25,9 @@ def passed(one: Standing, checks: Verification, scenario: Scenario) -> list[str]
     ]
     if slow := checks.slow:
         texts.append(
-            f"However, {one.strategy} relies on a few servers. Without them ({slow.fault}), there "
-            f"is no leader for {time(slow.own_ms)}, against {time(slow.uniform_ms)} with uniform "
-            "timeouts."
+            f"However, {one.strategy} is slow if the servers that usually win fail ({slow.fault}). "
+            f"There is then no leader for {time(slow.own_ms)}, against {time(slow.uniform_ms)} "
+            "with uniform timeouts."
         )
     if checks.flaw:
         texts.append(checks.flaw)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -21,7 +22,7 @@ from ..comparisons.failovers import Failovers
 from ..comparisons.files import is_times_file
 from ..errors import InputError, Notice
 from . import runner
-from .baseline import Baseline
+from .baseline import Baseline, is_baseline
 from .checklist import Checklist
 from .result import CHANGED, CheckResult
 from .thresholds import read_measured
@@ -244,7 +245,11 @@ def _comparable(checklist: Checklist, baseline: Baseline | None) -> Checklist:
 def holds_times(checks: object) -> bool:
     """Return whether a file of measured times stands in the place of the check file."""
     # A name without a suffix is more likely a check file with a syntax error.
-    return is_times_file(checks) and bool(os.path.splitext(str(checks))[1])
+    if not is_times_file(checks) or not os.path.splitext(path := str(checks))[1]:
+        return False
+    if is_baseline(path):
+        raise InputError(f"is a baseline; use --against {shlex.quote(path)}", source=path)
+    return True
 
 
 def _variants(measured: object) -> list[Failovers]:

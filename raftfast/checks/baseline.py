@@ -251,6 +251,11 @@ def _file_of(
     return _BaselineFile(FORMAT, origin, Machine.here(), records, measured_ms, benchmarks)
 
 
+def is_baseline(path: str) -> bool:
+    """Return whether a file begins like a baseline, even if it is damaged."""
+    return os.path.isfile(path) and _OWN_KEY.search(beginning(path)) is not None
+
+
 class Baseline(_BaselineFile, frozen=True, kw_only=True):
     """A loaded baseline, with a record for each scenario and any measured elections.
 
@@ -286,7 +291,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
                 if read_times is None:
                     raise
                 with git.temporary_copy(source, content) as copy:
-                    if _OWN_KEY.search(beginning(copy)):
+                    if is_baseline(copy):
                         raise
                     return cls.of(read_times(copy), source)
         if not os.path.exists(path):
@@ -296,7 +301,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
             text = read_text(path, "a baseline", most_mib=_MIB_MAX, renewed_by="--save")
             return cls.parse(text, source)
         except InputError:
-            if read_times is None or not os.path.isfile(path) or _OWN_KEY.search(beginning(source)):
+            if read_times is None or not os.path.isfile(path) or is_baseline(source):
                 raise
         return cls.of(read_times(source), source)
 

@@ -20,6 +20,7 @@ from ..scenarios.layers import from_keys, read_toml
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import KEYS, TABLES, checked
 from ..scenarios.settings import of_preset
+from ..scenarios.short_keys import full_key
 from ..statistics.columns import stop_rule_of
 from ..statistics.metric import Metric
 from ..sweeps.specs.axes import BASE_KEYS
@@ -104,15 +105,15 @@ class Checklist:
 
 
 def _tables(source: str) -> Mapping[str, Any]:
+    """Return the tables of a check file, or of a check of one preset or scenario file."""
     if not os.path.isfile(source) and (name := preset.full_name(source)) in preset.names():
         return {"scenario": [{"name": name, "preset": name}]}
-    try:
-        return read_toml(source, what="scenarios to check")
-    except InputError:
-        if not source.lower().endswith((".csv", ".tsv", ".json", ".jsonl", ".xlsx")):
-            raise
-        options = "times with --measured, or a baseline with --against"
-        raise InputError(f"is not a check file; give {options}", source=source) from None
+    tables = read_toml(source, what="scenarios to check")
+    has_checks = isinstance(tables.get("scenario"), list) or {"thresholds", "measured"} & {*tables}
+    keys = map(full_key, tables.keys() - {*_TOP})
+    if has_checks or not any(key in (*KEYS, *TABLES, "preset") for key in keys):
+        return tables
+    return {"scenario": [{"name": Path(source).stem, "file": Path(source).name}]}
 
 
 class _ChecklistReader:

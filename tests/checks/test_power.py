@@ -140,8 +140,6 @@ def test_a_threshold_option_adds_to_the_thresholds_for_measured_times():
     words = ["--measured", "a.csv", "--threshold", "p50 <= 2s"]
     assert (code(*words), code(*words, "--threshold", "max <= 1s")) == (0, 3)
     assert code(*words, "-p", "nodes=3") == 2
-    with pytest.raises(raftfast.InputError, match="give times with"):
-        raftfast.check("a.csv")
     Path("raftfast.toml").write_text('[measured.thresholds]\nmax = "<= 1s"')
     assert code(*words) == 3
 

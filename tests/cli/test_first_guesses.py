@@ -43,6 +43,15 @@ def test_a_saved_baseline_and_a_strict_check_still_need_the_scenarios():
     assert main(["check", "old.csv", "--against", "old.csv", "--strict"]) == 4
 
 
+def test_check_takes_a_scenario_file_but_not_a_baseline_as_its_argument(capsys):
+    Path("ours").mkdir()
+    Path("ours/lan.toml").write_text('preset = "etcd"\nnodes = 3\ntrials = 200')
+    assert main(["check", "ours/lan.toml", "--threshold", "mean<1s", "--save", "b.json"]) == 3
+    assert raftfast.run("ours/lan.toml").digest in Path("b.json").read_text()
+    assert main(["check", "b.json"]) == 2
+    assert "use --against b.json" in capsys.readouterr().err
+
+
 def test_less_than_is_accepted_only_where_it_means_at_most():
     for threshold, code in (("mean<1s", 0), ("mean < 100", 3), ("censored<0.5", 2)):
         assert main(["check", "old.csv", "--threshold", threshold]) == code

@@ -95,6 +95,9 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
     # A cluster that is down has no current values. Query the time of its last scrape instead, to
     # get its round trips and disk latencies.
     if not series and (times_s := _scraped_s(server, end_s, since_s)):
+        # The last scrape may lie anywhere in the next step, and its minutes matter most.
+        step_s = _step_s(since_s)
+        times_s += _scraped_s(server, min(max(times_s) + step_s, end_s), step_s)
         ago = duration(end_s - max(times_s))
         notes.append(f"The metrics of all members ended {ago} ago; check that the cluster runs.")
         since_s, end_s = since_s - (end_s - max(times_s)), max(times_s)

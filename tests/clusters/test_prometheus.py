@@ -144,11 +144,14 @@ def assert_history(data: ClusterData) -> None:
 
 
 def test_months_of_a_cluster_also_when_it_is_not_scraped_any_more(prometheus, monkeypatch):
+    monkeypatch.setattr(time, "time", lambda: END_S + 60)
     before = read_cluster(prometheus=f"{prometheus}/?job=prod")
     assert_history(before)
-    monkeypatch.setattr(time, "time", lambda: END_S + 86_400)
-    data = read_cluster(prometheus=f"{prometheus}/?job=prod")
-    assert_history(data)
+    # The last scrape has a stall, which the steps of a long query can miss.
+    for down_s in (450, 700, 86_400):
+        monkeypatch.setattr(time, "time", lambda now_s=END_S + down_s: now_s)
+        data = read_cluster(prometheus=f"{prometheus}/?job=prod")
+        assert_history(data)
     tables, expected = (tomllib.loads(to_scenario(one)) for one in (data, before))
     assert (tables["network"], tables["node"]) == (expected["network"], expected["node"])
 

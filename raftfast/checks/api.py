@@ -132,7 +132,8 @@ def check(
     """Check scenarios, measured elections or both against thresholds, as `raftfast check` does.
 
     Args:
-        checks: The path of a TOML file with scenarios and their thresholds, or a preset.
+        checks: The path of a TOML file with scenarios and their thresholds. A preset, a scenario
+            file or a file of measured times can take its place.
         against: The path of a baseline, or "REVISION:PATH" for a baseline in git. A result of
             `measure`, or any file of measured elections, can serve as the baseline, too.
         measured: The path of a file of measured elections, a result of `measure`, a list of

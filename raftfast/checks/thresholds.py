@@ -152,8 +152,8 @@ def table_of(texts: Sequence[str], *, is_measured: bool = True) -> dict[str, lis
     for text in map(str.strip, texts):
         metric = re.split(r"[\s<>=+]", text)[0]
         limit = text.removeprefix(metric).lstrip("= ")
-        # For a time or a change, "<" means the same as "<=". For a count, it would not.
-        start = "[-+0-9.]" if Metric.of(full_metric(metric)).is_time else "[-+]"
+        # For a time, a change or a percentage, "<" means the same as "<=". For a count, it differs.
+        start = "[-+0-9.]" if Metric.of(full_metric(metric)).is_time else "[-+]|[0-9.]+ ?%"
         table.setdefault(metric, []).append(re.sub(rf"^([<>])\s*(?={start})", r"\1= ", limit))
     (read_measured if is_measured else read)(table, None)
     return table

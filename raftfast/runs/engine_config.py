@@ -201,7 +201,7 @@ def server_fields(
         "logs": _ranks(cluster.log, nodes),
         "distinct_logs": int(cluster.log == "distinct"),
         "timeout_ranges": _timeout_ranges(timeouts, protocol, nodes),
-        "heartbeat_ns": _heartbeat_ns(timeouts),
+        "heartbeat_ns": heartbeat_interval_ns(timeouts),
         "timers": _timers(timeouts, protocol, nodes),
         "detector": _constant("DETECTOR", timeouts.detector),
         "poll_range": (ns(timeouts.poll_ms[0]), ns(timeouts.poll_ms[1])),
@@ -249,7 +249,7 @@ def retimed(fields: dict[str, Any], scenario: Simulated) -> dict[str, Any]:
         strategy = strategy_config(timeouts, _priorities(protocol, nodes), round_trips_ms(scenario))
     return {
         "timeout_ranges": _timeout_ranges(timeouts, protocol, nodes),
-        "heartbeat_ns": _heartbeat_ns(timeouts),
+        "heartbeat_ns": heartbeat_interval_ns(timeouts),
         "voting": replace(fields["voting"], **_voting_times(timeouts, protocol, nodes)),
         "strategy": strategy,
     }
@@ -326,7 +326,7 @@ def _voting_times(timeouts: Timeouts, protocol: Protocol, nodes: int) -> dict[st
             "sticky_ns": ns(sticky_ms),
             "sticky_timeout": _range((sticky_ms, sticky_ms), timeouts)[0],
             "check_quorum_ns": check_ns,
-            "heartbeats_per_check": -(-check_ns // _heartbeat_ns(timeouts)),
+            "heartbeats_per_check": -(-check_ns // heartbeat_interval_ns(timeouts)),
         }
 
     if not timeouts.server:
@@ -377,7 +377,7 @@ def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
     )
 
 
-def _heartbeat_ns(timeouts: Timeouts) -> int:
+def heartbeat_interval_ns(timeouts: Timeouts) -> int:
     """Return the heartbeat interval in ns, rounded up to whole ticks if ticks are used."""
     heartbeat, tick = ns(timeouts.heartbeat_ms), ns(timeouts.tick_ms)
     return -(-heartbeat // tick) * tick if tick else heartbeat

@@ -53,7 +53,8 @@ def test_check_takes_a_scenario_file_but_not_a_baseline_as_its_argument(capsys):
 
 
 def test_less_than_is_accepted_only_where_it_means_at_most():
-    for threshold, code in (("mean<1s", 0), ("mean < 100", 3), ("censored<0.5", 2)):
+    codes = {"mean<1s": 0, "mean < 100": 3, "censored<50%": 0, "censored<0.5": 2}
+    for threshold, code in codes.items():
         assert main(["check", "old.csv", "--threshold", threshold]) == code
 
 

@@ -22,6 +22,12 @@ def test_a_run_names_its_latency_and_heartbeat(latency, text):
     assert f"one-way latency {text}, heartbeat every 30 ms" in str(result)
 
 
+def test_a_run_names_the_heartbeat_that_it_simulates():
+    result = raftfast.run("etcd", 20, heartbeat=50)
+    assert result.digest == raftfast.run("etcd", 20, heartbeat=100).digest
+    assert "heartbeat every 100 ms (50 ms, rounded up to ticks)" in str(result)
+
+
 @pytest.mark.parametrize("more", [None, ["messages"]])
 def test_no_width_hides_a_column_that_sorts_or_filters(more):
     axes = {"latency": [*range(1, 13)], "nodes": [3, 5], "heartbeat": [20, 50], "timer": ["keep"]}

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from ..._util.limits import ns
 from ..._util.toml import inline
 from ..._util.wording import counted, duration, joined, plural
 from ...scenarios.caveats import begins_too_late
@@ -75,12 +76,17 @@ def describe(scenario: Scenario) -> list[str]:
 
 def assumptions(scenario: Scenario) -> str:
     """Describe the latency and the heartbeat, which most users leave at their defaults."""
+    from ...runs.engine_config import heartbeat_interval_ns
+
     network = scenario.network
     latency = "from a matrix" if network.latency_ms is None else _times(network.latency_ms)
     if any(link.latency_ms for link in network.link):
         latency += " (some links have their own)"
     every = "at first every" if scenario.timeouts.detector == "dynatune" else "every"
-    return f"one-way latency {latency}, heartbeat {every} {scenario.timeouts.heartbeat_ms:g} ms"
+    given_ms = scenario.timeouts.heartbeat_ms
+    interval_ns = heartbeat_interval_ns(scenario.timeouts)
+    rounded = "" if interval_ns == ns(given_ms) else f" ({given_ms:g} ms, rounded up to ticks)"
+    return f"one-way latency {latency}, heartbeat {every} {interval_ns / 1e6:g} ms{rounded}"
 
 
 def _times(times: Distribution) -> str:

@@ -135,6 +135,7 @@ class Fitter:
             need_samples(scenario.trials, self.jobs)
             done = sum(result.trials for result in self._results.values())
             total = max(done + scenario.trials, sum(x.trials for x in self.scenarios.values()))
+            self.progress(done, total)  # A short run may end before its first report.
             self._results[scenario] = run(
                 scenario, jobs=self.jobs, progress=lambda more, _: self.progress(done + more, total)
             )

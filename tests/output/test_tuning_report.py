@@ -86,7 +86,7 @@ def test_each_reason_to_keep_a_timeout_has_its_numbers(reason, limit, expected):
     found = report(reason, data=DATA, evidence=Evidence(7, 2, 1), needless_per_month=limit)
     changes = "In 8 days of logs, the leader changed 3 times: twice after a stall and once for an"
     assert_says(found, f"{changes} ... {expected}")
-    assert_says(found, "In 7 days of logs, leaders stalled 3 times, for up to 1.7 s.")
+    assert_says(found, "In 7 days of logs from a leader, leaders stalled 3 times, for up to 1.7 s.")
 
 
 def test_json_has_what_was_observed():

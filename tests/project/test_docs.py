@@ -186,6 +186,7 @@ def outputs_of(source: str, variables: dict[str, object]) -> list[dict[str, obje
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="the notebook shows the compiled one")
 def test_the_notebook_has_the_outputs_of_its_cells():
     matplotlib.use("agg")
+    pyplot.close("all")  # A figure of an earlier test would appear below the first cell.
     path = ROOT / "docs/guides/notebook.ipynb"
     text = path.read_text(encoding="utf-8")
     notebook = json.loads(text)

@@ -8,7 +8,6 @@ import pickle
 
 import numpy as np
 import pytest
-from matplotlib import pyplot
 
 import raftfast
 from raftfast import InputError, Scenario
@@ -109,7 +108,6 @@ def test_measured_failovers_have_the_items_of_a_run(tmp_path):
 def test_a_plot_can_be_saved(tmp_path):
     result = raftfast.run(n=20)
     result.plot(tmp_path / "run.svg")
-    pyplot.close("all")  # The test of the notebook would display the figure.
     assert "<svg" in (tmp_path / "run.svg").read_text("utf-8")
     with pytest.raises(InputError, match=r"^path: .*must end in"):
         result.plot(tmp_path / "run.txt")

@@ -424,8 +424,8 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
     @property
     def renew(self) -> str:
         """The advice to show if the baseline no longer matches the scenarios."""
-        # A file of times has no backend. Suggest another path, so that the times are kept.
-        path = shlex.quote(self.path) if self.raftfast.backend else "FILE.json"
+        # Never suggest overwriting a file of times.
+        path = shlex.quote(self.path) if self.is_saved else "FILE.json"
         return f"save a new baseline with --save {path}"
 
 

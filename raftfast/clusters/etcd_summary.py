@@ -26,6 +26,7 @@ from .metric_history import LONGER, MetricHistory, history_of
 from .outages import (
     COLLECTED_S,
     GAP_S,
+    MEMBERS_MIN,
     Sign,
     cold_starts_s,
     distinct,
@@ -53,7 +54,6 @@ _EXIT_S = 10
 _SIGNS: Mapping[str, Literal["lacks", "found", "start"]] = {
     "lost": "lacks", "elected": "found", "led": "found", "started": "start",
 }  # fmt: skip
-_MEMBERS_MIN = 3
 _UNNAMED = "leader"
 """The placeholder id for a leader whose real id is unknown."""
 
@@ -389,7 +389,7 @@ class EtcdSummary:
                 seen = counted(round(max(counts)), "new leader")
                 yield f"Since they started, members have seen up to {seen}."
         elif missing and data.stalls_from == "logs":
-            unseen = 0 if self.is_size_known else max(0, _MEMBERS_MIN - len(self.ids))
+            unseen = 0 if self.is_size_known else max(0, MEMBERS_MIN - len(self.ids))
             logs = f"Logs of {len(missing) + unseen} of {len(self.ids) + unseen} members"
             yield f"{logs} are missing or do not name their member."
         if data.stalls_from == "metrics" and not any(HAS_LEADER in x.kept for x in self.all_pages):

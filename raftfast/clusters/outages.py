@@ -23,6 +23,8 @@ GAP_S = 120.0
 """A member that has not campaigned for this many seconds has found a leader, or has stopped."""
 COLLECTED_S = 3600.0
 """Logs that end within this many seconds were collected together."""
+MEMBERS_MIN = 3
+"""The size to assume for a cluster whose files show fewer members."""
 _SHORTEST_S, _SHORTEST_TIMEOUTS = 10.0, 6
 """An outage exceeds both of these lengths, which ordinary elections with split votes do not."""
 _PROBED_S = 7.5
@@ -76,7 +78,7 @@ def _searches(signs: Iterable[Sign], gap_s: float) -> Iterator[_LeaderSearch]:
 
 
 def _majority(size: int) -> int:
-    return max(size, 3) // 2 + 1  # The files may show too few members.
+    return max(size, MEMBERS_MIN) // 2 + 1
 
 
 def _shortest_s(timeout_ms: float) -> float:
@@ -204,7 +206,9 @@ def _might_have_leader(
     """Replace etcd_server_has_leader by a series that is 0 while all members deny leading."""
     following = [Spans(x for x in one.is_leader if not (x.before or x.after)) for one in members]
     times_s = (step.end_s for step in own.is_leader)
-    return [(at_s, sum(x.has(at_s) for x in following) < max(size, 3)) for at_s in times_s]
+    return [
+        (at_s, sum(x.has(at_s) for x in following) < max(size, MEMBERS_MIN)) for at_s in times_s
+    ]
 
 
 def in_last_pages(pages: Sequence[Page], size: int, last_s: float) -> Iterator[Outage]:
@@ -225,7 +229,7 @@ def in_last_pages(pages: Sequence[Page], size: int, last_s: float) -> Iterator[O
         if HAS_LEADER not in page.kept and IS_LEADER in page.kept and not page.leads
         if _taken_s(page) + GAP_S >= newest_s
     ]
-    if len(followers) >= max(size, 3):
+    if len(followers) >= max(size, MEMBERS_MIN):
         members = followers
     if members:
         is_majority = len(members) >= _majority(size)

@@ -132,10 +132,8 @@ def _as_list(items: Any) -> list[Any]:
 
 def _is_side(item: object) -> bool:
     if isinstance(item, str):
-        return preset.full_name(item) in (
-            *preset.names(),
-            *named_strategies.named(),
-        ) or os.path.isfile(item)
+        names = *preset.names(), *named_strategies.named()
+        return preset.full_name(item) in names or os.path.isfile(item)
     return isinstance(item, Failovers | Result | Scenario | os.PathLike)
 
 

@@ -7,6 +7,7 @@ import re
 import shlex
 import warnings
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -21,6 +22,7 @@ from ..comparisons.elections import Elections, elections_of, joined_elections, r
 from ..comparisons.failovers import Failovers
 from ..comparisons.files import is_times_file
 from ..errors import InputError, Notice
+from ..scenarios.layers import read_toml
 from . import runner
 from .baseline import Baseline, is_baseline
 from .checklist import Checklist
@@ -247,6 +249,9 @@ def holds_times(checks: object) -> bool:
     """Return whether a file of measured times stands in the place of the check file."""
     # A name without a suffix is more likely a check file with a syntax error.
     if not is_times_file(checks) or not os.path.splitext(path := str(checks))[1]:
+        return False
+    with suppress(InputError):
+        read_toml(path)  # A check file may have any name and encoding.
         return False
     if is_baseline(path):
         raise InputError(f"is a baseline; use --against {shlex.quote(path)}", source=path)

@@ -52,6 +52,13 @@ def test_check_takes_a_scenario_file_but_not_a_baseline_as_its_argument(capsys):
     assert "use --against b.json" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("name", ["checks.txt", "CHECKS.TOML", "checks.json"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_check_file_is_never_taken_for_times(name, encoding):
+    Path(name).write_text('[[scenario]]\nname = "a"\npreset = "paper"', encoding)
+    assert main(["check", name, "-n50", "--threshold", "mean<1"]) == 3
+
+
 def test_less_than_is_accepted_only_where_it_means_at_most():
     codes = {"mean<1s": 0, "mean < 100": 3, "censored<50%": 0, "censored<0.5": 2}
     for threshold, code in codes.items():

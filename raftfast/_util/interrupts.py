@@ -26,12 +26,14 @@ class Background(threading.Thread, Generic[T]):
         super().__init__(daemon=True)
         self._work = work
         self.error: BaseException | None = None
+        self.ended = threading.Event()
 
     def run(self) -> None:
         try:
             self._value = self._work()
         except BaseException as error:
             self.error = error
+        self.ended.set()
 
     def result(self) -> T:
         """Return the result of `work`, or raise its exception. The thread must have ended."""
@@ -76,8 +78,9 @@ def in_threads(
         for thread in threads:
             thread.start()
         for thread in threads:
-            while thread.is_alive() and not any(other.error for other in threads):
-                thread.join(POLL_S)
+            while not thread.ended.is_set() and not any(other.error for other in threads):
+                # Avoid `join`: after Ctrl-C in it, Python 3.11 takes a running thread for ended.
+                thread.ended.wait(POLL_S)
                 poll()
     finally:
         stop()

@@ -138,7 +138,9 @@ def run(
             config, scenario.seed, scenario.trials, jobs=jobs, engine=engine, progress=progress,
             onto=columns,
         )  # fmt: skip
-    except KeyboardInterrupt:
+    except KeyboardInterrupt as interrupt:
+        if isinstance(interrupt.__context__, KeyboardInterrupt):
+            raise  # A second Ctrl-C ended the wait for the workers, which may still add trials.
         done = _without_gaps(columns, Worker(config, engine), scenario.seed)
         if not done.trials:
             raise

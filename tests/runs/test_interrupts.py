@@ -1,0 +1,48 @@
+"""A run keeps its finished trials after one Ctrl-C, but not after a second."""
+
+import signal
+import threading
+import time
+
+import pytest
+
+import raftfast
+from raftfast._util.interrupts import in_threads
+from raftfast.runs.batch import run_batch
+
+
+@pytest.mark.parametrize("is_repeated", [False, True])
+def test_trials_are_kept_only_if_the_workers_were_awaited(monkeypatch, is_repeated):
+    def interrupted(*arguments, **options):
+        run_batch(*arguments, **options)
+        try:
+            raise KeyboardInterrupt
+        finally:
+            if is_repeated:
+                raise KeyboardInterrupt
+
+    monkeypatch.setattr("raftfast.runs.result.run_batch", interrupted)
+    with pytest.raises(KeyboardInterrupt) as caught:
+        raftfast.run(trials=10)
+    assert isinstance(caught.value, raftfast.RunInterrupted) != is_repeated
+
+
+def test_threads_have_ended_when_ctrl_c_reaches_the_caller():
+    polled, stopped, ended = threading.Event(), threading.Event(), threading.Event()
+
+    def work():
+        polled.wait()
+        time.sleep(0.02)  # The caller is waiting again by now.
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+        stopped.wait()
+        time.sleep(0.05)
+        ended.set()
+
+    # A test run that a shell started in the background ignores the signal.
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            in_threads([work], stopped.set, polled.set)
+    finally:
+        signal.signal(signal.SIGINT, handler)
+    assert ended.is_set()

@@ -38,11 +38,6 @@ def test_threads_have_ended_when_ctrl_c_reaches_the_caller():
         time.sleep(0.05)
         ended.set()
 
-    # A test run that a shell started in the background ignores the signal.
-    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
-    try:
-        with pytest.raises(KeyboardInterrupt):
-            in_threads([work], stopped.set, polled.set)
-    finally:
-        signal.signal(signal.SIGINT, handler)
+    with pytest.raises(KeyboardInterrupt):
+        in_threads([work], stopped.set, polled.set)
     assert ended.is_set()

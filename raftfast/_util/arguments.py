@@ -34,6 +34,7 @@ _TYPES: dict[str, tuple[Any, str]] = {
 _SYNONYMS = {
     "n": ("trials", "count"), "by": ("metric",), "out": ("output", "path"), "output": ("path",),
     "scenario": ("under",), "under": ("scenario",), "strategy": ("strategies",),
+    "threshold": ("thresholds",), "nodes": ("servers",), "limit": ("count",),
 }  # fmt: skip
 """The arguments that a keyword stands for, if the function has no free argument of its name."""
 
@@ -93,6 +94,9 @@ def naming_arguments(**options: str) -> Callable[[Function], Function]:
                 except RaftfastError as error:
                     if isinstance(error, UnknownKeyError):
                         _check_names(signature, {str(error.key).partition(".")[0]} & {*keywords})
+                    # Keyword arguments reach a scenario through `replace` or as -p options.
+                    if getattr(error, "source", None) in ("replace", "-p"):
+                        error.args = (str(error).partition(": ")[2],)
                     error.args = (reworded(str(error)),)
                     if isinstance(error, InputError):
                         error.problem = reworded(error.problem)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -28,6 +30,9 @@ class Displayed:
     pass an instance as an argument.
     """
 
+    _ATTRIBUTES: ClassVar[str] = "rows()"
+    """What the error for an unknown attribute suggests."""
+
     def __str__(self) -> str:
         """Return the text that the command line prints for this result.
 
@@ -39,6 +44,42 @@ class Displayed:
     def _repr_html_(self) -> str | None:
         html: str | None = Displayed.viewer().html(self)
         return html
+
+    if not TYPE_CHECKING:  # Type checkers should still report a mistyped attribute.
+
+        def __getattr__(self, name: str) -> Any:
+            kind = type(self)
+            if name.startswith("_") or not vars(self) or hasattr(kind, name):
+                return object.__getattribute__(self, name)
+            # The items of a mapping come from a file, which `hasattr` must not read.
+            if hasattr(kind, "__getitem__") and not isinstance(self, Mapping):
+                with suppress(KeyError):
+                    return self[name]
+            remedy = f"use {self._ATTRIBUTES}, to_dict(), to_csv(), to_pandas() or plot()"
+            raise AttributeError(f"a {kind.__name__} has no attribute {name!r}; {remedy}")
+
+    def to_dict(self) -> Any:
+        """Return the data that the command prints with `--format json`.
+
+        Returns:
+            A dict, or a list of dicts for a check and for the points of a sweep.
+        """
+        return Displayed.viewer().data(self)
+
+    def to_csv(self, path: str | os.PathLike[str] | None = None) -> str | None:
+        """Write the table that the command prints with `--format csv`.
+
+        Args:
+            path: The file to write.
+
+        Returns:
+            The table if there is no path, and otherwise None.
+
+        Raises:
+            InputError: The file cannot be written.
+        """
+        table: str | None = Displayed.viewer().write_csv(self, path)
+        return table
 
     def plot(self, path: str | os.PathLike[str] | None = None) -> Axes | NDArray[np.object_]:
         """Draw the same plot as the `--plot` option of the command line.

@@ -62,6 +62,13 @@ def refuse_given(problem: str, **arguments: object) -> None:
             raise InputError(problem, key=name)
 
 
+def missing_item(name: object, remedy: str) -> KeyError:
+    """Return a KeyError whose traceback also shows what would be right."""
+    error = KeyError(name)
+    error.add_note(remedy)
+    return error
+
+
 def show(value: object, width: int = 60) -> str:
     """Format a value as one-line JSON for an error message, truncated to `width` characters."""
     try:

@@ -14,6 +14,7 @@ from typing import Any
 
 from .._util.aliases import FilePath, Progress
 from .._util.arguments import naming_arguments, reworded
+from .._util.displayed import Displayed
 from .._util.error_messages import refuse_given
 from .._util.outputs import declared_output
 from .._util.units import unit_length_ms
@@ -22,17 +23,18 @@ from ..comparisons.elections import Elections, elections_of, joined_elections, r
 from ..comparisons.failovers import Failovers
 from ..comparisons.files import is_times_file
 from ..errors import InputError, Notice
-from ..scenarios.layers import read_toml
+from ..scenarios.layers import as_overrides, from_overrides, read_toml
 from . import runner
 from .baseline import Baseline, is_baseline
 from .checklist import Checklist
 from .result import CHANGED, CheckResult
-from .thresholds import read_measured
+from .thresholds import read_measured, table_of
 
+_DEFAULT = "raftfast.toml"
 _NUMBER = re.compile(r"[\s\d.eE+-]+|inf")
 
 
-class Verdict:
+class Verdict(Displayed):
     """The outcome of `check`.
 
     A verdict is truthy if the check passed. Printing a verdict shows why the check passed or
@@ -82,6 +84,16 @@ class Verdict:
         if not self.passed:
             raise AssertionError(repr(self))
 
+    def rows(self) -> list[dict[str, Any]]:
+        """Return a dict for each of the `results`, with its status and its values."""
+        names = ("scenario", "metric", "status", "reference", "value")
+        return [{name: getattr(result, name) for name in names} for result in self.results]
+
+    _ATTRIBUTES = "passed, breaches, exit_code, rows()"
+
+    def __str__(self) -> str:
+        return repr(self)
+
     def __bool__(self) -> bool:
         return self.passed
 
@@ -115,7 +127,7 @@ def check(
     | Sequence[float | Failovers | FilePath]
     | Mapping[str, Sequence[float]]
     | None = None,
-    thresholds: Mapping[str, Any] | None = None,
+    thresholds: Mapping[str, Any] | str | Sequence[str] | None = None,
     save: FilePath | None = None,
     allow_changed: bool = False,
     trials: int | None = None,
@@ -130,20 +142,23 @@ def check(
     per: str | None = None,
     overrides: Sequence[str] = (),
     progress: Progress | None = None,
+    under: str | None = None,
+    **keys: Any,
 ) -> Verdict:
     """Check scenarios, measured elections or both against thresholds, as `raftfast check` does.
 
     Args:
         checks: The path of a TOML file with scenarios and their thresholds. A preset, a scenario
-            file or a file of measured times can take its place.
+            file or a file of measured times can take its place. The default is raftfast.toml,
+            unless `measured` is given.
         against: The path of a baseline, or "REVISION:PATH" for a baseline in git. A result of
             `measure`, or any file of measured elections, can serve as the baseline, too.
         measured: The path of a file of measured elections, a result of `measure`, a list of
             election times in ms, or a dict of such lists keyed by benchmark name. Use inf for an
             election that produced no leader. Each of several results of `measure` is compared with
             the result in `against`. Several files are pooled.
-        thresholds: The thresholds for the measured elections, in the same form as the
-            [measured.thresholds] table. Without `measured`, they apply to every scenario.
+        thresholds: The thresholds for the measured elections, as strings such as "p99 <= 5s" or as
+            a table like [measured.thresholds]. Without `measured`, they apply to every scenario.
         save: The path to which the results are written as a new baseline. A failed check does not
             replace the baseline that it was compared with.
         allow_changed: Whether to compare a scenario even if it has changed since the baseline was
@@ -163,6 +178,8 @@ def check(
         per: The columns by which to group the rows of measured files, or "none" to pool them.
         overrides: "KEY=VALUE" strings for every scenario, as accepted by the -p option.
         progress: A function that is called periodically, as for `run`.
+        under: A built-in scenario to apply to every scenario, such as "rolling-restart".
+        **keys: Keys to change in every scenario, as for `run`.
 
     Returns:
         A verdict, which is truthy if the check passed.
@@ -176,13 +193,15 @@ def check(
         >>> check(measured=[410, 380, 450, 395], thresholds={"election_ms.mean": "<= 800"}).passed
         True
     """
-    if checks is None and measured is None:
-        raise InputError("pass a file of scenarios, measured times, or both", key="check")
-    if measured is None and holds_times(checks):
-        checks, measured = None, str(checks)
+    overrides = [*overrides, *as_overrides(keys, strategy)] if keys else overrides
+    from_overrides(overrides)  # A mistyped argument gets its own error.
+    checks, measured = _sources(checks, measured)
     if not (paths := _paths(measured)):
         problem = "applies only to a file of measured times"
         refuse_given(problem, column=column, unit=unit, per=per, failed_if=failed_if)
+    if not isinstance(thresholds, Mapping | None):
+        texts = [thresholds] if isinstance(thresholds, str) else thresholds
+        thresholds = table_of(texts, is_measured=measured is not None)
     checklist = checks if isinstance(checks, Checklist) else Checklist("", ())
     with declared_output("--save", save):
         if not isinstance(checks, Checklist | None):
@@ -193,8 +212,9 @@ def check(
                 is_measured=measured is not None,
                 limits=thresholds,
                 overrides=overrides,
+                under=under,
             )
-        elif overrides or (thresholds and measured is None):
+        elif overrides or under or (thresholds and measured is None):
             raise InputError("must be a file of scenarios or a preset", key="checks")
         if strategy is not None:
             checklist = checklist.with_strategy(strategy)
@@ -234,6 +254,15 @@ def check(
         warnings.warn(reworded(runner.NOT_REPLACED.format(path=os.fspath(save))), Notice, 3)
         return Verdict(report)
     return Verdict(report, save is not None)
+
+
+def _sources(checks: Any, measured: Any) -> tuple[Any, Any]:
+    """Return the source of the scenarios and the source of the measured times."""
+    if checks is None and measured is None and not os.path.isfile(checks := _DEFAULT):
+        raise InputError("pass a file of scenarios, measured times, or both", key="check")
+    if not isinstance(checks, str | bytes | os.PathLike | Checklist | None):
+        raise InputError("must be a preset or a path; pass times as measured", key="checks")
+    return (None, str(checks)) if measured is None and holds_times(checks) else (checks, measured)
 
 
 def _comparable(checklist: Checklist, baseline: Baseline | None) -> Checklist:

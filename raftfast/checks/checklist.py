@@ -67,6 +67,7 @@ class Checklist:
         is_measured: bool = False,
         limits: Mapping[str, Any] | None = None,
         overrides: Sequence[str] = (),
+        under: str | None = None,
     ) -> Checklist:
         """Read a TOML file, whose paths are relative to its folder, or check a preset of that name.
 
@@ -80,10 +81,10 @@ class Checklist:
         replaced = {"trials": trials, "seed": seed}
         fixed = {key: value for key, value in replaced.items() if value is not None}
         for_times, for_scenarios = (limits or {}, {}) if is_measured else ({}, limits or {})
-        reader = _ChecklistReader(tables, source, fixed, for_scenarios, overrides)
+        reader = _ChecklistReader(tables, source, fixed, for_scenarios, overrides, under)
         entries = () if is_measured and "scenario" not in tables else reader.entries()
-        if overrides and not entries:
-            raise InputError("needs a scenario to simulate", key="-p")
+        if not entries:
+            refuse_changes(overrides, under)
         measured = {**reader.measured(), **thresholds.read_measured(for_times, None)}
         return cls(source, entries, measured)
 
@@ -102,6 +103,12 @@ class Checklist:
             raise InputError("needs a scenario to simulate", key="strategy")
         entries = (replace(x, scenario=x.scenario.with_strategy(strategy)) for x in self.entries)
         return replace(self, entries=tuple(entries))
+
+
+def refuse_changes(overrides: Sequence[str], under: str | None) -> None:
+    """Raise InputError if a check without scenarios was asked to change them."""
+    if overrides or under:
+        raise InputError("needs a scenario to simulate", key="-p" if overrides else "--scenario")
 
 
 def _tables(source: str) -> Mapping[str, Any]:
@@ -126,6 +133,7 @@ class _ChecklistReader:
         fixed: Mapping[str, int],
         limits: Mapping[str, Any],
         overrides: Sequence[str],
+        under: str | None,
     ) -> None:
         for key in tables:
             if key not in _TOP:
@@ -133,7 +141,7 @@ class _ChecklistReader:
         self.tables = tables
         self.source = source
         self.folder = Path(os.path.abspath(source)).parent
-        self.fixed, self.limits, self.overrides = fixed, limits, overrides
+        self.fixed, self.limits, self.overrides, self.under = fixed, limits, overrides, under
         self.numbers = _numbers(tables, source)
         self.common = thresholds.read(tables.get("thresholds", {}), source)
 
@@ -188,7 +196,8 @@ class _ChecklistReader:
         base.sources = base.sources_of({key: table[key] for key in BASE_KEYS if key in table})
         top = {"name": name, **self.numbers, **_numbers(table, at), **self.fixed}
         scenario = Scenario.from_layers((*base.layers({}), Layer(at, self.folder, top)))
-        return scenario.overridden(self.overrides) if self.overrides else scenario
+        scenario = scenario.overridden(self.overrides) if self.overrides else scenario
+        return scenario if self.under is None else scenario.under(self.under, self.overrides)
 
 
 def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[ChecklistEntry]) -> str:
@@ -234,9 +243,11 @@ def _unknown(key: str) -> str:
     return unknown_key(key, _TOP, "the file")
 
 
-def template() -> str:
-    """Return a valid starter checklist, whose comments describe the other options."""
-    return (resources.files(__package__) / "checklist.toml").read_text(encoding="utf-8")
+def template(system: str | None = None) -> str:
+    """Return a commented starter checklist for etcd, or a short one for the preset `system`."""
+    name = "checklist.toml" if system is None else "preset_checklist.toml"
+    text = (resources.files(__package__) / name).read_text(encoding="utf-8")
+    return text.replace("PRESET", system or "")
 
 
 def workflow(folder: str = "") -> str:

@@ -169,7 +169,10 @@ class _Evaluation(ABC):
             if threshold.metric == THROUGHPUT:
                 continue
             if threshold.is_relative and not self.is_compared:
-                yield self._pending(threshold, status=UNCHECKED, words="there is no baseline")
+                which = " (this is for all other metrics)" if threshold.metric == ALL else ""
+                yield self._pending(
+                    threshold, status=UNCHECKED, words=f"there is no baseline{which}"
+                )
             elif threshold.metric == DIGEST:
                 yield self._digest(threshold)
             elif threshold.metric == ALL:

@@ -149,7 +149,8 @@ def read_measured(table: object, source: str | None) -> ByMetric:
 def table_of(texts: Sequence[str], *, is_measured: bool = True) -> dict[str, list[str]]:
     """Return a valid table of thresholds, given strings such as "rate.censored <= 0"."""
     table: dict[str, list[str]] = {}
-    for text in map(str.strip, texts):
+    parts = (part for several in texts for part in re.split(r" and |,(?= ?[a-z])", several))
+    for text in map(str.strip, parts):
         metric = re.split(r"[\s<>=+]", text)[0]
         limit = text.removeprefix(metric).lstrip("= ")
         # For a time, a change or a percentage, "<" means the same as "<=". For a count, it differs.

@@ -18,6 +18,7 @@ from .._util.printable import in_line, without_commands
 from ..errors import InputError, Notice, RaftfastError
 from ..readers.reading import collecting
 from ..version import VERSION
+from . import usage
 from .invocation import TYPED
 from .messages import advise, advise_readings
 from .options import accept_quiet
@@ -70,17 +71,16 @@ class _Group(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         if args[0] not in _COMMANDS and not ctx.resilient_parsing:
-            from . import usage
-
             raise click.UsageError(usage.unknown_command(args[0], list(_COMMANDS)), ctx)
-        if not all(map(str.isascii, args)):
-            from . import usage
-
-            if problem := usage.long_dash(args):
-                raise click.UsageError(problem, ctx)
+        if problem := usage.long_dash(args):
+            raise click.UsageError(problem, ctx)
         args = ["--format=json" if word == "--json" else word for word in args]
         ctx.meta[TYPED] = args[1:]
-        return super().resolve_command(ctx, args)
+        name, command, words = super().resolve_command(ctx, args)
+        if command and not ctx.resilient_parsing and {"-q", "--quiet"}.isdisjoint(words):
+            for warning in usage.repetitions(command, words):
+                advise(warning)
+        return name, command, words
 
     # By default, click prints an empty line on Ctrl-C, and exits with code 1 on a closed pipe.
     def make_context(self, *args: Any, **extra: Any) -> click.Context:
@@ -124,8 +124,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
             if sys.stdout is not None:
                 sys.stdout.flush()
     except click.UsageError as error:
-        from . import usage
-
         words = sys.argv[1:] if arguments is None else arguments
         code = _write_error(usage.line(error, words), error.exit_code)
     except click.exceptions.Exit as ended:

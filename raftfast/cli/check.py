@@ -25,7 +25,7 @@ from .options import (
     run_options,
 )
 from .output import picture_options, show
-from .scenario_options import is_preset_name, keys_option, strategy_option
+from .scenario_options import builtin_option, is_preset_name, keys_option, strategy_option
 
 if TYPE_CHECKING:
     from ..checks.checklist import Checklist
@@ -80,6 +80,7 @@ _SHOWN = 3
     "scenarios. Repeatable.",
 )  # fmt: skip
 @keys_option("Set a key in all scenarios, such as nodes=3. Repeatable.")
+@builtin_option("Fault or event to simulate in all scenarios, such as rejoin.")
 @strategy_option("It applies to all scenarios.")
 @click.option(
     "--github", is_flag=True, help="Also write a GitHub step summary and annotations.",
@@ -103,6 +104,7 @@ def command(
     strict: bool,
     thresholds: tuple[str, ...],
     overrides: tuple[str, ...],
+    builtin: str | None,
     strategy: str | None,
     github: bool,
     junit: str | None,
@@ -162,6 +164,7 @@ def command(
             settings,
             thresholds,
             overrides,
+            builtin,
             is_measured=bool(measured),
             is_named=is_named,
         )
@@ -208,25 +211,28 @@ def _checklist(
     settings: RunOptions,
     limits: Sequence[str],
     overrides: Sequence[str],
+    builtin: str | None,
     *,
     is_measured: bool,
     is_named: bool,
 ) -> Checklist:
     """Load the check file, which may be missing if only measured elections are checked."""
-    from ..checks.checklist import Checklist
+    from ..checks.checklist import Checklist, refuse_changes
     from ..checks.thresholds import read_measured, table_of
 
     table = table_of(limits, is_measured=is_measured)
     if os.path.lexists(path) or is_preset_name(path):
         return Checklist.load(
             path, trials=settings.trials, seed=settings.seed, is_measured=is_measured, limits=table,
-            overrides=overrides,
+            overrides=overrides, under=builtin,
         )  # fmt: skip
     if is_measured and not is_named:
-        if overrides:
-            raise InputError("needs a scenario to simulate", key="-p")
+        refuse_changes(overrides, builtin)
         return Checklist(path, (), read_measured(table, None))
-    raise InputError("no such file; `raftfast init --check` writes an example", source=path)
+    others = "" if is_named else ", or you can name a preset or a scenario file"
+    raise InputError(
+        f"no such file; `raftfast init --check` writes an example{others}", source=path
+    )
 
 
 @contextmanager
@@ -263,8 +269,10 @@ def _suggest_baseline(wanted: Checklist, is_measured: bool) -> None:
     beside, against = os.path.isfile(path), f"--against {shlex.quote(path)}"
     if wanted.needs_baseline(is_measured=is_measured):
         options = against if beside else f"--save {_BASELINE}, and later --against {_BASELINE}"
+        options += "" if beside else ", or add a limit such as --threshold 'p99<=5s'"
         problem = f"all thresholds are relative to a baseline; use {options}"
-        raise InputError(problem, source=wanted.source)
+        source = wanted.source if wanted.entries or os.path.exists(wanted.source) else "check"
+        raise InputError(problem, source=source)
     if beside:
         advise(f"{path} is not used; to use it, add {against}")
 

@@ -15,7 +15,6 @@ from .._util.limits import INT64_MAX
 from .._util.units import MS_MAX, TIMES_MS
 from ..errors import InputError
 from .invocation import asked, is_given
-from .messages import advise
 from .option_types import quantity, whole
 from .options import (
     COLUMN_OPTIONS,
@@ -32,7 +31,7 @@ from .options import (
     stall_options,
     where_option,
 )
-from .output import check_safety, picture_options, show
+from .output import check_safety, output_option, picture_options, show
 from .scenario_options import (
     ScenarioSource,
     builtin_option,
@@ -45,10 +44,9 @@ from .scenario_options import (
 )
 
 if TYPE_CHECKING:
-    from ..scenarios.scenario import Scenario
     from .variants import Variant
 
-_ALWAYS = {"words", "form", "mode", "quiet"}
+_ALWAYS = {"words", "form", "mode", "quiet", "output"}
 _SCENARIO = {"file", "preset", "builtin", "strategy", "overrides", "servers", "latency_ms"}
 _SIMULATION = {*_SCENARIO, "lists", "ranges", "trials", "seed", "jobs"}
 _VERDICTS = {"reference", "metrics", "band", "plot", "report"}
@@ -136,6 +134,7 @@ def _complete_side(
     "--max-trials", "most", type=whole(1, INT64_MAX), metavar="N",
     help="Maximum number of trials for each scenario with --until.  [default: 1e6]",
 )  # fmt: skip
+@output_option
 @picture_options
 @run_options
 def command(
@@ -173,6 +172,7 @@ def command(
     """
     common = ScenarioSource(file, preset, overrides, builtin)
     if by is not None:
+        _check_one_sweep(words, by)
         _refuse_others("--by")
     elif where:
         raise InputError("needs --by and the results file of a sweep", key="--where")
@@ -252,12 +252,18 @@ def _compare_scenarios(
     result of the completed rounds of trials, and then raises KeyboardInterrupt.
     """
     from ..comparisons.api import ComparisonInterrupted, compare, with_prices
+    from ..comparisons.result import common_duration
     from ..output.reports.comparison import ComparisonReport
     from .progress import reporting
     from .run import report_violations
     from .variants import load_all
 
     scenarios, stalls, crashes = load_all(sides), options.pop("stalls"), options.pop("crashes")
+    builtin = sides[0].source.builtin
+    for key, value in common_duration(builtin, scenarios).items() if builtin else ():
+        if key not in sides[0].keys:
+            sides = [side.overridden(f"{key}={value:.15g}") for side in sides]
+            scenarios = [side.load() for side in sides]
     names = [side.name for side in sides]
     first = names.index(options["reference"]) if options["reference"] in names else 0
     begin = settings.trials or scenarios[first].trials
@@ -280,11 +286,6 @@ def _compare_scenarios(
     labels = {side.name: side.label for side in sides if side.label}
     report = ComparisonReport(compared, varied=[*sides[0].keys], labels=labels)
     show(report, begin, compared.sides[0].seed)
-    if sides[0].source.builtin and _have_other_faults(scenarios):
-        advise(
-            f"the faults of {sides[0].source.builtin} last longer if the election timeout is "
-            "longer; to compare timeouts, give every scenario the same [[scenario.event]]"
-        )
     sources = {side.name: side.source for side in sides}
     for compared_side in compared.sides:
         if compared_side.violations and compared_side.result is not None:
@@ -334,27 +335,27 @@ def _without_delay(common: ScenarioSource) -> tuple[ScenarioSource, float]:
     return replace(common, overrides=tuple(others)), delay_ms
 
 
-def _have_other_faults(scenarios: Sequence[Scenario]) -> bool:
-    """Return whether the scenarios differ both in their timeouts and in their events."""
-    timeouts = {scenario.timeouts.scaled_ms[1] for scenario in scenarios}
-    return len(timeouts) > 1 and len({scenario.scenario.event for scenario in scenarios}) > 1
-
-
-def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> None:
-    """Compare the points of a sweep and write the result. Raises RunError if safety was
-    violated."""
+def _check_one_sweep(words: Sequence[str], by: str) -> None:
     from ..comparisons.files import is_times_file
-    from ..comparisons.sweep_points import compare_points
-    from ..output.reports.comparison import ComparisonReport
-    from ..sweeps.results import SweepResult
-    from .progress import reporting
 
     if any(map(is_times_file, words)):
         problem = f"needs the results file of a sweep; to group measured times, use --per {by}"
         raise InputError(problem, key="--by")
     if len(words) != 1:
-        raise InputError("takes the results file of one sweep, such as results.db", key="--by")
-    options["only_shown"] = asked("form") in ("table", "md")
+        problem = "takes the results file of one sweep, such as results.db"
+        raise InputError(f"{problem}; to choose metrics, use --metrics", key="--by")
+
+
+def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> None:
+    """Compare the points of a sweep and write the result. Raises RunError if safety was
+    violated."""
+    from ..comparisons.sweep_points import compare_points
+    from ..output.reports.comparison import ComparisonReport
+    from ..sweeps.results import SweepResult
+    from .progress import reporting
+
+    forms = {asked("form"), (asked("output") or "").rpartition(".")[2].lower()}
+    options["only_shown"] = forms.isdisjoint(("json", "csv"))
     with SweepResult.open(words[0]) as result, reporting(0, "groups") as progress:
         compared = compare_points(result, by, progress=progress, **options)
         source = ": ".join(filter(None, [words[0], result.spec.name]))

@@ -9,19 +9,26 @@ import click
 
 from .._util.files import whole_file
 from .._util.printable import as_argument
+from .._util.toml import file_text, inline
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Lines
+from ..scenarios import preset
 from .messages import advise
 from .scenario_options import is_preset_name
 
 _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/raftfast.yml"
 _SYSTEM = "system.toml"
+_USUAL_KEYS = (
+    "cluster.nodes", "network.latency_ms", "network.loss", "node.persist_ms",
+    "timeouts.election_ms", "timeouts.heartbeat_ms", "protocol.pre_vote",
+)  # fmt: skip
 
 
 @click.command("init", short_help="Write an example file for `sweep`, `check` or `measure`.")
-@click.argument("path", required=False, metavar="[FILE]")
-@click.option("-o", "--output", "--out", "out", metavar="FILE", help="Another way to give FILE.")
+@click.argument("path", required=False, metavar="[FILE|PRESET]")
+@click.option("-o", "--output", "--out", "out", metavar="FILE", help="The file to write.")
+@click.option("--sweep", is_flag=True, help=f"Write {_SWEEP}, which is the default.")
 @click.option("--check", is_flag=True, help=f"Write {_CHECK} for `raftfast check` instead.")
 @click.option(
     "--workflow", is_flag=True,
@@ -30,26 +37,29 @@ _SYSTEM = "system.toml"
 @click.option("--measure", is_flag=True, help=f"Write {_SYSTEM} for `raftfast measure` instead.")
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
 def command(
-    path: str | None, out: str | None, check: bool, workflow: bool, measure: bool, force: bool
+    path: str | None,
+    out: str | None,
+    sweep: bool,
+    check: bool,
+    workflow: bool,
+    measure: bool,
+    force: bool,
 ) -> None:
     """Write a commented example file that you can edit.
 
     By default, this writes the sweep file sweep.toml for `raftfast sweep`. The example sweep and
-    the example check both run in a few seconds.
+    the example check both run in a few seconds. With a preset and -o, this writes a scenario file,
+    or with --check a check file, that starts from the preset.
     """
     from ..checks import checklist, git
     from ..harness import system
     from ..sweeps.specs import spec
 
-    kinds = {"--check": check, "--workflow": workflow, "--measure": measure}
+    kinds = {"--sweep": sweep, "--check": check, "--workflow": workflow, "--measure": measure}
     if sum(kinds.values()) > 1:
         raise InputError("cannot be combined", key=", ".join(x for x in kinds if kinds[x]))
-    if is_preset_name(path):
-        remedy = f"`raftfast presets {path}` prints the preset as a scenario file"
-        advise(
-            f"{path} is taken as the name of the file, and does not change the example; {remedy}"
-        )
-    if path is not None and out is not None:
+    start = None if sweep or workflow or measure else _preset(path, out, is_check=check)
+    if path is not None and out is not None and not start:
         raise InputError(f"cannot be combined with the file name {path}", key="--output")
     path = path if out is None else out
     folder = git.subfolder() if workflow else ""
@@ -75,15 +85,39 @@ def command(
             "  raftfast check --save baseline.json",
         ]
     elif check:
-        text = checklist.template()
+        text = checklist.template(start)
         named = "" if path == _CHECK else f" {quoted}"
         lines += [f"  raftfast check{named} {x} baseline.json" for x in ("--save", "--against")]
     elif measure:
         text = system.template()
         lines.append(f"  raftfast measure {quoted} -n 3")
+    elif start:
+        text = _scenario(start)
+        lines.append(f"  raftfast run {quoted}")
     else:
         text = spec.template()
         lines.append(f"  raftfast sweep {quoted}")
     with whole_file(path) as file:
         file.write(text.encode())
     formats.say([Lines(lines, indent=0)])
+
+
+def _preset(word: str | None, out: str | None, *, is_check: bool) -> str | None:
+    """Return the preset that the argument names. Without -o, the argument is the file to write."""
+    if not is_preset_name(word):
+        return None
+    if out is None:
+        other = f"--check {word} -o {_CHECK}" if is_check else f"{word} -o cluster.toml"
+        advise(f"{word} is taken as a file name; for the preset, run `raftfast init {other}`")
+        return None
+    return preset.full_name(str(word))
+
+
+def _scenario(name: str) -> str:
+    """Return a scenario file that has the preset's values of the usual keys as comments."""
+    from ..scenarios.scenario import Scenario
+
+    values = {key: Scenario.preset(name).value(key) for key in _USUAL_KEYS}
+    lines = [f"# {key} = {inline(value)}" for key, value in values.items() if value is not None]
+    advice = "# Uncomment a key to change it. `raftfast presets default` lists all keys."
+    return file_text([[f'preset = "{name}"'], [advice, *lines]])

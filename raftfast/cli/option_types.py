@@ -41,6 +41,11 @@ OUTPUT = _OutputFile(dir_okay=False, readable=False)
 """The type of an option that names a file to write. The command then refuses to read that file."""
 
 
+class Format(click.Choice):  # type: ignore[type-arg]
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return super().convert("md" if value == "markdown" else value, param, ctx)
+
+
 def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:
     """Call `units.parse` on the value of an option, and report an error as a usage error."""
     try:

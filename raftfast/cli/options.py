@@ -14,7 +14,15 @@ from .._util.limits import INT64_MAX, SEED_MAX
 from ..errors import InputError
 from ..output.formats import FORMATS
 from .invocation import asked, is_given, keep
-from .option_types import percentage, rate_or_zero, stall_lengths, stall_rate, time_unit, whole
+from .option_types import (
+    Format,
+    percentage,
+    rate_or_zero,
+    stall_lengths,
+    stall_rate,
+    time_unit,
+    whole,
+)
 
 FILE = click.Path(dir_okay=False)
 MODES = ("auto", "bar", "plain", "none")
@@ -60,7 +68,7 @@ def combined(name: str, kind: type[Any], *options: Decorator) -> Callable[[Comma
 def format_option(*formats: str) -> Decorator:
     """Declare --format with these choices. The first choice is the default."""
     return kept_option(
-        "--format", "form", type=click.Choice(formats), default=formats[0], show_default=True,
+        "--format", "form", type=Format(formats), default=formats[0], show_default=True,
         help="Output format. --json is short for --format json.",
     )  # fmt: skip
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from .._util import extras
-from .._util.files import check_name
+from .._util.files import check_name, whole_file
 from ..errors import InputError, RunError
 from ..output import formats
 from .invocation import asked, keep, repeat
@@ -35,9 +35,17 @@ def show(
     page = page or report
     report.command = page.command = repeat(trials, seed)
     try:
+        if (path := asked("output")) is not None:
+            save(report, path)
         draw(page)
     finally:
         formats.write(report, asked("form"))
+
+
+def save(report: Report, path: str) -> None:
+    """Write a report to a file, in the format that its suffix names."""
+    with whole_file(path, "--output") as file:
+        file.write(formats.text(report, path.rpartition(".")[2].lower()).encode())
 
 
 def draw(report: Report) -> None:
@@ -94,6 +102,17 @@ def _can_write(ctx: click.Context, param: click.Parameter, path: str | None) -> 
         extras.check("matplotlib", path, name)
     keep(ctx, param, path)
 
+
+def _can_save(ctx: click.Context, param: click.Parameter, path: str | None) -> None:
+    if path is not None:
+        check_name(path, (".json", ".csv", ".md"), "--output")
+    keep(ctx, param, path)
+
+
+output_option = kept_option(
+    "-o", "--output", "--out", "output", type=OUTPUT, metavar="FILE", callback=_can_save,
+    help="Also write the result to a .json, .csv or .md file.",
+)  # fmt: skip
 
 picture_options = together(
     kept_option(

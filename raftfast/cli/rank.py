@@ -15,7 +15,7 @@ from .invocation import asked, divert_prints
 from .messages import advise
 from .option_types import OUTPUT, percentage, rate
 from .options import RunOptions, examples, per_month, run_options, stall_options
-from .output import picture_options, show
+from .output import output_option, picture_options, show
 from .scenario_options import (
     ScenarioSource,
     complete_preset,
@@ -93,6 +93,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     "--save", type=OUTPUT, metavar="FILE.toml",
     help="Save the winner as a scenario file, for the first environment.",
 )  # fmt: skip
+@output_option
 @picture_options
 @partial(run_options, trials_help="Number of crashes behind each figure.  [default: 4000]")
 def command(

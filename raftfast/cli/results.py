@@ -17,9 +17,9 @@ from ..output.reports.words import shell
 from ..sweeps.export import FORMATS as EXPORT_FORMATS, export as write_rows
 from .invocation import is_given
 from .messages import advise
-from .option_types import OUTPUT, whole
+from .option_types import OUTPUT, Format, whole
 from .options import examples, format_option, where_option
-from .output import axes_options, layout, picture_options, show
+from .output import axes_options, layout, output_option, picture_options, show
 
 _FAILURES_SHOWN = 5
 
@@ -88,7 +88,7 @@ def status(results: str) -> None:
     "rate.split_first_term.",
 )  # fmt: skip
 @click.option(
-    "-n", "count", type=whole(1, 10000), metavar="N",
+    "-n", "--limit", "count", type=whole(1, 10000), metavar="N",
     help="Number of points to show. With --per, this applies to each combination.  [default: 10; "
     "1 with --per; all with --frontier]",
 )  # fmt: skip
@@ -97,6 +97,7 @@ def status(results: str) -> None:
     help="Whether the largest or the smallest values are best.  [default: smallest, but largest "
     "for rate.availability]",
 )  # fmt: skip
+@click.option("--worst", is_flag=True, help="Show the worst points instead of the best.")
 @where_option
 @click.option(
     "-c", "--columns", "--metrics", "columns", metavar="A,B,...",
@@ -106,6 +107,7 @@ def status(results: str) -> None:
     "--importance", is_flag=True,
     help="Instead of the best points, show how much each swept key affects the --by column.",
 )  # fmt: skip
+@output_option
 @picture_options
 @axes_options
 @format_option(*formats.FORMATS)
@@ -116,6 +118,7 @@ def top(
     frontier: str | None,
     count: int | None,
     largest: bool | None,
+    worst: bool,
     where: tuple[str, ...],
     columns: str | None,
     importance: bool,
@@ -137,8 +140,12 @@ def top(
         for name in ("importance", "x", "y", "facet"):
             if is_given(name):
                 raise InputError("cannot be combined with --per or --frontier", key=f"--{name}")
+    for name in filter(is_given, ("importance", "plot", "report") if worst else ()):
+        raise InputError("cannot be combined with --worst", key=f"--{name}")
     with SweepResult.open(results) as result, result.unchanging():
-        ranking = best_points(result, by, count, largest, more, where, per=keys, frontier=frontier)
+        ranking = best_points(
+            result, by, count, largest, more, where, per=keys, frontier=frontier, worst=worst
+        )
         status = result.status()
         unfinished: list[Item] = []
         if status["left"] or status["failed"]:
@@ -160,7 +167,7 @@ def top(
 @click.command(short_help="Write the points of a sweep as csv, json, jsonl, parquet or md.")
 @_results
 @click.option(
-    "--format", "form", type=click.Choice(EXPORT_FORMATS),
+    "--format", "form", type=Format(EXPORT_FORMATS),
     help="Output format.  [default: from the suffix of --out, or csv]",
 )  # fmt: skip
 @click.option(

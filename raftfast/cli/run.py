@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 import click
 
 from .._util import extras
-from .._util.files import check_name, whole_file
+from .._util.files import check_name
 from ..scenarios import builtin
 from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
 from .options import RunOptions, clients_option, examples, run_options
-from .output import picture_options, show
+from .output import picture_options, save, show
 from .scenario_options import ScenarioSource, scenario_options
 
 if TYPE_CHECKING:
@@ -50,8 +50,8 @@ class _WithScenarios(click.Command):
 @scenario_options
 @run_options
 @click.option(
-    "-o", "--output", "--out", "out", type=OUTPUT, metavar="FILE",
-    help="Also write the summary to a .json file. For other files, this is the same as --samples.",
+    "-o", "--output", "--out", "output", type=OUTPUT, metavar="FILE",
+    help="Also write the summary to a .json or .md file. For other files, this is like --samples.",
 )  # fmt: skip
 @click.option(
     "--samples", type=OUTPUT, metavar="FILE",
@@ -67,7 +67,7 @@ class _WithScenarios(click.Command):
 def command(
     source: ScenarioSource,
     settings: RunOptions,
-    out: str | None,
+    output: str | None,
     samples: str | None,
     metrics: str | None,
     clients: str | None,
@@ -78,7 +78,6 @@ def command(
     for each statistic of each metric, and one for each rate. Rates are fractions from 0 to 1, and
     missing values are left empty.
     """
-    from ..output.formats import json
     from ..output.reports.run import RunReport
     from ..runs.result import RunInterrupted, checked_metrics, need_samples
     from ..runs.sample_files import SUFFIXES
@@ -86,10 +85,10 @@ def command(
     if clients is not None:
         source = replace(source, overrides=(f"clients.lease={clients}", *source.overrides))
     scenario = source.load()
-    if out is not None:
-        check_name(out, (".json", *(SUFFIXES if samples is None else ())), "--output")
-        if not out.lower().endswith(".json"):
-            samples, out = out, None
+    if output is not None:
+        check_name(output, (".json", ".md", *(SUFFIXES if samples is None else ())), "--output")
+        if output.lower().endswith((*SUFFIXES,)):
+            samples, output = output, None
     if samples is not None:
         _check_samples(samples)
         need_samples(settings.trials or scenario.trials, settings.jobs)
@@ -107,9 +106,8 @@ def command(
     try:
         if samples is not None:
             result.write_samples(samples)
-        if out is not None:
-            with whole_file(out, "--output") as file:
-                file.write(json.text(report).encode())
+        if output is not None:
+            save(report, output)
     finally:
         show(report, result.trials, result.seed)
     if result.violations:

@@ -21,9 +21,10 @@ from .._util.printable import as_argument
 from .._util.wording import counted, duration
 from ..errors import InputError
 from ..output import formats
+from ..scenarios.builtin import is_name as is_builtin
 from ..sweeps.export import FORMATS as EXPORT_FORMATS, export
-from .invocation import asked, divert_prints, repeat
-from .messages import advise, advise_once, tell
+from .invocation import asked, divert_prints, is_given, repeat
+from .messages import advise, tell
 from .options import RunOptions, examples, given_stalls, per_month, run_options, stall_options
 from .output import axes_options, check_safety, draw, layout, picture_options
 from .scenario_options import (
@@ -37,7 +38,6 @@ from .scenario_options import (
 
 if TYPE_CHECKING:
     from ..output.reports.sweep import SweepReport
-    from ..scenarios.scenario import Scenario
     from ..sweeps.estimate import TimeLeft
     from ..sweeps.results import SweepResult
     from ..sweeps.runner import SweepProgress
@@ -45,7 +45,6 @@ if TYPE_CHECKING:
     from .progress import Reporter
 
 _SHOWN = 5
-_CAVEAT_POINTS = 20
 _FORECAST_AFTER_S = 2.0
 
 
@@ -162,8 +161,10 @@ def command(
     from ..sweeps.storage.database import is_database
     from .progress import reporting
     from .strategy_options import Loader
+    from .sweep_warnings import varied, warn
 
     preset, file = (file, None) if preset is None and is_preset_name(file) else (preset, file)
+    builtin, file = (file, None) if builtin is None and is_builtin(file) else (builtin, file)
     how |= {"stalls": given_stalls(stalls, stall_ms), "crashes_per_month": per_month(crashes)}
     loader = Loader(strategy, divert_prints)
     axes = loader.axes(parse_axes(ranges, lists, preset))
@@ -181,7 +182,7 @@ def command(
         resolved = resolved.replace(trials=settings.trials, seed=settings.seed)
         resolved = _checked(resolved, leave_out=bool(axes), is_stored=not dry_run)
     points = shard_of(resolved.size, shard)
-    _warn(resolved)
+    warn(resolved)
     if dry_run:
         check_code(resolved)
         _estimate_duration(resolved, points, settings.jobs)
@@ -191,7 +192,7 @@ def command(
     how |= {"jobs": settings.jobs, "shard": shard, "samples": samples}
     with (
         _warned(path),
-        reporting(len(points) * resolved.trials, scenarios=_varied(resolved)) as progress,
+        reporting(len(points) * resolved.trials, scenarios=varied(resolved)) as progress,
     ):
         counting: Callable[[SweepProgress], None] | None = (
             None if progress is None else partial(_report_progress, progress)
@@ -221,6 +222,9 @@ def _new_spec(
     from ..sweeps.specs.spec import Spec
 
     if file is not None:
+        if is_given("samples") and file.isdecimal() and not os.path.exists(file):
+            remedy = "`raftfast sweep --help` shows a sweep file for random points"
+            raise InputError(f"keeps every trial, and takes no number; {remedy}", key="--samples")
         return Spec.load(file, overrides, axes, preset, builtin)
     if not axes:
         problem = "give a sweep file (`raftfast init` writes one), or vary keys with -P or -L"
@@ -263,48 +267,6 @@ def _report_progress(reporter: Reporter, at: SweepProgress) -> None:
     done.exact = at.trials + at.trials_running
     reporter.context = f"{at.done + at.failed:,} of {counted(at.points, 'point')}"
     reporter(done, at.trials + at.trials_left)
-
-
-def _warn(spec: Spec) -> None:
-    advise_once(spec.scenario(point).strategy_note for point in spec.strategy_points())
-    _warn_equal_timeouts(spec)
-    _warn_late_events(spec)
-    advise_once(text for point in _telling(spec) for text in spec.scenario(point).caveats)
-
-
-def _warn_equal_timeouts(spec: Spec) -> None:
-    """Warn once if some points have timeouts without any randomness."""
-    from .run import equal_timeouts
-
-    for point in spec.distinct_points("timeouts"):
-        if warning := equal_timeouts(spec.table("timeouts", point)):
-            remedy = "to move the whole range, vary timeouts.election_ms.low"
-            advise(f"point {point}: {warning}; {remedy}")
-            return
-
-
-def _telling(spec: Spec) -> list[int]:
-    """Return the points to check for caveats: the first, the last, and a few with different
-    clusters or events."""
-    others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in ("cluster", "scenario"))
-    return sorted({0, spec.size - 1}.union(*others))
-
-
-def _varied(spec: Spec) -> Iterator[Scenario]:
-    """Yield the scenarios of a few points that differ in the tables on which shortcuts depend."""
-    tables = ("timeouts", "protocol", "network", "node")
-    others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in tables)
-    yield from map(spec.scenario, sorted({*_telling(spec)}.union(*others)))
-
-
-def _warn_late_events(spec: Spec) -> None:
-    """Warn once if the trials of some points end before one of their events."""
-    from ..scenarios.caveats import late_events
-
-    for point in sorted({*spec.distinct_points("scenario"), *spec.distinct_points("stop")}):
-        for warning in late_events(spec.table("scenario", point), spec.table("stop", point)):
-            advise(f"point {point}: {warning}")
-            return
 
 
 def _check_out(out: str | None) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 import click
 
@@ -12,16 +12,30 @@ from .._util.error_messages import close_name, hint
 _NAME = "raftfast"
 _NO_COMMANDS = {
     "resume": f"to resume a sweep, run {_NAME} sweep RESULTS.db",
+    "scenarios": f"`{_NAME} run --help` describes the built-in scenarios",
     "plot": "add --plot FILE.svg to run, compare, top, check, trace or tune",
     "report": "add --report FILE.html to run, compare, top, check, trace or tune",
 }
 """Hints for words that users often mistake for commands."""
+_FOR_SEVERAL = {
+    "run": f"for several scenarios, use {_NAME} compare",
+    "sweep": "for several presets, write -L preset=A,B",
+    "rank": "write --strategy before each strategy",
+    "check": f"check one at a time, or list them in the file that `{_NAME} init --check` writes",
+}
+"""Hints for commands that were given more than one scenario."""
 _OTHER_WORDS = {
-    "--by": ("--sort", "--sort-by", "--order-by"), "--largest": ("--worst", "--reverse", "--desc"),
+    "--by": ("--sort", "--sort-by", "--order-by"), "--worst": ("--reverse", "--desc"),
     "--where": ("--filter",), "--per": ("--group-by",), "--preset": ("--system",),
     "--threshold": ("--require", "--limit"), "--against": ("--baseline",),
+    "--reference": ("--baseline", "--against"), "--limit": ("--top", "--count"),
+    "--save": ("-o", "--out", "--output"),
 }  # fmt: skip
 """What other tools call some options."""
+_SEVERAL = {
+    "--per": "--per A,B", "--metrics": "--metrics A,B", "--strategy": "-L strategy=A,B",
+    "--preset": "-L preset=A,B", "--scenario": "-L scenario=A,B",
+}  # fmt: skip
 
 
 def line(error: click.UsageError, words: Sequence[str]) -> str:
@@ -51,6 +65,16 @@ def long_dash(words: Sequence[str]) -> str | None:
     return None
 
 
+def repetitions(command: click.Command, words: Sequence[str]) -> Iterator[str]:
+    """Yield a warning for each option that takes one value, but was given several times."""
+    names = [word.partition("=")[0] for word in words]
+    for param in command.params:
+        if not param.multiple and (option := param.opts[0]) in _SEVERAL and names.count(option) > 1:
+            remedy = f"; for several, write {_SEVERAL[option]}"
+            is_possible = not _SEVERAL[option].startswith("-L") or command.name == "sweep"
+            yield f"warning: only the last {option} counts{remedy if is_possible else ''}"
+
+
 def _problem(error: click.UsageError) -> str:
     if isinstance(error, click.NoSuchOption):
         return f"{error.option_name}: unknown option{_meant(error)}"
@@ -60,6 +84,11 @@ def _problem(error: click.UsageError) -> str:
         called = _called(error.param) if error.param else str(error.param_hint).strip("'")
         return f"{called}: {error.message.rstrip('.')}"
     message = error.format_message().rstrip(".")
+    if "extra argument" in message and error.ctx:
+        if "=" in message:
+            message += "; repeat the option before each KEY=VALUE"
+        elif error.ctx.command.name in _FOR_SEVERAL:
+            message += f"; {_FOR_SEVERAL[error.ctx.command.name]}"
     return message[:1].lower() + message[1:]
 
 
@@ -76,6 +105,8 @@ def _meant(error: click.NoSuchOption) -> str:
     known = [name for param in params for name in param.opts if isinstance(param, click.Option)]
     if error.option_name == "--by" and "--shard" in known:
         return f"; did you mean {_NAME} top RESULTS.db --by COLUMN, after the sweep?"
+    if error.option_name == "--scenario" and "--suite" in known:
+        return "; a ranking always has stalls and crashes of the leader, so leave it out"
     if "-p" in known and (key := _key_called(error.option_name)):
         return f"; did you mean -p {key}=VALUE?"
     names = [name[2:] for name in known if name.startswith("--")]

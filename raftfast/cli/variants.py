@@ -49,6 +49,10 @@ class Variant:
     keys: Mapping[str, str | None] = field(default_factory=dict, hash=False)
     label: str = ""
 
+    def overridden(self, override: str) -> Variant:
+        source = replace(self.source, overrides=(*self.source.overrides, override))
+        return replace(self, source=source)
+
     def load(self) -> Scenario:
         """Load the scenario. If a varied value is invalid, the InputError names the option that
         supplied it."""
@@ -110,6 +114,11 @@ def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis])
         if len(words) < 2:
             raise InputError(_too_few(words), key="compare")
         return sides_of(words, common)
+    if len(words) > 1 and len({*map(is_file, words)}) == 1:
+        from ..sweeps.specs.axes import Axis
+
+        key, names = ("file", words) if is_file(words[0]) else ("preset", [*map(full_name, words)])
+        words, axes = (), [Axis((key,), (names,), "compare"), *axes]
     _check(words, common, axes)
     source = source_of(words[0], common) if words else common
     options = {axis.keys[0]: axis.source for axis in axes}

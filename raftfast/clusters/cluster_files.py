@@ -287,6 +287,9 @@ def _other(path: str, block: bytes) -> str:
     text = f"{os.path.basename(path)} {block.decode(errors='replace')}".lower()
     system = next((name for name, marks in _UNREAD.items() if re.search(marks, text)), None)
     command = f"raftfast tune {system or 'PRESET'} --stalls 1/day --stall-ms 200..2000"
+    if system is None and re.search(r"raft\.node: |became leader at term", text):
+        problem = "has no etcd log lines, only lines of its Raft library, which others use too"
+        return f'{problem}; give the unfiltered log, with the field "caller", or use: {command}'
     problem = f"is from {system}, whose logs raftfast cannot read; give your estimate of the stalls"
     problem = problem if system else f"has no etcd log lines; {_WANTED}. For other systems"
     return f"{problem}: {command}"

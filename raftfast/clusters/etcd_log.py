@@ -76,7 +76,7 @@ _ETCD = re.compile(
     rb"|[0-9] (?:\[\S+\] )?[A-Z] \| %(one)s[/:]|[\t (]%(one)s/\w+\.go:\d+[\t )]"
     rb"|\betcd[\w.@-]*\[\d+\]: |\d \S+ etcd[\w.@-]*: |>1 \S+ \S+ etcd|_IDENTIFIER\W+etcd"
     rb"|\braft[\d/]{10} [\d:]{8} INFO: |etcd Version: |send out heartbeat on time"
-    % {b"one": _COMPONENT}
+    rb"|starting an etcd server|local-member-id\W" % {b"one": _COMPONENT}
 )
 _OWN_ID = re.compile(rb"local-member-id\W{3,16}" + _HEX + rb"\b")
 

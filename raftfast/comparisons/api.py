@@ -146,7 +146,11 @@ def compare(
     if band >= 1 and not is_command():  # The option is in per cent.
         warnings.warn(f"a band of {band:g} is {100 * band:g} % of the reference", Notice, 3)
     metrics = known.split(metrics) if isinstance(metrics, str) else metrics or ()
+    remedy = "compare results of run, or pass a result of sweep together with by"
+    refuse_given(f"unknown argument; {remedy}", vary=keys.get("vary"))
     if by is not None:
+        if len(sides) > 1:
+            raise InputError(f"{ONE_SWEEP}; to choose metrics, use metrics", key="by")
         refuse_given(
             "cannot be combined with by", names=names or None, trials=trials, seed=seed,
             until=until, max_trials=max_trials, stalls=stalls, strategies=strategies,

@@ -22,6 +22,7 @@ from .best_fit import with_time
 from .elections import Elections, elections_of, joined_elections, read_files
 from .failovers import Failovers
 from .files import is_times_file
+from .result import common_duration
 from .strategies import is_strategy, listed
 
 ONE_SWEEP = "pass exactly one sweep result, together with the key to compare by"
@@ -57,6 +58,9 @@ class Inputs:
                 (name, Scenario.of(scenario_of(x), builtin, **keys) if _is_simulated(x) else x)
                 for name, x in named
             ]
+        if builtin is not None and all(_is_simulated(x) for _, x in named):
+            lasting = common_duration(builtin, [x for _, x in named])
+            named = [(name, Scenario.of(x, None, **lasting)) for name, x in named]
         own = [name for name, _ in named]
         if len({*own}) < len(own):
             own = [(_is_simulated(x) and scenario_of(x).strategy) or name for name, x in named]

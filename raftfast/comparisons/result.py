@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
@@ -10,7 +11,10 @@ from typing import TYPE_CHECKING, Any
 from .._util.arguments import is_command
 from .._util.deprecation import warn_renamed
 from .._util.displayed import Displayed
-from ..errors import InputError
+from .._util.error_messages import missing_item
+from .._util.wording import joined
+from ..errors import InputError, Notice
+from ..scenarios.preset import full_name
 from ..statistics.corrections import CORRECTIONS
 from ..statistics.intervals import trials_for
 from ..statistics.metric import Metric
@@ -161,6 +165,16 @@ class Compared(Displayed):
         more = f", and {len(others)} more" if others else ""
         return f"<Compared {self.by or ''}{' ' if self.by else ''}{names}: {finding}{more}>"
 
+    def __getitem__(self, name: str) -> Result:
+        """Return the run of the simulated side with this name, or raise KeyError."""
+        runs = {side.name: side.result for side in self.sides if side.result is not None}
+        if (run := runs.get(name) or runs.get(full_name(name))) is None:
+            sides = f", or one of the sides {joined([*runs], 'or')}" if runs else ""
+            raise missing_item(name, f"use rows() for the values and verdicts{sides}")
+        return run
+
+    __iter__ = None  # A result is no sequence, although it has items.
+
     @property
     def paired(self) -> bool:
         """Whether trial k used the same random numbers on all sides."""
@@ -310,6 +324,20 @@ def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
                     f"be compared, for example by {how} stop.{key}={same}"
                 )
                 raise InputError(problem, key=f"stop.{key}")
+
+
+def common_duration(builtin: str, scenarios: Sequence[Simulated]) -> dict[str, float]:
+    """Return the key that lets a built-in scenario last equally long on all sides, if needed.
+
+    Its times are multiples of each side's timeout. This function warns if the faults differ, too.
+    """
+    timeouts = {scenario.timeouts.scaled_ms[1] for scenario in scenarios}
+    if len(timeouts) > 1 and len({scenario.scenario.event for scenario in scenarios}) > 1:
+        problem = f"the faults of {builtin} last longer if the election timeout is longer"
+        remedy = "to compare timeouts, give every scenario the same [[scenario.event]]"
+        warnings.warn(f"{problem}; {remedy}", Notice, stacklevel=5)
+    durations_ms = {x.stop.duration_ms for x in scenarios if x.stop.on == "duration"}
+    return {"stop.duration_ms": max(durations_ms)} if len(durations_ms) > 1 else {}
 
 
 def _plain(value: object) -> str:

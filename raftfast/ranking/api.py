@@ -126,6 +126,8 @@ def rank(
         [strategies] if isinstance(strategies, str) or callable(strategies) else [*strategies]
     )
     refuse_given("does not apply, because a ranking has its own faults", under=keys.get("under"))
+    remedy = "search a parameter with bounds={'step': (5, 50)}, or pass environments"
+    refuse_given(f"unknown argument; {remedy}", vary=keys.get("vary"))
     base = Scenario.of(scenario, **keyword_keys(keys, chosen))
     base = base.replace(trials=trials, seed=base.seed if seed is None else seed)
     scenarios = environments_of(base, environments or {}, suite, stalls)

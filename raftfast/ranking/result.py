@@ -132,8 +132,21 @@ class Leaderboard(Displayed):
 
     def __repr__(self) -> str:
         """Return one line that names the winners."""
-        winners = ", ".join(x.strategy for x in self.standings if x.place == 1) or "none"
+        winners = ", ".join(self.winners) or "none"
         return f"<Leaderboard of {len(self.standings)} strategies; best: {winners}>"
+
+    def __getitem__(self, name: str | int) -> Standing:
+        """Return the standing of a strategy, by its name or by its index in `standings`."""
+        if not isinstance(name, str):
+            return self.standings[name]
+        return {one.strategy: one for one in self.standings}[name]
+
+    _ATTRIBUTES = "winners, standings, rows()"
+
+    @property
+    def winners(self) -> list[str]:
+        """The names of the strategies in first place."""
+        return [one.strategy for one in self.standings if one.place == 1]
 
     @property
     def by(self) -> str:
@@ -176,7 +189,7 @@ class Leaderboard(Displayed):
         Raises:
             KeyError: There is no such strategy or environment.
         """
-        one = {x.strategy: x for x in self.standings}[strategy or self.standings[0].strategy]
+        one = self[strategy or 0]
         environment = environment or next(iter(self.environments))
         fit = one.fits[environment]
         entrant = next(x for x in self._contest.entrants if x.name == one.strategy)
@@ -238,7 +251,7 @@ class Leaderboard(Displayed):
             "stalls": {name: own_stalls(x) for name, x in self.environments.items()},
             "trials": self._contest.size,
             "seed": self._contest.seed,
-            "winners": [one.strategy for one in self.standings if one.place == 1],
+            "winners": self.winners,
             "unfinished": [*self.unfinished],
             "strategies": overall,
             "rows": self.rows(),

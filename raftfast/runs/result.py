@@ -7,7 +7,6 @@ import math
 import os
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -21,7 +20,7 @@ from .._util.aliases import Progress
 from .._util.arguments import naming_arguments
 from .._util.array_types import Floats, Ints
 from .._util.displayed import Displayed
-from .._util.error_messages import Origin, hint
+from .._util.error_messages import Origin, hint, missing_item
 from .._util.interrupts import interruptible
 from ..core import constants
 from ..core.config import EngineConfig
@@ -293,20 +292,12 @@ class Result(Displayed):
         try:
             estimated, end = self.estimate(name), Metric.of(full_metric(name)).end
         except (InputError, TypeError):
-            raise KeyError(name) from None
+            raise missing_item(name, 'use a metric such as "p99", "sd" or "over_2s"') from None
         value = getattr(estimated, end or "value")
         return math.nan if value is None else value
 
     __iter__ = None  # A result is no sequence, although it has items.
-
-    if not TYPE_CHECKING:  # Type checkers should still report a mistyped attribute.
-
-        def __getattr__(self, name: str) -> Any:
-            if not name.startswith("_") and "_exact" in vars(self):
-                with suppress(KeyError):
-                    return self[name]
-            remedy = "use a metric such as p99, the array election_ms, summary() or to_pandas()"
-            raise AttributeError(f"a Result has no attribute {name!r}; {remedy}")
+    _ATTRIBUTES = "a metric such as p99, the array election_ms, summary()"
 
     def estimate(self, metric: str) -> Estimate:
         """Return the value of a metric, and the ends of its 95 % interval.

@@ -12,6 +12,7 @@ from typing import Any
 
 from .._util.error_messages import Origin, show, suggestion, unknown_key
 from .._util.files import read_text
+from .._util.toml import inline
 from .._util.units import ambiguous
 from ..errors import InputError, UnknownKeyError
 from . import named_strategies, range_parts, settings
@@ -47,6 +48,7 @@ _MISPLACED: Mapping[str, str] = {
 }
 """Advice for each key that belongs in some other kind of file, not in a scenario file."""
 
+_DELAYS = ("rtt", "jitter")
 _UNKNOWN = "unknown key; `raftfast presets default` shows the keys"
 _TOP_NAMES = (*filter(None, TABLES), SETTINGS, "preset")
 _POINT = re.compile(r"[+-]?\.[0-9]+(?:[eE][+-]?[0-9]+)?")
@@ -174,7 +176,7 @@ def _is_close_to_a_key(name: str) -> bool:
     """Return whether a name before the first table is probably a misplaced or mistyped key."""
     from difflib import get_close_matches
 
-    known = [*(key.rpartition(".")[2] for key in KEYS), *_TOP_NAMES, *_MISPLACED]
+    known = [*(key.rpartition(".")[2] for key in KEYS), *_TOP_NAMES, *_MISPLACED, *_DELAYS]
     return any(get_close_matches(x, known, cutoff=0.8) for x in (name, f"{name}_ms"))
 
 
@@ -252,7 +254,8 @@ def _unknown(table: str, name: str, value: object) -> str:
         siblings |= dict.fromkeys(("preset", "system"), "preset")
         others = {key.rpartition(".")[2]: key for key in KEYS}
         others |= {known: known for known in settings.known()}
-        others |= dict.fromkeys(("timeout", "election_timeout"), "timeouts.election_ms.low")
+        others |= dict.fromkeys(_DELAYS, "the one-way latency, as in latency=10..40ms")
+        others |= dict.fromkeys(("timeout", "election_low"), "timeouts.election_ms.low")
     known = others | siblings
     if near := suggestion(name, known):
         return f"unknown key; did you mean {known[near]}?"
@@ -319,6 +322,12 @@ def from_overrides(overrides: Sequence[str]) -> tuple[Layer, ...]:
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
     values = _values(map(_override, overrides), OVERRIDE)
     return (Layer(OVERRIDE, Path.cwd(), values),) if values else ()
+
+
+def as_overrides(keys: Mapping[str, Any], strategy: object) -> list[str]:
+    """Return keyword arguments in the form of -p options."""
+    values = settings.keyword_keys(keys, [strategy])
+    return [f"{key}={inline(plain(value))}" for key, value in values.items()]
 
 
 def split_override(text: str) -> tuple[str, str]:

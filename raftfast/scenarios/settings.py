@@ -26,7 +26,7 @@ from ..errors import InputError, UnknownKeyError
 from . import notation, preset
 from .given import SETTINGS, Given, Layer
 from .range_parts import PART_KEYS, RANGES
-from .schema import KEYS, PARAMETERS, STRATEGY, TABLES, checked
+from .schema import DISTRIBUTIONS, KEYS, PARAMETERS, STRATEGY, TABLES, checked
 from .short_keys import full_key, key_among
 from .value_types import rounded
 
@@ -186,19 +186,18 @@ def whole_key(key: str) -> str:
     key = full_key(key)
     if key in _KEYS or key.partition(".")[0] in _TABLES:
         return key
-    name = key if key in known() else _own_names().get(key.lower(), key)
+    name = key if key in known() else _own_names().get(key.lower(), key.replace("_", "-"))
     return _DOT + name if name in known() else key
 
 
 def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[str, Any]:
-    """Expand the parameters of the formulas, and restore the hyphens in the names of settings."""
+    """Expand the parameters of the formulas, and read a pair of times as a uniform distribution."""
 
-    def expanded(key: str) -> str:
-        key = as_parameter(key, formulas)
-        may_be_setting = "_" in key and full_key(key) not in KEYS and key not in known()
-        return name if may_be_setting and (name := key.replace("_", "-")) in known() else key
+    def expanded(key: str, value: object) -> object:
+        is_pair = isinstance(value, tuple) and len(value) == 2
+        return {"uniform": value} if is_pair and full_key(key) in DISTRIBUTIONS else value
 
-    return {expanded(key): value for key, value in keys.items()}
+    return {as_parameter(key, formulas): expanded(key, value) for key, value in keys.items()}
 
 
 def as_parameter(key: str, formulas: Iterable[object]) -> str:

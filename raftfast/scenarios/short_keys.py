@@ -13,7 +13,7 @@ from .range_parts import PART_KEYS
 from .schema import KEYS, PARAMETERS, TABLES
 
 _UNIT = re.compile(r"_ms\b")
-_SYNONYMS = {"servers": "nodes", "prevote": "pre_vote"}
+_SYNONYMS = {"servers": "nodes", "prevote": "pre_vote", "scenario": "under"}
 
 
 def key_among(name: str, keys: Iterable[str]) -> str | None:
@@ -22,7 +22,7 @@ def key_among(name: str, keys: Iterable[str]) -> str | None:
     The least nested key wins, and then the exact spelling. Raises InputError for a tie.
     """
     by_rank: dict[tuple[int, bool], list[str]] = {}
-    other = _SYNONYMS.get(name, name)
+    other = _SYNONYMS.get(name, name.replace("_", "-"))
     for key in keys:
         for spelling in {key, _UNIT.sub("", key)}:
             if f".{spelling}".endswith((f".{name}", f".{other}")):

@@ -22,11 +22,13 @@ _RATES = (
     "split_first_term", "contested_first_term", "multi_term", "censored", "availability",
     "leader_changed", "rivals", "forced_timeouts", "restarts", "unplanned",
 )  # fmt: skip
+_SYNONYMS = {"median": "p50", "p999": "p99.9", "std": "sd", "split_votes": "split_first_term"}
 
 
 def full_metric(name: str, main_time: str = "election_ms") -> str:
     """Expand a short name such as "p99", "detect.mean" or "multi_term". Other names stay."""
-    name = re.sub(r"\bmedian$", "p50", name)
+    start, dot, last = name.rpartition(".")
+    name = start + dot + _SYNONYMS.get(last, last)
     first, dot, rest = name.partition(".")
     if f"{first}_ms" in (*TIMES, "failover_ms"):
         return f"{first}_ms{dot}{rest}"

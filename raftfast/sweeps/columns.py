@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .._util.arguments import is_command
-from .._util.error_messages import Origin, hint
+from .._util.error_messages import Origin, hint, missing_item
 from ..scenarios.schema import KEYS
 from ..scenarios.short_keys import key_among
 from ..statistics.histograms.rows import COUNTS, METRICS, statistics
@@ -73,8 +73,8 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
         return len(self.columns)
 
     def __getitem__(self, name: str) -> NDArray[Any]:
-        if not self._has(name := self._expanded(name)):
-            raise KeyError(name)
+        if not (isinstance(name, str) and self._has(name := self._expanded(name))):
+            raise missing_item(name, 'use a column such as "p99" or a swept key, or rows()')
         if (numbers := self.table.numbers(name, also=self.interval_of(name))) is not None:
             return numbers.copy()
         (cells,) = self.table.columns([name])

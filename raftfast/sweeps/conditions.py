@@ -91,8 +91,9 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
         return Condition(text, name, sign, _number(name, written, text))
     values: Sequence[Any] = [part.strip() for part in written.split(",")]
     if name in keys:
+        is_range = name in KEYS and (KEYS[name].is_range or KEYS[name].is_distribution)
         with _WHERE.blamed():
-            (values,) = parse_list(f"{name}={written}").columns
+            (values,) = parse_list(f"{name}={written}", is_axis=not is_range).columns
     elif name != "digest":
         values = [_number(name, value, text) for value in values]
     return Condition(text, name, sign, {*map(comparable, values)})

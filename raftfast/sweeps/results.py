@@ -25,6 +25,7 @@ from .analysis.best_points import best_points
 from .columns import SweepColumns
 from .part import Part
 from .point_rows import summary_of
+from .rows import SweepRow
 from .specs.spec import has_enough, needed_columns
 from .storage.store import Store
 
@@ -51,6 +52,8 @@ class SweepResult(Displayed, SweepColumns):
         ...     points.top("election_ms.p99")[0]["cluster.nodes"]
         5
     """
+
+    _ATTRIBUTES = 'a column such as result["p99"], top(), rows()'
 
     def __repr__(self) -> str:
         """Return one line with the file name and the progress. `status` gives more detail."""
@@ -145,6 +148,7 @@ class SweepResult(Displayed, SweepColumns):
         where: str | Sequence[str] = (),
         per: str | Sequence[str] = (),
         frontier: str | None = None,
+        worst: bool = False,
     ) -> list[dict[str, Any]]:
         """Return the rows of the best points, as `raftfast top` does.
 
@@ -154,23 +158,30 @@ class SweepResult(Displayed, SweepColumns):
             count: The maximum number of rows in each group. The default is ten, one with `per`,
                 and all with `frontier`.
             largest: Whether to put the largest value first. By default, the smallest comes first,
-                except for "rate.availability" with `per` or `frontier`.
+                except for "rate.availability" with `per` or `frontier`, and for "availability".
             where: Conditions that a point must meet, as for `ranked`.
             per: The keys by which to group the points. Sampled keys are put into bins.
             frontier: A second column. Only points that no other beats in both columns are chosen.
+            worst: Whether to return the worst points instead.
 
         Returns:
             One dict for each point. A group without such a point has None in all other columns.
+            The rows accept short names such as "p99", unless `metric` is a full name and the
+            points are neither grouped nor on a frontier.
 
         Raises:
             InputError: A column or a key is unknown, or a condition is invalid.
         """
         if count is not None and count < 0:
             raise InputError(f"value {count}: must be 0 or more", key="count")
-        if metric is None or per or frontier:
+        # A full name alone gives plain dicts with the smallest value first, as it did in 0.4.0.
+        if metric is None or per or frontier or worst or self._expanded(metric) != metric:
             keys = [*map(str.strip, per.split(","))] if isinstance(per, str) else per
-            best = best_points(self, metric, count, largest, (), where, per=keys, frontier=frontier)
-            return [] if count == 0 else best.records([*self.columns, *best.shown])
+            best = best_points(
+                self, metric, count, largest, (), where, per=keys, frontier=frontier, worst=worst
+            )
+            rows = [] if count == 0 else best.records([*self.columns, *best.shown])
+            return [SweepRow(row, best.shown, self._main_time) for row in rows]
         if largest is None and Metric.of(self.column(metric)).is_better_if_larger:
             warnings.warn(f"the worst {metric} comes first; pass largest=True", Notice, 3)
         points = self.ranked(metric, largest=bool(largest), where=where)

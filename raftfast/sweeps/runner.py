@@ -98,8 +98,8 @@ def sweep(
         ...     points["election_ms.p99"].round(1).tolist()
         [273.3, 243.5]
     """
-    if isinstance(path, Mapping):
-        raise Origin("path").wrong(path, "must be a path; pass the keys to vary as vary={...}")
+    if isinstance(path, Mapping) and vary is None:
+        path, vary = None, path
     if vary or under or keys or spec is None or isinstance(spec, Scenario):
         spec = around(spec, vary or {}, under, keys, strategy)
     elif isinstance(spec, str | os.PathLike) and is_database(spec):

@@ -18,8 +18,8 @@ from .._util.units import MONTH_DAYS
 from ..clusters.cluster_files import SINCE_DAYS
 from ..errors import InputError
 from ..runs.long_run.stalls import Lengths, Stalls
-from ..scenarios.layers import split_override
-from ..scenarios.preset import full_name
+from ..scenarios.layers import as_overrides, from_overrides, split_override
+from ..scenarios.preset import full_name, names
 from ..scenarios.scenario import Scenario
 from . import places
 from .inputs import TunedCluster, of_steady, read
@@ -31,7 +31,7 @@ _SAMPLE = Path(__file__).parents[1] / "clusters" / "sample"
 @naming_arguments(place="--for", since_days="--since")
 def tune(
     files: FilePath | Iterable[FilePath] | Scenario | dict[str, Any] = (),
-    *,
+    *more_files: FilePath,
     goal: str = "failover",
     needless_per_month: float = 1.0,
     crashes_per_month: float | None = None,
@@ -50,13 +50,15 @@ def tune(
     seed: int | None = None,
     strategy: object = None,
     jobs: int | None = 1,
+    **keys: Any,
 ) -> Recommendation:
     """Recommend an election timeout, as `raftfast tune` does.
 
     Args:
         files: One or more logs, /metrics pages, and outputs of ping or fio.
             Alternatively, this can be a scenario whose leader stalls repeatedly, given as a
-            `Scenario`, a dict or a file.
+            `Scenario`, a dict or a file. The name of a preset may precede the files.
+        *more_files: Further files.
         goal: "failover" finds the fastest failover that causes at most `needless_per_month`
             needless elections. "availability" minimises the time without a working leader.
         needless_per_month: The acceptable number of leader changes per month without a crash.
@@ -82,6 +84,7 @@ def tune(
         seed: The random seed, instead of the scenario's.
         strategy: The timeout strategy, as for `run`.
         jobs: The number of processes, or None for all cores. It does not affect the result.
+        **keys: Keys or current settings, as in `nodes=5` or `election_timeout=2500`.
 
     Returns:
         The recommended settings, the current settings, some alternatives, and the findings.
@@ -109,13 +112,19 @@ def tune(
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
     preset = preset and full_name(preset)
     given = [*([f"clients.lease={clients}"] if clients else []), *overrides]
+    given += as_overrides(keys, strategy)
     overrides = [key for text in given for key in _with_lease_of_pd(text)]
+    from_overrides(overrides if keys else ())  # A mistyped argument gets its own error.
     if isinstance(files, Scenario | dict):
-        if preset or prometheus or demo:
-            raise InputError("a scenario cannot be combined with preset, prometheus or demo")
+        if more_files or preset or prometheus or demo:
+            raise InputError("a scenario cannot be combined with preset, prometheus, demo or files")
         cluster = of_steady(Scenario.of(files).overridden(overrides), stalls, place)
     else:
         paths = [files] if isinstance(files, str | os.PathLike) else [*files]
+        paths += more_files
+        first = str(paths[0]) if paths else ""
+        if preset is None and full_name(first) in names() and not os.path.exists(first):
+            preset, paths = full_name(first), paths[1:]
         if demo and paths:
             raise InputError("cannot be combined with files", key="demo")
         if not (paths or demo or prometheus or (stalls and (preset or place))):
@@ -172,6 +181,8 @@ def _stalls(per_day: float | None, length_ms: Lengths | None) -> Stalls | None:
         raise Origin("stalls_per_day").wrong(per_day, "must be finite, and 0 or more")
     if isinstance(length_ms, Mapping):
         return per_day, length_ms
+    if isinstance(length_ms, str):
+        raise Origin("stall_ms").wrong(length_ms, "must be milliseconds, such as (200, 2000)")
     low_ms, high_ms = (length_ms, length_ms) if isinstance(length_ms, int | float) else length_ms
     if not 0 <= low_ms <= high_ms < math.inf:
         raise Origin("stall_ms").wrong(length_ms, "must be a time, or two ascending times")

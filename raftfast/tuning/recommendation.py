@@ -172,6 +172,7 @@ class Recommendation(Displayed):
         raise KeyError(f"{name}: must be {joined([*self.best.settings], 'or')}")
 
     __iter__ = None  # A result is no sequence, although it has items.
+    _ATTRIBUTES = "best.settings, best.timeout_ms, best.expectation, findings"
 
     @property
     def present(self) -> Option | None:

@@ -78,7 +78,8 @@ def test_a_missing_file(here: Folder) -> None:
     done = here.check()
     assert done.code == 2
     assert done.err == (
-        "raftfast: raftfast.toml: no such file; `raftfast init --check` writes an example\n"
+        "raftfast: raftfast.toml: no such file; `raftfast init --check` writes an example, "
+        "or you can name a preset or a scenario file\n"
     )
 
 
@@ -87,7 +88,7 @@ def test_a_check_that_could_only_succeed_is_refused(here: Folder) -> None:
     done = here.check()
     assert done.code == 2
     assert "all thresholds are relative to a baseline" in done.err
-    assert done.err.endswith("use --save baseline.json, and later --against baseline.json\n")
+    assert "use --save baseline.json, and later --against baseline.json, or" in done.err
     here.write("{}", "baseline.json")
     assert here.check().err.endswith("; use --against baseline.json\n")
 

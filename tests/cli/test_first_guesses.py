@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import json
+import pickle
+import re
 from pathlib import Path
 
 import pytest
 
 import raftfast
+from raftfast.checks.checklist import Checklist
 from raftfast.cli import main
+from raftfast.scenarios import builtin, preset
 
 
 @pytest.fixture(autouse=True)
@@ -79,4 +83,92 @@ def test_rank_warns_that_it_averages_over_listed_parameters(capsys):
 
 def test_init_says_that_a_preset_is_only_a_file_name(capsys):
     assert main(["init", "consul"]) == 0
-    assert "`raftfast presets consul`" in capsys.readouterr().err
+    assert "`raftfast init consul -o cluster.toml`" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("name", preset.names())
+def test_init_writes_a_scenario_and_a_check_for_every_preset(name):
+    assert main(["init", name, "-o", "a.toml"]) == main(["init", "--check", name, "-ob.toml"]) == 0
+    Path("c.toml").write_text(re.sub(r"(?m)^# (?=\S+ = )", "", Path("a.toml").read_text()))
+    (entry,) = Checklist.load("b.toml").entries
+    assert len({raftfast.run(x, 5).digest for x in (name, "a.toml", "c.toml", entry.scenario)}) == 1
+
+
+@pytest.fixture
+def swept():
+    vary = {"nodes": [3, 5], "latency": ["1..5", "40..60"]}
+    with raftfast.sweep(path="s.db", vary=vary, n=400, executor="threads") as points:
+        yield points
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "top s.db", "compare s.db --by nodes -j1", "compare old.csv new.csv",
+        "compare paper etcd -L nodes=3,5 -n9",
+        "rank paper --strategy uniform -n50 -j1 --fixed-parameters --no-verify",
+    ],
+)  # fmt: skip
+def test_an_output_file_has_the_format_of_its_suffix(line, swept, capsys):
+    for suffix, form in {"json": "json", "CSV": "csv", "md": "markdown"}.items():
+        assert main([*line.split(), "--format", form]) == 0
+        printed = capsys.readouterr().out
+        assert main([*line.split(), "-o", f"out.{suffix}"]) == 0
+        assert Path(f"out.{suffix}").read_text("utf-8").splitlines() == printed.splitlines()
+        capsys.readouterr()
+    assert main([*line.split(), "-o", "out.txt"]) == 2
+
+
+@pytest.mark.parametrize("options", ["", "--per nodes", "--format md"])
+def test_the_worst_points_are_never_called_good(options, swept, capsys):
+    assert main(["top", "s.db", "--worst", *options.split()]) == 0
+    printed = capsys.readouterr().out
+    assert "largest" in printed
+    assert not re.search("best|good", printed)
+    assert swept.top(worst=True)[0]["p99"] == swept["p99"].max()
+
+
+def test_the_best_rows_take_short_names_and_print_few_columns(swept):
+    (row,) = swept.top("split_votes", where="latency=40..60ms and nodes=3")
+    assert (row["nodes"], row["p999"]) == (3, row["election_ms.p99.9"])
+    assert row["latency"] == {"uniform": [40, 60]}
+    assert len(repr(row)) < 400 < len(json.dumps(row))
+    assert pickle.loads(pickle.dumps(row))["median"] == row["election_ms.p50"]
+    assert type(swept.top("election_ms.p99")[0]) is dict
+    with pytest.raises(KeyError):
+        row["loss"]
+
+
+def test_an_option_that_hides_an_earlier_one_gets_a_warning(swept, capsys):
+    lines = {
+        "top s.db --per nodes --per=latency": True, "top s.db --per nodes --per latency -q": False,
+        "run -n2 --strategy slots --strategy uniform": True,
+        "compare -n2 --strategy slots --strategy uniform": False,
+    }  # fmt: skip
+    for line, is_warned in lines.items():
+        assert main(line.split()) == 0
+        assert ("only the last" in capsys.readouterr().err) == is_warned
+
+
+def test_a_sweep_stores_the_full_names_of_scenarios_and_settings(capsys):
+    line = "sweep etcd -L scenario=rejoin,deaf -L election_timeout=1s,2s -n2 -j1 -o s.db"
+    assert main(line.split()) == 0
+    with raftfast.SweepResult.open("s.db") as points:
+        assert points.keys_swept == ["under", "election-timeout"]
+        assert len(points.top(per="scenario,election_timeout")) == 4
+    assert main(["sweep", "rejoin", "-Lnodes=3,5", "-n2", "-j1"]) == 0
+
+
+def test_a_sweep_says_when_heartbeats_are_rounded(capsys):
+    for values, is_rounded in {"100,150": True, "100,200": False}.items():
+        assert main(["sweep", "etcd", f"-Lheartbeat={values}", "--dry-run", "-n2"]) == 0
+        assert ("rounded up to ticks" in capsys.readouterr().err) == is_rounded
+
+
+@pytest.mark.parametrize("under", builtin.names())
+def test_systems_with_different_timeouts_are_compared_for_the_longest_duration(under, capsys):
+    assert main(["compare", "etcd", "consul", "--scenario", under, "-n2", "--json"]) == 0
+    digests = [side["digest"] for side in json.loads(capsys.readouterr().out)["sides"]]
+    compared = raftfast.compare("etcd", "consul", scenario=under, n=2)
+    assert [compared[name].digest for name in ("etcd", "consul")] == digests
+    assert digests[1] == raftfast.run("consul", 2, under=under).digest

@@ -237,7 +237,7 @@ def test_which_keys_matter(swept: str) -> None:
         ("election_ms.p99<fast", "must be compared with a time"),
         ("election_ms.p99<nan", "must be compared with a time"),
         ("drift_ppm<5", "unknown column; the sweep varies"),
-        ("election_ms.p999<5", "unknown column; did you mean election_ms.p9"),
+        ("election_ms.p99x<5", "unknown column; did you mean election_ms.p9"),
         ("election_ms.p99<5%", "must be compared with a time"),
         ("rate.censored<5", "a rate is from 0 to 1; for a percentage"),
         ("timeouts.election_ms<500", "timeouts.election_ms must have numbers, not [1000, 2000]"),

@@ -21,7 +21,7 @@ FORMULA = "low_ms + k * u"
 
 
 @pytest.mark.parametrize("under", builtin.names())
-def test_keys_and_a_built_in_scenario_mean_the_same_as_in_the_shell(under, capsys):
+def test_keys_and_a_built_in_scenario_mean_the_same_as_in_the_shell(under, capsys, tmp_path):
     keys = {"nodes": 7, "latency": "10..40ms", "duration": 40_000, "k": 300}
     options = [f"-p{key}={value}" for key, value in keys.items()]
     main(["run", "etcd", "-n2", "--json", "--scenario", under, "--strategy", FORMULA, *options])
@@ -29,6 +29,11 @@ def test_keys_and_a_built_in_scenario_mean_the_same_as_in_the_shell(under, capsy
     keys |= {"n": 2, "scenario": under, "strategy": FORMULA}
     assert raftfast.run("etcd", **keys).digest == digest
     assert raftfast.compare(["etcd", "nomad"], **keys).sides[0].digest == digest
+    raftfast.check("etcd", save=tmp_path / "b.json", **keys)
+    assert digest in (tmp_path / "b.json").read_text("utf-8")
+    main(["check", "etcd", "-n2", "--scenario", under, "--strategy", FORMULA, *options,
+          "--threshold=mean<1", "--format=csv"])  # fmt: skip
+    assert digest in capsys.readouterr().out
     for base in ("etcd", Scenario.preset("etcd")):
         with raftfast.sweep(base, loss=[0], executor="threads", **keys) as points:
             assert next(points.rows())["digest"] == digest
@@ -47,8 +52,9 @@ def test_a_sweep_varies_each_list_that_is_not_one_value():
         assert [*points.keys_swept] == ["network.loss", "cluster.nodes", "network.latency_ms"]
         assert points.scenario(7).timeouts.election_ms == (400, 900)
         assert points.top(by="mean", n=3) == points.top("mean", 3)
-    with pytest.raises(InputError, match="as vary="):
-        raftfast.sweep("etcd", {"nodes": [3, 5]})
+    with raftfast.sweep("etcd", {"latency": (3, 5)}, persist=(1, 2), n=2, jobs=1) as points:
+        assert points["latency"].tolist() == [3, 5]
+        assert points.scenario(0).value("node.persist_ms") == {"uniform": [1, 2]}
 
 
 def test_trace_and_rank_apply_their_keys():
@@ -56,6 +62,39 @@ def test_trace_and_rank_apply_their_keys():
     assert worst.outcome["election_ms"] == raftfast.run(n=50, nodes=3)["max"]
     board = raftfast.rank("paper", "uniform", nodes=3, n=100, fixed_parameters=True, verify=False)
     assert board.scenario().cluster.nodes == 3
+    assert [one.strategy for one in board] == board.winners == [board["uniform"].strategy]
+
+
+@pytest.mark.parametrize("limits", ["p99<9s and mean<1s", "p99<9s, mean<1s", ["p99<9s", "mean<1s"]])
+def test_a_check_takes_thresholds_as_the_command_does(limits):
+    verdict = raftfast.check("etcd", threshold=limits, latency=(10, 40), n=500)
+    assert [row["status"] for row in verdict.rows()][:2] == ["ok", "breached"]
+
+
+def test_tune_takes_a_preset_and_keys():
+    advice = raftfast.tune("etcd", nodes=3, election_timeout="2s", stalls_per_day=0)
+    assert (advice.cluster.scenario.cluster.nodes, advice.present.timeout_ms) == (3, 2000)
+
+
+@pytest.mark.parametrize(
+    ("name", "arguments", "keywords", "options"),
+    [
+        ("run", ["etcd"], {"n": 50}, "-n50"),
+        ("compare", ["etcd", "nomad"], {"n": 50}, "-n50"),
+        ("sweep", ["etcd"], {"n": 50, "nodes": [3, 5]}, "-n50 -Lnodes=3,5"),
+        ("tune", [], {"demo": True}, "--demo"),
+    ],
+)
+def test_results_have_the_csv_of_their_command(
+    name, arguments, keywords, options, capsys, tmp_path
+):
+    result = getattr(raftfast, name)(*arguments, **keywords)
+    assert main([name, *arguments, *options.split(), "--format=csv"]) == 0
+    result.to_csv(tmp_path / "a.csv")
+    assert result.to_csv() == (tmp_path / "a.csv").read_bytes().decode() == capsys.readouterr().out
+    assert json.loads(json.dumps(result.to_dict(), allow_nan=False))
+    with pytest.raises(AttributeError, match=r"'xyz'; use .*to_dict"):
+        _ = result.xyz
 
 
 def test_keys_are_not_ignored_beside_measured_times():

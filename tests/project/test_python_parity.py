@@ -37,6 +37,7 @@ OTHER_NAMES = {
     "measure --for": "for_ms", "measure -p": "variables", "measure -L": "vary",
     "measure --check": "check:against", "measure --strict": "check:strict",
     "measure --threshold": "check:thresholds", "check --threshold": "thresholds",
+    "check --scenario": "under",
     "tune --since": "since_days", "tune --lost-leases": "lost_leases_per_month",
     "tune -p": "overrides", "tune --stalls": "stalls_per_day",
 }  # fmt: skip
@@ -45,7 +46,7 @@ EXCEPTIONS = {
     "only decides how or where a result is shown": [
         "--format", "--quiet", "--progress", "--verbose", "--plot", "--report", "--x", "--y",
         "--facet", "check --github", "check --junit", "trace --summary", "export --out",
-        "run --out",
+        "run --out", "compare --out", "rank --out", "top --out",
     ],
     "does not affect the result": ["trace --jobs"],
     "estimates a duration, and has no result": ["sweep --dry-run"],

@@ -175,7 +175,6 @@ def test_a_strategy_without_leaders_is_beaten_when_leaders_stall():
         ("run --strategy slots -p strategy=uniform", "cannot be combined with -p strategy"),
         ("sweep --strategy slots -L strategy=uniform,fixed", "the key varies"),
         ("compare --strategy uniform --strategy nope", "unknown strategy; use uniform, fixed,"),
-        ("compare paper consul --strategy all", "varies one scenario, not 2"),
         ("live --strategy slots", "not supported on the real clock"),
     ],
 )

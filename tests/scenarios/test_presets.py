@@ -289,12 +289,6 @@ def test_an_event_after_the_first_leader_is_named():
     assert "never happens" not in early.stderr
 
 
-def test_the_suggested_duration_is_the_longest():
-    timeouts = ("-L", "election-timeout=500,1000,5000")
-    done = command("compare", "etcd-3.5", *timeouts, "--scenario", "partition-heal")
-    assert "-p stop.duration_ms=400000" in done.stderr
-
-
 def test_the_medians_of_figure_16():
     real_ms = {line: percentiles[49] for line, percentiles in published_ms().items()}
     assert len(real_ms) == 10

@@ -75,7 +75,7 @@ def test_columns_are_numpy_arrays(swept):
     assert result["timeouts.election_ms"][0] == [150, 300]
     assert result["election_ms.p99"].shape == (12,)
     with pytest.raises(KeyError):
-        result["election_ms.p999"]
+        result["election_ms.p99x"]
 
 
 @pytest.mark.parametrize("executor", ["threads", "processes"])

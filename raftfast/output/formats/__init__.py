@@ -24,12 +24,16 @@ _ALSO = {"text": "table"}
 """The format aliases that `raftfast trace` accepts."""
 
 
+def text(report: Report, form: str) -> str:
+    return str(import_module(f".{_ALSO.get(form, form)}", __name__).text(report))
+
+
 def write(report: Report, form: str) -> None:
-    text = import_module(f".{_ALSO.get(form, form)}", __name__).text(report)
+    written = text(report, form)
     prints.restore()
     # Leave data formats unchanged, unless GitHub could read a line as a workflow command.
     is_shown = _ALSO.get(form, form) in ("table", "md") or _is_for_github()
-    click.echo(without_commands(text) if is_shown else text, nl=False)
+    click.echo(without_commands(written) if is_shown else written, nl=False)
 
 
 def _is_for_github() -> bool:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import importlib
+import io
 import os
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -13,7 +14,8 @@ import numpy as np
 
 from ..._util.aliases import FilePath
 from ..._util.arguments import naming_arguments
-from ..._util.files import check_name
+from ..._util.files import check_name, whole_file
+from ...checks.api import Verdict
 from ...checks.history import History
 from ...comparisons.failovers import Failovers
 from ...comparisons.result import Compared
@@ -22,10 +24,12 @@ from ...ranking.result import Leaderboard
 from ...runs.result import Result
 from ...runs.traces.trace import Transcript
 from ...sweeps.analysis.best_points import best_points
+from ...sweeps.export import export
 from ...sweeps.results import SweepResult
-from ..formats import table
+from ..formats import csv, table
 from ..reports.benchmarks import report_on_times
 from ..reports.best_points import BestPointsReport
+from ..reports.check import CheckReport
 from ..reports.comparison import ComparisonReport
 from ..reports.failovers import FailoversReport
 from ..reports.history import HistoryReport
@@ -43,6 +47,7 @@ if TYPE_CHECKING:
 
 _REPORTS: dict[type, Callable[[Any], Report]] = {
     Result: RunReport,
+    Verdict: lambda verdict: CheckReport(verdict._report),
     Failovers: FailoversReport,
     History: HistoryReport,
     Transcript: TraceReport,
@@ -75,6 +80,20 @@ def text(result: Any) -> str | None:
     with suppress(RaftfastError):
         return click.unstyle(table.text(report(result))).rstrip("\n")
     return None
+
+
+def data(result: Any) -> object:
+    return [*result.rows()] if isinstance(result, SweepResult) else report(result).json()
+
+
+def write_csv(result: Any, path: FilePath | None) -> str | None:
+    memory = io.BytesIO()
+    with nullcontext(memory) if path is None else whole_file(os.fspath(path), "path") as file:
+        if isinstance(result, SweepResult):
+            export(result, "csv", file)
+        else:
+            file.write(csv.text(report(result)).encode())
+    return memory.getvalue().decode() if path is None else None
 
 
 @naming_arguments(path="--plot")

@@ -38,7 +38,6 @@ _DESCRIBED = 50
 """The number of points that are compared to find out what all points have in common."""
 
 _UNSURE = "~"
-_UNSURE_NOTE = f"{_UNSURE} marks points that may be as good as the best: their intervals overlap."
 _UNKNOWN_NOTE = '"-" means unknown, because too many trials reached their limit (stop.limit_ms).'
 _RIVALS, _INTERVAL = "as good", "95 % interval"
 _GAP = 2
@@ -67,7 +66,8 @@ def headline(ranking: BestPoints) -> str:
         what = f"share of {what}"
     unit = " ms" if Metric.of(ranking.by).is_time or ranking.by.startswith("failover") else ""
     place = f", with {values}" if values else ""
-    others = "; others may be as good" if any(_unsure_rows(ranking)) else ""
+    alike = "bad" if ranking.worst else "good"
+    others = f"; others may be as {alike}" if any(_unsure_rows(ranking)) else ""
     return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}."
 
 
@@ -123,12 +123,34 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
         notes.append(Strong(f"No point qualifies with {'; '.join(empty[:_EMPTY_SHOWN])}{more}."))
     if any(_unsure_rows(ranking)) and any(_UNSURE in cell for cell in cells):
-        notes.append(_UNSURE_NOTE)
+        alike = "as bad as the worst" if ranking.worst else "as good as the best"
+        notes.append(f"{_UNSURE} marks points that may be {alike}: their intervals overlap.")
     if _RIVALS in cells:
         notes.append(
             f'"{_RIVALS}" is the number of other points that may be as good as the best, because '
             "their intervals overlap. Use -n to see them, or add trials to tell them apart."
         )
+    notes += [] if ranking.worst else _doubts(ranking)
+    if ranking.frontier:
+        notes.append(
+            "The values are estimates, so the order of similar points may be due to chance."
+        )
+    if Metric.of(ranking.by).column in TIMES and any(
+        row[ranking.by] is None for row in ranking.rows
+    ):
+        notes.append(_UNKNOWN_NOTE)
+    if ranking.without_election:
+        notes.append(
+            f"The table omits {counted(ranking.without_election, 'point')} without an election."
+        )
+    return notes
+
+
+def _doubts(ranking: BestPoints) -> list[str]:
+    """Return the reasons why the first points may not be the best choice."""
+    if ranking.largest and Metric.of(ranking.by).is_time:
+        return ["With --largest, the longest time counts as the best; --worst finds the worst."]
+    notes = []
     if edges := [f"the {end} {key}" for key, end in ranking.edges.items()]:
         which = "At least one of the best points" if ranking.per else "The best point"
         notes.append(
@@ -145,18 +167,6 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
         notes.append(
             f"The best points may just have the mildest {joined(environment)}; to compare like "
             "with like, name such keys in --per."
-        )
-    if ranking.frontier:
-        notes.append(
-            "The values are estimates, so the order of similar points may be due to chance."
-        )
-    if Metric.of(ranking.by).column in TIMES and any(
-        row[ranking.by] is None for row in ranking.rows
-    ):
-        notes.append(_UNKNOWN_NOTE)
-    if ranking.without_election:
-        notes.append(
-            f"The table omits {counted(ranking.without_election, 'point')} without an election."
         )
     return notes
 
@@ -277,6 +287,8 @@ class BestPointsReport(Report):
         status = self.result.status()
         about = [facts(self.result), f"{status['done']:,} of {status['points']:,} points are done"]
         about += [f"{status['failed']:,} failed"] if status["failed"] else []
+        if self.ranking.worst:
+            return Document([[Strong(self.headline())], *sections(self.ranking)], about)
         effects = importance.sections(self.importance, None, largest=self.ranking.largest)
         ranges = regions(self.ranking)[1:] if self.ranking.regions else []
         among = " among the points that qualify" if self.ranking.where else ""

@@ -17,6 +17,7 @@ from ...comparisons.sweep_points import averages, text_of
 from ...comparisons.verdicts import rounded
 from ...comparisons.winner import GROUPS_MAX, ties_of
 from ...scenarios.range_parts import short_name
+from ...statistics.differences import ALPHA
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
 from . import metrics
@@ -295,6 +296,8 @@ class ComparisonReport(Report):
         elif tests > 1:
             method = _CORRECTIONS[compared.correction]
             parts.append(f"The p-values are corrected for {tests:,} tests ({method}).")
+            if any(x.verdict == "undecided" and x.p < ALPHA <= x.p_corrected for x in shown):
+                parts.append("The intervals are not, so they can exclude 0 without a verdict.")
             if len(self.groups) > 1:
                 parts.append("The p-values of the averages are corrected separately.")
         return parts

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._util.error_messages import Origin, hint
+from ..._util.error_messages import Origin, hint, refuse_given
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import key_among
 from ...statistics.intervals import trials_for
@@ -109,6 +109,8 @@ class BestPoints:
     trials_needed: int = 0
     filtered: Sequence[str] = ()
     """The columns that the conditions name."""
+    worst: bool = False
+    """Whether the order is reversed, so that the worst point comes first."""
 
     @property
     def binned(self) -> list[str]:
@@ -174,6 +176,7 @@ def best_points(
     per: Sequence[str] = (),
     frontier: str | None = None,
     groups_max: int | None = None,
+    worst: bool = False,
 ) -> BestPoints:
     """Rank the points of a sweep by a column, as `raftfast top` does with the same options.
 
@@ -184,6 +187,9 @@ def best_points(
     lasting = result.spec.scenario(0).stop.lasting_ms is not None
     by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
     largest = Metric.of(by).is_better_if_larger if largest is None else largest
+    if worst:
+        refuse_given("applies only to the best points", frontier=frontier)
+        largest = not largest
     per = [*dict.fromkeys(_swept(result, key) for key in per)]
     frontier = None if frontier is None else _second_column(result, frontier, by)
     compared = [condition.column for condition in result.conditions(where)]
@@ -207,7 +213,7 @@ def best_points(
         )
         points = ranked(result, by, largest=largest, where=where)
         groups, places = _groups(result, points, per, on_keys)
-        regions = _sampled_settings(result, per) if per and frontier is None else []
+        regions = _sampled_settings(result, per) if per and not (frontier or worst) else []
         if regions and (values := result.table.numbers(by)) is not None:
             columns = result.table.columns(regions)[-len(regions) :]
             bins = dict(zip(regions, map(Bins.of, columns), strict=True))
@@ -222,7 +228,7 @@ def best_points(
         chosen = [group.points for group in filled]
         if frontier is not None:
             chosen = _frontiers(result, chosen, (by, largest), frontier)
-        elif per:
+        elif per and not worst:
             _count_rivals(result, filled, by)
         count = count or (_ROWS_MAX if frontier else 1 if per else _COUNT)
         rows = {
@@ -241,7 +247,7 @@ def best_points(
         by, largest, where, per, frontier, groups, left_out, keys,
         [key for key in ranges if key not in swept], result.interval_of(by), others,
         needed=more is not None, has_limits=has_limits,
-        trials_needed=_trials_needed(result, where), filtered=compared,
+        trials_needed=_trials_needed(result, where), filtered=compared, worst=worst,
         regions=regions if any(group.region for group in groups) else (),
         edges={} if frontier else _edges(result, groups, [x for x in keys if x in timeouts]),
     )  # fmt: skip

@@ -169,7 +169,14 @@ def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, objec
         if key and is_table and isinstance(value, Mapping):
             yield from _walk(value, key)
         else:
-            yield key, value
+            yield _stored_name(key), value
+
+
+def _stored_name(key: str) -> str:
+    """Return "under" for "scenario", and restore the hyphens in the name of a setting."""
+    if "_" in key and settings.whole_key(key) == dotted(SETTINGS, key.replace("_", "-")):
+        return key.replace("_", "-")
+    return "under" if key == "scenario" else key
 
 
 def check_key(key: str, at: Origin) -> None:
@@ -406,17 +413,17 @@ def _unit_of(text: str) -> str | None:
     return None if compound_ms(text) is None else _COMPOUND
 
 
-def parse_list(text: str) -> Axis:
+def parse_list(text: str, *, is_axis: bool = True) -> Axis:
     """Parse the value of a `-L KEY=A,B,C` option.
 
     Each value is written as for -p. Commas inside brackets or quotes do not separate values. Raises
-    InputError with the source "-L" if the list is invalid.
+    InputError with the source "-L" if the list is invalid, or if an axis has only a range.
     """
     key, written, at = _option(text, LIST, "timeouts.election_ms=[150,300],[300,600]")
     parts = _split(written)
     if not all(parts):
         raise at.wrong(written, "must be values separated by commas, such as 3,5,7")
-    if len(parts) == 1 and re.match(r"[\d.]+\w*%?\.\.\d", written):
+    if is_axis and len(parts) == 1 and re.match(r"[\d.]+\w*%?\.\.\d", written):
         raise at.wrong(written, f"is a range; write {RANGE} {text}, or list the values")
     # Make file names absolute. In an option they are relative to the working directory, but in a
     # sweep file they are relative to that file's folder.
@@ -429,7 +436,7 @@ def parse_list(text: str) -> Axis:
 
 def _option(text: str, source: str, example: str) -> tuple[str, str, Origin]:
     key, _, written = text.partition("=")
-    key = full_key(".".join(part.strip() for part in key.split(".")))
+    key = _stored_name(full_key(".".join(part.strip() for part in key.split("."))))
     at = Origin(key, source)
     if not key or not written.strip():
         raise at.wrong(text, f"must be KEY=VALUES, such as {example}")

@@ -10,7 +10,7 @@ from ...errors import InputError
 from ...scenarios import builtin, preset
 from ...scenarios.notation import is_one_value
 from ...scenarios.scenario import Scenario
-from ...scenarios.settings import keyword_keys
+from ...scenarios.settings import as_parameter, keyword_keys
 from .spec import Spec
 
 
@@ -34,5 +34,5 @@ def around(
         base = {"preset": scenario, **keys}
     elif scenario is not None:
         base = Scenario.of(scenario, **keys)
-    axes = keyword_keys(vary, [strategy]) | lists
+    axes = {as_parameter(key, [strategy]): values for key, values in vary.items()} | lists
     return Spec.from_dict({"base": base, "sweep": axes}, under=under)

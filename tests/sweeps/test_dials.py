@@ -87,7 +87,7 @@ def test_one_scenario_and_one_group_serve_all_numbers(monkeypatch):
     spec = Spec.from_dict({"trials": 20, "base": base, "sweep": axes})
     expected = {point: run(spec.scenario(point), jobs=1).digest for point in range(spec.size)}
     spec.simulated(0)
-    monkeypatch.delattr(Scenario, "from_layers")
+    monkeypatch.setattr(Scenario, "from_layers", None)
     assert len([*config_groups((point, spec.simulated(point)) for point in expected)]) == 1
     parts = Runner(spec).run([Piece(point, 0, 20) for point in expected]).parts
     assert {part.point: digest_of(20, [part.blocks]) for part in parts} == expected

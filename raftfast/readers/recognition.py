@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import PurePath
 from typing import TypeVar
 
@@ -11,10 +11,21 @@ from ..errors import InputError
 from . import benchmarks
 from .json_tables import decode, json_tables
 from .tables import TextTable, split_table
-from .text_files import load, locate
+from .text_files import TextFile, load, locate
 from .workbooks import is_workbook, sheets
 
 _Result = TypeVar("_Result")
+
+_OWN_REPORTS = (
+    *({"raftfast", key} for key in ("metrics", "comparisons", "strategies", "events")),
+    {"preset", "recommended"},
+    {"fingerprint", "sessions"},
+    {"reference", "are_means"},
+    {"measured_file", "quantiles"},
+    {"metric", "statistic", "value", "ci95_low"},
+    {"metric", "threshold", "reference_digest"},
+)
+"""The keys or headings of raftfast's own reports, whose numbers could be mistaken for times."""
 
 
 def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> list[TextTable]:
@@ -39,11 +50,19 @@ def contents_of(
     file = load(file)
     if decoded := decode(file):
         document, cut_off = decoded
+        _refuse_report(file, document if isinstance(document, dict) else ())
         contents = benchmarks.of_json(file, document) or json_tables(file, document)
         for part in contents if isinstance(contents, list) else [contents]:
             part.left_out["incomplete line"] += cut_off
         return contents
+    _refuse_report(file, "".join(file.lines[:1]).split(","))
     return benchmarks.of_text(file) or [split_table(file, spaces=spaces)]
+
+
+def _refuse_report(file: TextFile, names: Iterable[str]) -> None:
+    if any(map({*names}.issuperset, _OWN_REPORTS)):
+        remedy = "give the scenario itself, or the times that run or measure write with -o FILE.csv"
+        raise file.fail(f"is a summary that raftfast wrote, not a list of times; {remedy}")
 
 
 def readable(

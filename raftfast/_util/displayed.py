@@ -62,7 +62,7 @@ class Displayed:
         """Return the data that the command prints with `--format json`.
 
         Returns:
-            A dict, or a list of dicts for a check and for the points of a sweep.
+            A dict, or a list of dicts for the points of a sweep.
         """
         return Displayed.viewer().data(self)
 

@@ -89,6 +89,11 @@ class Verdict(Displayed):
         names = ("scenario", "metric", "status", "reference", "value")
         return [{name: getattr(result, name) for name in names} for result in self.results]
 
+    def to_dict(self) -> dict[str, Any]:
+        """Return `passed`, `exit_code`, `caveats`, and the `rows` as "results"."""
+        outcome = {"passed": self.passed, "exit_code": self.exit_code, "caveats": self.caveats}
+        return {**outcome, "results": self.rows()}
+
     _ATTRIBUTES = "passed, breaches, exit_code, rows()"
 
     def __str__(self) -> str:
@@ -193,6 +198,8 @@ def check(
         >>> check(measured=[410, 380, 450, 395], thresholds={"election_ms.mean": "<= 800"}).passed
         True
     """
+    checks = keys.pop("preset", None) if checks is None else checks
+    overrides = [overrides] if isinstance(overrides, str) else overrides
     overrides = [*overrides, *as_overrides(keys, strategy)] if keys else overrides
     from_overrides(overrides)  # A mistyped argument gets its own error.
     checks, measured = _sources(checks, measured)

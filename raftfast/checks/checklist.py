@@ -14,7 +14,7 @@ from typing import Any
 from .._util.error_messages import Origin, unknown_key
 from ..comparisons.elections import CHANGES, OF_INCIDENTS
 from ..errors import InputError
-from ..scenarios import preset
+from ..scenarios import builtin, preset
 from ..scenarios.given import Layer
 from ..scenarios.layers import from_keys, read_toml
 from ..scenarios.scenario import Scenario
@@ -115,6 +115,8 @@ def _tables(source: str) -> Mapping[str, Any]:
     """Return the tables of a check file, or of a check of one preset or scenario file."""
     if not os.path.isfile(source) and (name := preset.full_name(source)) in preset.names():
         return {"scenario": [{"name": name, "preset": name}]}
+    if builtin.is_name(source):
+        return {"scenario": [{"name": source, "under": source}]}
     tables = read_toml(source, what="scenarios to check")
     has_checks = isinstance(tables.get("scenario"), list) or {"thresholds", "measured"} & {*tables}
     keys = map(full_key, tables.keys() - {*_TOP})
@@ -243,11 +245,9 @@ def _unknown(key: str) -> str:
     return unknown_key(key, _TOP, "the file")
 
 
-def template(system: str | None = None) -> str:
-    """Return a commented starter checklist for etcd, or a short one for the preset `system`."""
-    name = "checklist.toml" if system is None else "preset_checklist.toml"
-    text = (resources.files(__package__) / name).read_text(encoding="utf-8")
-    return text.replace("PRESET", system or "")
+def template() -> str:
+    """Return a valid starter checklist, whose comments describe the other options."""
+    return (resources.files(__package__) / "checklist.toml").read_text(encoding="utf-8")
 
 
 def workflow(folder: str = "") -> str:

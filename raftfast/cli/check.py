@@ -12,6 +12,7 @@ import click
 
 from .._util.files import whole_file
 from ..errors import InputError, RaftfastError
+from ..scenarios.builtin import is_name as is_builtin
 from .invocation import asked, is_given
 from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
@@ -221,7 +222,7 @@ def _checklist(
     from ..checks.thresholds import read_measured, table_of
 
     table = table_of(limits, is_measured=is_measured)
-    if os.path.lexists(path) or is_preset_name(path):
+    if os.path.lexists(path) or is_preset_name(path) or is_builtin(path):
         return Checklist.load(
             path, trials=settings.trials, seed=settings.seed, is_measured=is_measured, limits=table,
             overrides=overrides, under=builtin,

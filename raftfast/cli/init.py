@@ -4,31 +4,42 @@ from __future__ import annotations
 
 import os
 import shlex
+from contextlib import suppress
 
 import click
 
 from .._util.files import whole_file
 from .._util.printable import as_argument
-from .._util.toml import file_text, inline
+from .._util.toml import file_text, inline, pairs
 from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Lines
 from ..scenarios import preset
 from .messages import advise
-from .scenario_options import is_preset_name
+from .option_types import OUTPUT
+from .scenario_options import ScenarioSource, is_preset_name, keys_option
 
 _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/raftfast.yml"
-_SYSTEM = "system.toml"
+_SYSTEM, _CLUSTER = "system.toml", "cluster.toml"
 _USUAL_KEYS = (
     "cluster.nodes", "network.latency_ms", "network.loss", "node.persist_ms",
     "timeouts.election_ms", "timeouts.heartbeat_ms", "protocol.pre_vote",
 )  # fmt: skip
+_THRESHOLDS = """\
+# `raftfast init --check example.toml` writes a longer example, which explains all thresholds.
+
+[thresholds]                # relative to the baseline; "<= 5s" would be an absolute limit
+mean = "<= +5%"
+p99 = "<= +10%"\
+"""
 
 
 @click.command("init", short_help="Write an example file for `sweep`, `check` or `measure`.")
-@click.argument("path", required=False, metavar="[FILE|PRESET]")
-@click.option("-o", "--output", "--out", "out", metavar="FILE", help="The file to write.")
-@click.option("--sweep", is_flag=True, help=f"Write {_SWEEP}, which is the default.")
+@click.argument("path", required=False, metavar="[FILE|SCENARIO]")
+@click.option(
+    "-o", "--output", "--out", "out", type=OUTPUT, metavar="FILE", help="The file to write."
+)
+@keys_option("Set a key of the scenario, such as nodes=3. Repeatable.")
 @click.option("--check", is_flag=True, help=f"Write {_CHECK} for `raftfast check` instead.")
 @click.option(
     "--workflow", is_flag=True,
@@ -39,7 +50,7 @@ _USUAL_KEYS = (
 def command(
     path: str | None,
     out: str | None,
-    sweep: bool,
+    overrides: tuple[str, ...],
     check: bool,
     workflow: bool,
     measure: bool,
@@ -48,30 +59,33 @@ def command(
     """Write a commented example file that you can edit.
 
     By default, this writes the sweep file sweep.toml for `raftfast sweep`. The example sweep and
-    the example check both run in a few seconds. With a preset and -o, this writes a scenario file,
-    or with --check a check file, that starts from the preset.
+    the example check both run in a few seconds.
+
+    Given a preset or a scenario file together with -o or -p, this writes a scenario file that
+    starts from it, by default cluster.toml. With --check, it writes a check of that scenario.
     """
     from ..checks import checklist, git
     from ..harness import system
     from ..sweeps.specs import spec
 
-    kinds = {"--sweep": sweep, "--check": check, "--workflow": workflow, "--measure": measure}
+    kinds = {"--check": check, "--workflow": workflow, "--measure": measure}
     if sum(kinds.values()) > 1:
         raise InputError("cannot be combined", key=", ".join(x for x in kinds if kinds[x]))
-    start = None if sweep or workflow or measure else _preset(path, out, is_check=check)
-    if path is not None and out is not None and not start:
-        raise InputError(f"cannot be combined with the file name {path}", key="--output")
-    path = path if out is None else out
+    if overrides and (workflow or measure):
+        raise InputError("applies only to a scenario file or a check file", key="-p")
+    start = ScenarioSource(overrides=overrides) if overrides else None
+    if not (workflow or measure) and _is_start(path, bool(out or overrides), check and not force):
+        start, path = ScenarioSource(path, overrides=overrides), None
+    path = _file_name(path, out, is_check=check)
     folder = git.subfolder() if workflow else ""
     if path is None:
-        path = _CHECK if check else _WORKFLOW if workflow else _SYSTEM if measure else _SWEEP
+        plain = _CLUSTER if start else _SWEEP
+        path = _CHECK if check else _WORKFLOW if workflow else _SYSTEM if measure else plain
         if workflow:  # GitHub looks only in the root of the repository.
             path = "../" * folder.count("/") + path
             os.makedirs(os.path.dirname(path), exist_ok=True)
     if os.path.exists(path) and not force:
         remedy = "use --force to overwrite it with the example, or give a new name"
-        if check and path != _CHECK:
-            remedy += "; to check a scenario file, pass it to `raftfast check`"
         raise InputError(f"already exists; {remedy}", source=path)
     quoted = shlex.quote(as_argument(path))
     lines = [f"{path} written. Edit it, then run:"]
@@ -85,14 +99,14 @@ def command(
             "  raftfast check --save baseline.json",
         ]
     elif check:
-        text = checklist.template(start)
+        text = _check_file(start, path) if start else checklist.template()
         named = "" if path == _CHECK else f" {quoted}"
         lines += [f"  raftfast check{named} {x} baseline.json" for x in ("--save", "--against")]
     elif measure:
         text = system.template()
         lines.append(f"  raftfast measure {quoted} -n 3")
     elif start:
-        text = _scenario(start)
+        text = _scenario_file(start)
         lines.append(f"  raftfast run {quoted}")
     else:
         text = spec.template()
@@ -102,22 +116,50 @@ def command(
     formats.say([Lines(lines, indent=0)])
 
 
-def _preset(word: str | None, out: str | None, *, is_check: bool) -> str | None:
-    """Return the preset that the argument names. Without -o, the argument is the file to write."""
-    if not is_preset_name(word):
-        return None
-    if out is None:
-        other = f"--check {word} -o {_CHECK}" if is_check else f"{word} -o cluster.toml"
+def _is_start(word: str | None, has_options: bool, is_check: bool) -> bool:
+    """Return whether the argument is a scenario to start from, rather than the file to write."""
+    if word is not None and os.path.isfile(word) and is_check and not has_options:
+        with suppress(InputError):
+            return bool(ScenarioSource(word).load(warns=False))
+    return has_options and word is not None and (is_preset_name(word) or os.path.isfile(word))
+
+
+def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | None:
+    if word is not None and out is not None:
+        raise InputError(f"cannot be combined with the file name {word}", key="--output")
+    if is_preset_name(word):
+        other = f"--check {word} -o {_CHECK}" if is_check else f"{word} -o {_CLUSTER}"
         advise(f"{word} is taken as a file name; for the preset, run `raftfast init {other}`")
-        return None
-    return preset.full_name(str(word))
+    return word if out is None else out
 
 
-def _scenario(name: str) -> str:
-    """Return a scenario file that has the preset's values of the usual keys as comments."""
-    from ..scenarios.scenario import Scenario
-
-    values = {key: Scenario.preset(name).value(key) for key in _USUAL_KEYS}
+def _scenario_file(start: ScenarioSource) -> str:
+    """Return a scenario file, with the values of the usual keys as comments."""
+    scenario = start.load()
+    if start.path is not None and not is_preset_name(start.path):
+        return scenario.to_short_toml()
+    values = {key: scenario.value(key) for key in _USUAL_KEYS if not scenario.is_given(key)}
     lines = [f"# {key} = {inline(value)}" for key, value in values.items() if value is not None]
     advice = "# Uncomment a key to change it. `raftfast presets default` lists all keys."
-    return file_text([[f'preset = "{name}"'], [advice, *lines]])
+    return file_text([_keys(start, ""), [advice, *lines]])
+
+
+def _check_file(start: ScenarioSource, path: str) -> str:
+    start.load()
+    name = preset.label(start.path or "default")
+    return file_text([[_THRESHOLDS], ["[[scenario]]", *pairs({"name": name}), *_keys(start, path)]])
+
+
+def _keys(start: ScenarioSource, path: str) -> list[str]:
+    """Return the lines that describe a scenario in the file `path`."""
+    from ..scenarios.layers import from_overrides
+    from ..scenarios.rules import with_absolute_paths
+
+    keys: dict[str, object] = {}
+    if is_preset_name(start.path):
+        keys["preset"] = preset.full_name(str(start.path))
+    elif start.path is not None:
+        keys["file"] = os.path.relpath(start.path, os.path.dirname(os.path.abspath(path)))
+    for layer in from_overrides(start.overrides):
+        keys |= {key: with_absolute_paths(key, x, layer.folder) for key, x in layer.values.items()}
+    return [f"{key} = {inline(value)}" for key, value in keys.items()]

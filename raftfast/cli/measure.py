@@ -10,10 +10,11 @@ from .._util.units import SHARES, TIMES_MS
 from ..errors import InputError
 from ..output.formats import FORMATS
 from .invocation import is_given
-from .messages import tell
+from .messages import advise, tell
 from .option_types import OUTPUT, lengths_ms, quantity, whole
 from .options import band_option, examples, format_option, progress_option, quiet_option
 from .output import picture_options, show
+from .usage import MEASURE_THEN_CHECK
 
 _BREACHED = 3
 
@@ -170,7 +171,12 @@ def command(
         key = "--check" if is_gate else "--band"
         raise InputError("needs two variants: add another system, or -L NAME=A,B", key=key)
     if (limits or strict) and not is_gate:
-        raise InputError("needs --check", key="--strict" if strict else "--threshold")
+        raise InputError(
+            f"needs --check and two variants; otherwise, {MEASURE_THEN_CHECK}",
+            key="--strict" if strict else "--threshold",
+        )
+    if (options["output"] or "").lower().endswith((".json", ".md", ".db")):
+        advise(f"{options['output']} will be a CSV file; --format sets the format of the summary")
     rules: dict[str, Any] = {"thresholds": table_of(limits), "strict": strict}
     lists = {name: values.split(",") for name, values in _pairs(vary, "-L").items()}
     options |= {"variables": _pairs(variables, "-p"), "vary": lists, "band": band / 100}

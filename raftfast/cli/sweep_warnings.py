@@ -38,9 +38,9 @@ def _warn_rounded_heartbeats(spec: Spec) -> None:
         timeouts = spec.table("timeouts", point)
         if (interval_ns := heartbeat_interval_ns(timeouts)) != ns(timeouts.heartbeat_ms):
             advise(
-                f"heartbeats are rounded up to ticks of {timeouts.tick_ms:g} ms, so "
-                f"{timeouts.heartbeat_ms:g} ms becomes {interval_ns / 1e6:g} ms; to change the "
-                "ticks, set tick_ms, or vary the system's setting, such as heartbeat-interval"
+                f"all heartbeat intervals are rounded up to ticks of {timeouts.tick_ms:g} ms, so "
+                f"{timeouts.heartbeat_ms:g} ms becomes {interval_ns / 1e6:g} ms; for finer steps, "
+                "add -p tick_ms=10"
             )
             return
 

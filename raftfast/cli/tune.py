@@ -14,7 +14,8 @@ from .._util.units import DAY_S, MONTH_DAYS
 from ..output import formats
 from ..scenarios.preset import SHORT_NAMES
 from ..tuning.places import PLACES
-from .invocation import divert_prints, repeat
+from .invocation import divert_prints, is_given, repeat
+from .messages import advise
 from .option_types import OUTPUT, rate, rate_or_zero, seconds
 from .options import (
     clients_option,
@@ -27,6 +28,14 @@ from .options import (
 )
 from .output import picture_options, show
 from .scenario_options import is_preset_name, keys_option, preset_option, strategy_option
+
+
+def _since(text: str) -> float:
+    try:
+        return seconds(text)
+    except click.BadParameter as error:
+        meaning = "it is the length of the history to read from --prometheus, by default 90d"
+        raise click.BadParameter(f"{error.message}; {meaning}") from None
 
 
 @click.command(
@@ -44,7 +53,7 @@ from .scenario_options import is_preset_name, keys_option, preset_option, strate
     help="Read the metrics from this Prometheus server, such as http://localhost:9090.",
 )  # fmt: skip
 @click.option(
-    "--since", type=seconds, metavar="DURATION", default="90d", show_default=True,
+    "--since", type=_since, metavar="DURATION", default="90d", show_default=True,
     help="How much Prometheus history to read.",
 )  # fmt: skip
 @click.option("--demo", is_flag=True, help="Use the included sample data.")
@@ -146,6 +155,8 @@ def command(
             raise click.UsageError("needs logs and metrics of a cluster, --preset, or --demo")
         if stalls is None:
             raise click.UsageError("a preset without files needs --stalls and --stall-ms")
+    if is_given("since") and not prometheus:
+        advise("warning: --since applies only to --prometheus, so the files are read whole")
     loader = Loader(strategy, divert_prints)
     with loader.blaming_option(), reporting(1, "simulations") as progress:
         keys = loader.overrides(overrides)

@@ -17,10 +17,24 @@ _NO_COMMANDS = {
     "report": "add --report FILE.html to run, compare, top, check, trace or tune",
 }
 """Hints for words that users often mistake for commands."""
+MEASURE_THEN_CHECK = f"measure with -o new.csv, and then run {_NAME} check new.csv --against OLD"
+_TO_A_FILE = "redirect the output, as in --format json > FILE"
+_NO_OPTIONS = {
+    ("sweep", "--by"): f"did you mean {_NAME} top RESULTS.db --by COLUMN, after the sweep?",
+    ("rank", "--scenario"): "a ranking always has stalls and crashes of the leader",
+    ("init", "--scenario"): f"for a scenario file, run {_NAME} init PRESET -o FILE",
+    ("init", "--sweep"): "a sweep file is the default",
+    ("check", "-o"): f"save a baseline with --save, or {_TO_A_FILE}",
+    ("tune", "-o"): f"save a scenario with --save, or {_TO_A_FILE}",
+    ("measure", "--against"): MEASURE_THEN_CHECK,
+    ("measure", "--save"): "did you mean -o?",
+    ("measure", "--nodes"): "did you mean --servers?",
+}
+"""Hints for options that users expect because another command has them."""
 _FOR_SEVERAL = {
     "run": f"for several scenarios, use {_NAME} compare",
-    "sweep": "for several presets, write -L preset=A,B",
-    "rank": "write --strategy before each strategy",
+    "sweep": "list values with commas and without spaces, as in -L preset=A,B",
+    "rank": "give one preset, and write --strategy before each strategy",
     "check": f"check one at a time, or list them in the file that `{_NAME} init --check` writes",
 }
 """Hints for commands that were given more than one scenario."""
@@ -29,7 +43,6 @@ _OTHER_WORDS = {
     "--where": ("--filter",), "--per": ("--group-by",), "--preset": ("--system",),
     "--threshold": ("--require", "--limit"), "--against": ("--baseline",),
     "--reference": ("--baseline", "--against"), "--limit": ("--top", "--count"),
-    "--save": ("-o", "--out", "--output"),
 }  # fmt: skip
 """What other tools call some options."""
 _SEVERAL = {
@@ -86,7 +99,7 @@ def _problem(error: click.UsageError) -> str:
     message = error.format_message().rstrip(".")
     if "extra argument" in message and error.ctx:
         if "=" in message:
-            message += "; repeat the option before each KEY=VALUE"
+            message += "; write -p before each KEY=VALUE"
         elif error.ctx.command.name in _FOR_SEVERAL:
             message += f"; {_FOR_SEVERAL[error.ctx.command.name]}"
     return message[:1].lower() + message[1:]
@@ -103,10 +116,9 @@ def _meant(error: click.NoSuchOption) -> str:
     """Suggest the scenario key or the option that the user probably meant by an unknown option."""
     params = error.ctx.command.params if error.ctx else []
     known = [name for param in params for name in param.opts if isinstance(param, click.Option)]
-    if error.option_name == "--by" and "--shard" in known:
-        return f"; did you mean {_NAME} top RESULTS.db --by COLUMN, after the sweep?"
-    if error.option_name == "--scenario" and "--suite" in known:
-        return "; a ranking always has stalls and crashes of the leader, so leave it out"
+    typed = "-o" if error.option_name in ("--out", "--output") else error.option_name
+    if error.ctx and (remedy := _NO_OPTIONS.get((error.ctx.command.name or "", typed))):
+        return f"; {remedy}"
     if "-p" in known and (key := _key_called(error.option_name)):
         return f"; did you mean -p {key}=VALUE?"
     names = [name[2:] for name in known if name.startswith("--")]

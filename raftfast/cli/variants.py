@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 _VARIANTS_MAX = 10_000
 _FIELDS = {"preset": "preset", "file": "path", "under": "builtin", "strategy": "strategy"}
-_OPTION = "--strategy"
+_OPTION, _ARGUMENTS = "--strategy", "compare"
 _OWN = "its own"
 """A placeholder for the unchanged scenario in a list of strategies to compare."""
 
@@ -118,7 +118,7 @@ def variants(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis])
         from ..sweeps.specs.axes import Axis
 
         key, names = ("file", words) if is_file(words[0]) else ("preset", [*map(full_name, words)])
-        words, axes = (), [Axis((key,), (names,), "compare"), *axes]
+        words, axes = (), [Axis((key,), (names,), _ARGUMENTS), *axes]
     _check(words, common, axes)
     source = source_of(words[0], common) if words else common
     options = {axis.keys[0]: axis.source for axis in axes}
@@ -159,7 +159,7 @@ def source_of(word: str, common: ScenarioSource) -> ScenarioSource:
 
 def _check(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -> None:
     if len(words) > 1:
-        problem = f"varies one scenario, not {len(words)}; to vary the preset, add -L preset=A,B"
+        problem = "varies one scenario, several presets or several files, but not a mixture"
         raise InputError(problem, key=axes[0].source)
     keys = [key for axis in axes for key in axis.keys]
     if sum(map(len, axes)) == len(axes):
@@ -204,7 +204,11 @@ def _variant(
     if [*values] == ["strategy"]:
         scenario = common.path or common.preset or "default"
         name = label = scenario if values["strategy"] == _OWN else _strategy(values["strategy"])
-    varied = {key: option for key, option in options.items() if key in own or key == "strategy"}
+    varied = {
+        key: option
+        for key, option in options.items()
+        if key in own or key == "strategy" or option == _ARGUMENTS
+    }
     return Variant(name, source, varied, label)
 
 

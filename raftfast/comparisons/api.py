@@ -343,6 +343,7 @@ def _reference_index(labels: Sequence[str], reference: str | None) -> int:
         groups = [label for label in labels if label.partition("=")[2] == str(reference)]
         reference = groups[0] if len(groups) == 1 else preset.full_name(reference)
     if reference not in labels:
-        problem = f"not among the sides; {hint(reference, labels)} they are {', '.join(labels)}"
+        listed = ", ".join(repr(label) if "," in label else label for label in labels)
+        problem = f"not among the sides; {hint(reference, labels)} they are {listed}"
         raise InputError(f"{reference}: {problem}", key="reference")
     return labels.index(reference)

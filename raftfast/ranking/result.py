@@ -141,6 +141,9 @@ class Leaderboard(Displayed):
             return self.standings[name]
         return {one.strategy: one for one in self.standings}[name]
 
+    def __contains__(self, name: object) -> bool:
+        return any(name in (one, one.strategy) for one in self.standings)
+
     _ATTRIBUTES = "winners, standings, rows()"
 
     @property

@@ -191,13 +191,14 @@ def whole_key(key: str) -> str:
 
 
 def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[str, Any]:
-    """Expand the parameters of the formulas, and read a pair of times as a uniform distribution."""
+    """Expand the parameters of the formulas, and apply `keyword_value`."""
+    return {as_parameter(key, formulas): keyword_value(key, value) for key, value in keys.items()}
 
-    def expanded(key: str, value: object) -> object:
-        is_pair = isinstance(value, tuple) and len(value) == 2
-        return {"uniform": value} if is_pair and full_key(key) in DISTRIBUTIONS else value
 
-    return {as_parameter(key, formulas): expanded(key, value) for key, value in keys.items()}
+def keyword_value(key: str, value: object) -> object:
+    """Read a tuple of two times as a uniform distribution, if the key takes one."""
+    is_pair = isinstance(value, tuple) and len(value) == 2
+    return {"uniform": value} if is_pair and full_key(key) in DISTRIBUTIONS else value
 
 
 def as_parameter(key: str, formulas: Iterable[object]) -> str:
@@ -434,6 +435,7 @@ def _not_declared(name: str, declared: Mapping[str, Setting]) -> str:
     if name in known():
         presets = joined(known()[name], "or")
         own = f"; this preset has {joined([*declared])}" if declared else ""
+        own += "; the key for any preset is election=LOW..HIGH" if "election" in name else ""
         return f"is a setting of other systems; start from the preset {presets}{own}"
     if declared and not _is_mistyped(name, declared):
         return f"{_NOT_SIMULATED}; this preset has {joined([*declared])}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from .._util.error_messages import missing_item
@@ -25,6 +26,11 @@ class SweepRow(dict[str, Any]):
         if column is None or column not in self:
             raise missing_item(name, f"use a column such as {', '.join(self._shown)}")
         return self[column]
+
+    def get(self, name: str, default: Any = None) -> Any:
+        with suppress(KeyError):
+            return self[name]
+        return default
 
     def __repr__(self) -> str:
         cells = (f"{name!r}: {self[name]!r}, " for name in self._shown if name in self)

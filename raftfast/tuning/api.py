@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import math
 import os
 from collections.abc import Iterable, Mapping, Sequence
@@ -11,7 +12,7 @@ from typing import Any
 
 from .._util.aliases import FilePath, Progress
 from .._util.arguments import naming_arguments
-from .._util.error_messages import Origin
+from .._util.error_messages import Origin, refuse_given
 from .._util.files import whole_file
 from .._util.outputs import declared_output
 from .._util.units import MONTH_DAYS
@@ -31,7 +32,7 @@ _SAMPLE = Path(__file__).parents[1] / "clusters" / "sample"
 @naming_arguments(place="--for", since_days="--since")
 def tune(
     files: FilePath | Iterable[FilePath] | Scenario | dict[str, Any] = (),
-    *more_files: FilePath,
+    *more_files: FilePath | Iterable[FilePath],
     goal: str = "failover",
     needless_per_month: float = 1.0,
     crashes_per_month: float | None = None,
@@ -55,7 +56,7 @@ def tune(
     """Recommend an election timeout, as `raftfast tune` does.
 
     Args:
-        files: One or more logs, /metrics pages, and outputs of ping or fio.
+        files: One or more logs, /metrics pages, and outputs of ping or fio, or a pattern for them.
             Alternatively, this can be a scenario whose leader stalls repeatedly, given as a
             `Scenario`, a dict or a file. The name of a preset may precede the files.
         *more_files: Further files.
@@ -112,6 +113,7 @@ def tune(
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
     preset = preset and full_name(preset)
     given = [*([f"clients.lease={clients}"] if clients else []), *overrides]
+    refuse_given("does not apply, because tune chooses its own", trials=keys.get("trials"))
     given += as_overrides(keys, strategy)
     overrides = [key for text in given for key in _with_lease_of_pd(text)]
     from_overrides(overrides if keys else ())  # A mistyped argument gets its own error.
@@ -120,8 +122,7 @@ def tune(
             raise InputError("a scenario cannot be combined with preset, prometheus, demo or files")
         cluster = of_steady(Scenario.of(files).overridden(overrides), stalls, place)
     else:
-        paths = [files] if isinstance(files, str | os.PathLike) else [*files]
-        paths += more_files
+        paths = [path for some in (files, *more_files) for path in _paths(some)]
         first = str(paths[0]) if paths else ""
         if preset is None and full_name(first) in names() and not os.path.exists(first):
             preset, paths = full_name(first), paths[1:]
@@ -144,6 +145,13 @@ def tune(
         with whole_file(os.fspath(save), "save") as file:
             file.write(cluster.scenario.to_short_toml().encode())
     return recommend(cluster, objective, progress, jobs)
+
+
+def _paths(files: FilePath | Iterable[FilePath]) -> list[FilePath]:
+    """Return a list of paths. A single string is expanded as a shell would expand it."""
+    if isinstance(files, str) and not os.path.exists(files):
+        return [*sorted(glob.glob(files))] or [files]
+    return [files] if isinstance(files, str | os.PathLike) else [*files]
 
 
 def _adjusted(

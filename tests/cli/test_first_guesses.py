@@ -96,7 +96,7 @@ def test_init_writes_a_scenario_and_a_check_for_every_preset(name):
 
 @pytest.fixture
 def swept():
-    vary = {"nodes": [3, 5], "latency": ["1..5", "40..60"]}
+    vary = {"nodes": [3, 5], "latency": ["1..5", (40, 60)]}
     with raftfast.sweep(path="s.db", vary=vary, n=400, executor="threads") as points:
         yield points
 
@@ -131,7 +131,7 @@ def test_the_worst_points_are_never_called_good(options, swept, capsys):
 def test_the_best_rows_take_short_names_and_print_few_columns(swept):
     (row,) = swept.top("split_votes", where="latency=40..60ms and nodes=3")
     assert (row["nodes"], row["p999"]) == (3, row["election_ms.p99.9"])
-    assert row["latency"] == {"uniform": [40, 60]}
+    assert (row.get("latency"), row.get("loss")) == ({"uniform": [40, 60]}, None)
     assert len(repr(row)) < 400 < len(json.dumps(row))
     assert pickle.loads(pickle.dumps(row))["median"] == row["election_ms.p50"]
     assert type(swept.top("election_ms.p99")[0]) is dict
@@ -172,3 +172,42 @@ def test_systems_with_different_timeouts_are_compared_for_the_longest_duration(u
     compared = raftfast.compare("etcd", "consul", scenario=under, n=2)
     assert [compared[name].digest for name in ("etcd", "consul")] == digests
     assert digests[1] == raftfast.run("consul", 2, under=under).digest
+
+
+def test_init_carries_keys_and_files_into_what_it_writes():
+    Path("ci").mkdir()
+    keys = "-p nodes=3 -p latency={samples=old.csv} -p election-timeout=5s"
+    lines = [
+        f"etcd {keys}", f"etcd {keys} -o ci/a.toml", "cluster.toml -o ci/b.toml",
+        "--check cluster.toml", "--check cluster.toml -o ci/c.toml",
+        f"--check etcd {keys} -o ci/d.toml",
+    ]  # fmt: skip
+    assert [main(["init", *line.split()]) for line in lines] == [0] * len(lines)
+    checks = map(Checklist.load, ["raftfast.toml", "ci/c.toml", "ci/d.toml"])
+    written = ["cluster.toml", "ci/a.toml", "ci/b.toml", *(x.entries[0].scenario for x in checks)]
+    meant = raftfast.run(raftfast.Scenario.preset("etcd", keys.split()[1::2]), 9).digest
+    assert {raftfast.run(scenario, 9).digest for scenario in written} == {meant}
+    for line in ("--check raftfast.toml", "etcd -p nodes=0 -o e.toml", "--measure -p nodes=3"):
+        assert main(["init", *line.split()]) == 2
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "run vault -n50", "compare etcd nomad -n50", "compare old.csv new.csv",
+        "trace etcd --trial 0", "run -n50 --format csv",
+        "check etcd -n50 --threshold mean<9s --format csv",
+        "compare old.csv paper -n50", "status s.db", "tune --demo",
+        "rank paper --strategy uniform -n50 -j1 --fixed-parameters --no-verify",
+    ],
+)  # fmt: skip
+def test_a_report_of_raftfast_is_never_read_as_times(line, swept, capsys):
+    assert main([*line.split(), *([] if "--format" in line else ["--json"])]) == 0
+    Path("report.json").write_text(capsys.readouterr().out)
+    assert main(["compare", "report.json", "old.csv"]) == 2
+    assert "is a summary that raftfast wrote" in capsys.readouterr().err
+
+
+def test_a_tie_in_the_main_metric_comes_before_the_wins_of_a_slower_system(capsys):
+    assert main(["compare", "etcd", "etcd-3.6", "k3s", "-n5000", "--format=md"]) == 0
+    assert capsys.readouterr().out.startswith("**etcd-3.5 or etcd-3.6 has the shortest election")

@@ -63,17 +63,22 @@ def test_trace_and_rank_apply_their_keys():
     board = raftfast.rank("paper", "uniform", nodes=3, n=100, fixed_parameters=True, verify=False)
     assert board.scenario().cluster.nodes == 3
     assert [one.strategy for one in board] == board.winners == [board["uniform"].strategy]
+    assert ("uniform" in board, "slots" in board) == (True, False)
 
 
 @pytest.mark.parametrize("limits", ["p99<9s and mean<1s", "p99<9s, mean<1s", ["p99<9s", "mean<1s"]])
 def test_a_check_takes_thresholds_as_the_command_does(limits):
     verdict = raftfast.check("etcd", threshold=limits, latency=(10, 40), n=500)
-    assert [row["status"] for row in verdict.rows()][:2] == ["ok", "breached"]
+    assert [row["status"] for row in verdict.to_dict()["results"]][:2] == ["ok", "breached"]
 
 
 def test_tune_takes_a_preset_and_keys():
     advice = raftfast.tune("etcd", nodes=3, election_timeout="2s", stalls_per_day=0)
     assert (advice.cluster.scenario.cluster.nodes, advice.present.timeout_ms) == (3, 2000)
+    pattern = f"{raftfast.__path__[0]}/clusters/sample/etcd-*"
+    assert raftfast.tune("etcd", pattern).election_timeout == 1700
+    with pytest.raises(InputError, match=r"^trials: does not apply"):
+        raftfast.tune(demo=True, trials=5)
 
 
 @pytest.mark.parametrize(

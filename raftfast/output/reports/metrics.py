@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import compress
 
 from ..._util.wording import decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
@@ -16,6 +17,7 @@ from ...statistics.metric import RATE, Metric
 from .document import Aside, CodeText, Item, Strong, Table
 from .table_width import visible_cells
 
+_LEADING_MAX = 3
 BEST, MAYBE = "*", "~"
 
 """`winner.ties_with` for one comparison."""
@@ -221,6 +223,7 @@ class SideTable:
         self.marked: set[str] = set()
         self.best: dict[str, list[str]] = {}
         self.unclear: list[str] = []
+        self.leading: list[str] = []  # The sides that tie in the first metric, ahead of others.
         self.order = [*range(len(self.names))]
         for metric in self.metrics:
             column = rows[metric]
@@ -237,6 +240,8 @@ class SideTable:
             self.marked.update(marks)
             if is_unclear:
                 self.unclear.append(metric)
+                if not self.columns and not all(marks):
+                    self.leading = [*compress(self.names, marks)]
             elif BEST in marks:
                 self.best.setdefault(self.names[marks.index(BEST)], []).append(metric)
             cells = zip(marks, values, strict=True)
@@ -248,6 +253,8 @@ class SideTable:
         if not self.best:
             return ""
         parts = [f"{name} has {_superlatives(metrics)}." for name, metrics in self.best.items()]
+        if 1 < len(self.leading) <= _LEADING_MAX:
+            parts.insert(0, f"{joined(self.leading, 'or')} has {_superlatives(self.metrics[:1])}.")
         if self.unclear:
             parts.append(f"There is no clear winner for {listed(self.unclear, in_prose=True)}.")
         return " ".join(parts)

@@ -45,6 +45,8 @@ class Transcript(Displayed):
     slowest_of: int | None = None
     timers: tuple[Timer, ...] = ()
 
+    _ATTRIBUTES = "events, outcome, lines()"
+
     def _frame(self, pandas: Any) -> Any:
         return pandas.DataFrame(self.events)
 

@@ -10,7 +10,7 @@ from ...errors import InputError
 from ...scenarios import builtin, preset
 from ...scenarios.notation import is_one_value
 from ...scenarios.scenario import Scenario
-from ...scenarios.settings import as_parameter, keyword_keys
+from ...scenarios.settings import as_parameter, keyword_keys, keyword_value
 from .spec import Spec
 
 
@@ -35,4 +35,7 @@ def around(
     elif scenario is not None:
         base = Scenario.of(scenario, **keys)
     axes = {as_parameter(key, [strategy]): values for key, values in vary.items()} | lists
+    for key, values in axes.items():
+        if isinstance(values, list | tuple):
+            axes[key] = [keyword_value(key, value) for value in values]
     return Spec.from_dict({"base": base, "sweep": axes}, under=under)

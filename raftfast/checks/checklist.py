@@ -85,7 +85,9 @@ class Checklist:
         entries = () if is_measured and "scenario" not in tables else reader.entries()
         if not entries:
             refuse_changes(overrides, under)
-        measured = {**reader.measured(), **thresholds.read_measured(for_times, None)}
+        measured = thresholds.overridden(
+            reader.measured(), thresholds.read_measured(for_times, None)
+        )
         return cls(source, entries, measured)
 
     def needs_baseline(self, *, is_measured: bool) -> bool:
@@ -179,14 +181,15 @@ class _ChecklistReader:
         scenario = self._scenario(name, table, at)
         main_time = scenario.stop.main_time
         own = thresholds.read(table.get("thresholds", {}), at, main_time)
-        own |= thresholds.read(self.limits, None, main_time)
+        given = thresholds.read(self.limits, None, main_time)
         common = thresholds.read(self.tables.get("thresholds", {}), self.source, main_time)
-        for metric in own:
+        for metric in (*own, *given):
             if not _has(scenario, metric):
                 raise InputError(_missing(metric), key=f"thresholds.{metric}", source=at)
         # A threshold for a metric that the scenario lacks must not replace the defaults.
         common = {key: threshold for key, threshold in common.items() if _has(scenario, key)}
-        off = frozenset(metric for metric, limits in (common | own).items() if not limits)
+        own = thresholds.overridden(common | own, given)
+        off = frozenset(metric for metric, limits in own.items() if not limits)
         return ChecklistEntry(name, scenario, thresholds.chosen(common, own), off)
 
     def _scenario(self, name: str, table: Mapping[str, Any], at: str) -> Scenario:

@@ -320,6 +320,17 @@ def unknown(metric: str) -> str:
     return f"unknown metric; {hint(metric, metrics(), of_column)}"
 
 
+def overridden(own: ByMetric, given: ByMetric) -> dict[str, tuple[Threshold, ...]]:
+    """Apply --threshold to a file's thresholds. An absolute limit leaves the relative limits of
+    its metric in force, and a relative limit leaves the absolute limits."""
+    merged = dict(own)
+    for metric, limits in given.items():
+        kinds = {limit.is_relative for limit in limits}
+        kept = (x for x in own.get(metric, ()) if limits and x.is_relative not in kinds)
+        merged[metric] = (*kept, *limits)
+    return merged
+
+
 def chosen(
     common: Mapping[str, tuple[Threshold, ...]], own: Mapping[str, tuple[Threshold, ...]]
 ) -> tuple[Threshold, ...]:

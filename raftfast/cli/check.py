@@ -78,7 +78,8 @@ _SHOWN = 3
 @click.option(
     "--threshold", "thresholds", metavar="'METRIC LIMIT'", multiple=True,
     help="A threshold such as 'p99 <= +10%', for the --measured elections, or else for all "
-    "scenarios. Repeatable.",
+    "scenarios. For its metric, it replaces the file's limits of the same kind, relative or "
+    "absolute. Repeatable.",
 )  # fmt: skip
 @keys_option("Set a key in all scenarios, such as nodes=3. Repeatable.")
 @builtin_option("Fault or event to simulate in all scenarios, such as rejoin.")

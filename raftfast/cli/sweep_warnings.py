@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from .._util.limits import ns
-from ..runs.engine_config import heartbeat_interval_ns
 from ..scenarios.caveats import late_events
 from ..scenarios.scenario import Scenario
+from ..sweeps.heartbeats import warn_if_rounded
 from ..sweeps.specs.spec import Spec
 from .messages import advise, advise_once
 from .run import equal_timeouts
@@ -18,7 +17,7 @@ _CAVEAT_POINTS = 20
 def warn(spec: Spec) -> None:
     advise_once(spec.scenario(point).strategy_note for point in spec.strategy_points())
     _warn_equal_timeouts(spec)
-    _warn_rounded_heartbeats(spec)
+    warn_if_rounded(spec)
     _warn_late_events(spec)
     advise_once(text for point in _telling(spec) for text in spec.scenario(point).caveats)
 
@@ -29,19 +28,6 @@ def _warn_equal_timeouts(spec: Spec) -> None:
         if warning := equal_timeouts(spec.table("timeouts", point)):
             remedy = "to move the whole range, vary timeouts.election_ms.low"
             advise(f"point {point}: {warning}; {remedy}")
-            return
-
-
-def _warn_rounded_heartbeats(spec: Spec) -> None:
-    """Warn once if different heartbeat intervals may give the same results."""
-    for point in spec.distinct_points("timeouts") if "timeouts.heartbeat_ms" in spec.keys else ():
-        timeouts = spec.table("timeouts", point)
-        if (interval_ns := heartbeat_interval_ns(timeouts)) != ns(timeouts.heartbeat_ms):
-            advise(
-                f"all heartbeat intervals are rounded up to ticks of {timeouts.tick_ms:g} ms, so "
-                f"{timeouts.heartbeat_ms:g} ms becomes {interval_ns / 1e6:g} ms; for finer steps, "
-                "add -p tick_ms=10"
-            )
             return
 
 

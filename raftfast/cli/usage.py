@@ -42,6 +42,7 @@ _OTHER_WORDS = {
     "--by": ("--sort", "--sort-by", "--order-by"), "--worst": ("--reverse", "--desc"),
     "--where": ("--filter",), "--per": ("--group-by",), "--preset": ("--system",),
     "--threshold": ("--require", "--limit"), "--against": ("--baseline",),
+    "--needless": ("--target", "--budget"),
     "--reference": ("--baseline", "--against"), "--limit": ("--top", "--count"),
 }  # fmt: skip
 """What other tools call some options."""
@@ -127,7 +128,8 @@ def _meant(error: click.NoSuchOption) -> str:
     for option, guesses in _OTHER_WORDS.items():
         if error.option_name in guesses and option in known:
             return f"; did you mean {option}?"
-    return ""
+    options = [_called(param) for param in params if isinstance(param, click.Option)]
+    return f"; the options are {', '.join(options)}" if options else ""
 
 
 def _key_called(option: str) -> str | None:

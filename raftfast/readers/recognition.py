@@ -17,7 +17,8 @@ from .workbooks import is_workbook, sheets
 _Result = TypeVar("_Result")
 
 _OWN_REPORTS = (
-    *({"raftfast", key} for key in ("metrics", "comparisons", "strategies", "events")),
+    *({"raftfast", key} for key in ("metrics", "comparisons", "strategies")),
+    {"slowest_of", "events"},
     {"preset", "recommended"},
     {"fingerprint", "sessions"},
     {"reference", "are_means"},

@@ -15,6 +15,7 @@ from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
 from ..scenarios.scenario import Scenario
 from .executors import make
+from .heartbeats import warn_if_rounded
 from .reproducer import with_stored_code
 from .results import SweepResult
 from .session import OnProgress, SweepProgress, SweepSession
@@ -113,6 +114,8 @@ def sweep(
     if (trials, seed) != (None, None):
         spec = spec.replace(trials=trials, seed=seed)
     spec.validate_to_start()
+    if vary or keys:
+        warn_if_rounded(spec)
     spec = with_stored_code(spec, path)
     check_code(spec, path)
     for point in spec.strategy_points():

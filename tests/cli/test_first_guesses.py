@@ -163,6 +163,24 @@ def test_a_sweep_says_when_heartbeats_are_rounded(capsys):
     for values, is_rounded in {"100,150": True, "100,200": False}.items():
         assert main(["sweep", "etcd", f"-Lheartbeat={values}", "--dry-run", "-n2"]) == 0
         assert ("rounded up to ticks" in capsys.readouterr().err) == is_rounded
+    with pytest.warns(raftfast.Notice, match="50 ms becomes 100 ms.*heartbeat-interval"):
+        raftfast.sweep("etcd", heartbeat=[50, 100], n=2, jobs=1).close()
+
+
+@pytest.mark.parametrize(
+    ("text", "before", "after"),
+    [
+        ('[thresholds]\nmean = "<= +5%"\n[[scenario]]\nname = "a"', "-n300", "-platency=30"),
+        ('[[scenario]]\nname = "a"\nthresholds.mean = "<= +5%"', "-n300", "-platency=30"),
+        ('[measured.thresholds]\nmean = "<= +5%"', "old.csv", "new.csv"),
+    ],
+)
+def test_an_absolute_limit_leaves_the_relative_limit_of_the_file(text, before, after):
+    Path("raftfast.toml").write_text(text)
+    assert main(["check", before, "--save", "b.json"]) == 0
+    words = ["check", after, "--against=b.json", "--allow-changed", "--threshold=p50<=+900%"]
+    for limit, code in {"mean<=9s": 3, "mean<=+900%": 0, "mean off": 0}.items():
+        assert main([*words, "--threshold", limit]) == code
 
 
 @pytest.mark.parametrize("under", builtin.names())

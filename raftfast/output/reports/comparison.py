@@ -325,6 +325,8 @@ class ComparisonReport(Report):
                 "The scenarios differ in their network as well as in their strategy. For a verdict "
                 "on the strategies alone, compare them on one network at a time, with -p."
             )
+        if "needless_campaigns.mean" in seen and len({x.protocol.pre_vote for x in scenarios}) > 1:
+            notes.append("Needless campaigns include pre-votes, which depose no leader.")
         limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
         if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
             notes.append(

@@ -110,7 +110,7 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
             keys = joined([_names(effect.best) for effect in little])
             notes.append(
                 f"You can ignore {keys}: the average effect is at most {most.removeprefix('+')}, "
-                "and it is also small among the best points."
+                f"and it is also small among the best points. This applies only to {ranking.by}."
             )
     interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
     notes += [_interaction(ranking, interaction) for interaction in interactions[:1]]

@@ -86,6 +86,8 @@ def command(
             os.makedirs(os.path.dirname(path), exist_ok=True)
     if os.path.exists(path) and not force:
         remedy = "use --force to overwrite it with the example, or give a new name"
+        if start:  # With --force alone, `init --check FILE` would overwrite the scenario file.
+            remedy = f"choose another name with -o, or add -o {shlex.quote(path)} --force"
         raise InputError(f"already exists; {remedy}", source=path)
     quoted = shlex.quote(as_argument(path))
     lines = [f"{path} written. Edit it, then run:"]

@@ -229,3 +229,18 @@ def test_a_report_of_raftfast_is_never_read_as_times(line, swept, capsys):
 def test_a_tie_in_the_main_metric_comes_before_the_wins_of_a_slower_system(capsys):
     assert main(["compare", "etcd", "etcd-3.6", "k3s", "-n5000", "--format=md"]) == 0
     assert capsys.readouterr().out.startswith("**etcd-3.5 or etcd-3.6 has the shortest election")
+
+
+def test_the_remedy_for_an_existing_check_file_spares_the_scenario(capsys):
+    words = ["init", "--check", "prod.toml"]
+    assert [main(x) for x in (["init", "consul", "-o", "prod.toml"], words, words)] == [0, 0, 2]
+    assert main([*words, *capsys.readouterr().err.rpartition(" add ")[2].split()]) == 0
+    assert raftfast.Scenario.load("prod.toml").name == "consul"
+
+
+def test_the_json_of_tune_has_the_uncertainty_that_its_text_names(capsys):
+    assert main(["tune", "--demo", "--json", "--since", "7d"]) == 0
+    printed = capsys.readouterr()
+    advice = json.loads(printed.out)
+    assert f"up to {advice['counted_per_month_ci95'][1]:.1f} a month" in advice["finding"]
+    assert "--since applies only to --prometheus" in printed.err

@@ -141,7 +141,8 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
         notes.append(_UNKNOWN_NOTE)
     if ranking.without_election:
         notes.append(
-            f"The table omits {counted(ranking.without_election, 'point')} without an election."
+            f"The table omits {counted(ranking.without_election, 'point')} without an election. "
+            "For clusters that keep running, use --by unavailable_ms.mean in `raftfast top`."
         )
     return notes
 

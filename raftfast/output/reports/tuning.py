@@ -77,6 +77,7 @@ class TuningReport(Report):
                 for finding in advice.findings
             ],
             "reason": advice.reason,
+            "counted_per_month_ci95": advice.counted_per_month if advice.has_rates else None,
             "bounds": {"lowest": advice.lowest._asdict(), "highest": advice.highest._asdict()},
             "limited_by": advice.limited_by,
             "current": {**entry(advice.current), "source": advice.cluster.source},

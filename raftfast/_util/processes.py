@@ -18,6 +18,7 @@ from concurrent.futures.process import BrokenProcessPool, ProcessPoolExecutor
 from contextlib import closing, contextmanager, nullcontext, suppress
 from functools import partial
 from itertools import islice
+from multiprocessing import connection
 from multiprocessing.context import BaseContext
 from multiprocessing.process import BaseProcess
 from typing import Any, Generic, TypeVar
@@ -30,6 +31,7 @@ Task = TypeVar("Task")
 Returned = TypeVar("Returned")
 
 _KILL_S = 0.15
+_WATCH_S = 1.0
 _PIPE_BYTES = 1 << 20  # By default, Linux allows no larger pipe.
 
 
@@ -75,12 +77,31 @@ class Pool(Generic[Task, Returned]):
         except (OSError, NotImplementedError) as error:  # Some sandboxes have no semaphores.
             raise NoProcessesError from error
         self._results = self._pool._result_queue
+        self._closed, self._closing = threading.Event(), threading.Lock()
         self._widen_pipe()
         try:
             self._start(workers)
         except BaseException:
             self.close()
             raise
+        threading.Thread(target=self._watch, daemon=True).start()
+
+    def _watch(self) -> None:
+        """Break the pool if a worker has died and the pool has not reacted.
+
+        After half a result, the pool waits for the rest until nobody can write to its pipe.
+        """
+        while not self._closed.wait(_WATCH_S):
+            if connection.wait([process.sentinel for process in self._processes()], 0):
+                if not self._closed.wait(_WATCH_S):
+                    self._kill()
+                    self._close_writer()
+                return
+
+    def _close_writer(self) -> None:
+        """Close our end, or the pool would wait for ever for the rest of a result."""
+        with self._closing:
+            self._results._writer.close()  # type: ignore[attr-defined]
 
     def _start(self, workers: int) -> None:
         try:
@@ -110,6 +131,7 @@ class Pool(Generic[Task, Returned]):
 
     def finish(self) -> None:
         """Wait until the workers have done all tasks and have exited."""
+        self._closed.set()
         self._pool.shutdown()
 
     def stop(self) -> None:
@@ -119,9 +141,9 @@ class Pool(Generic[Task, Returned]):
 
     def close(self) -> None:
         """End the workers, whatever they are doing."""
+        self._closed.set()
         self.stop()
-        # Close our end, or the pool would wait for the rest of a killed worker's result for ever.
-        self._results._writer.close()  # type: ignore[attr-defined]
+        self._close_writer()
         # Kill the workers after a short time, because a suspended worker cannot exit by itself.
         killer = threading.Timer(_KILL_S, self._kill)
         killer.start()

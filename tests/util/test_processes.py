@@ -41,6 +41,26 @@ def spawned(monkeypatch):
     monkeypatch.setattr(processes, "forks", lambda: False)
 
 
+def die_within_a_result(_):
+    def send_half(connection, data):
+        os.write(connection.fileno(), len(data).to_bytes(4, "big") + bytes(data[:2]))
+        os._exit(1)
+
+    multiprocessing.connection.Connection._send_bytes = send_half
+
+
+@pytest.mark.skipif(os.name != "posix", reason="Windows sends whole messages")
+@pytest.mark.parametrize("forks", [True, False])
+def test_a_worker_that_dies_within_a_result_breaks_the_pool(forks, monkeypatch):
+    monkeypatch.setattr(processes, "forks", lambda: forks)
+    monkeypatch.setattr(processes, "_WATCH_S", 0.05)
+    with (
+        pytest.raises(raftfast.RunError, match="died"),
+        processes.submitter(die_within_a_result, 2) as (submit, _),
+    ):
+        submit(0).result(PATIENCE_S)
+
+
 def test_results_can_keep_the_order_of_their_tasks():
     tasks = [range(3_000_000), *map(range, range(20))]
     results = processes.each_result(sum, iter(tasks), 2, in_order=True)

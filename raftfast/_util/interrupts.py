@@ -6,7 +6,9 @@ import os
 import signal
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 if TYPE_CHECKING:
@@ -88,6 +90,30 @@ def in_threads(
             if thread.ident is not None:
                 thread.join()
     return [thread.result() for thread in threads]
+
+
+@contextmanager
+def recorded_interrupts() -> Iterator[list[KeyboardInterrupt]]:
+    """Yield a list of the interrupts in this block, so that a loop notices any that got lost.
+
+    A KeyboardInterrupt can arise anywhere, including in library code that ignores all exceptions.
+    """
+    interrupts: list[KeyboardInterrupt] = []
+
+    def record(handler: Callable[..., object], *arguments: object) -> None:
+        try:
+            handler(*arguments)
+        except KeyboardInterrupt as interrupt:
+            interrupts.append(interrupt)
+            raise
+
+    is_main = threading.current_thread() is threading.main_thread()
+    with ExitStack() as stack:
+        for number in (signal.SIGINT, signal.SIGTERM) if is_main else ():
+            if callable(handler := signal.getsignal(number)):
+                stack.callback(signal.signal, number, handler)
+                signal.signal(number, partial(record, handler))
+        yield interrupts
 
 
 def end_with_parent(stop: Callable[[], None]) -> None:

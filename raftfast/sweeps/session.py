@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from .._util.array_types import Floats
+from .._util.interrupts import recorded_interrupts
 from ..errors import Notice, RunError
 from ..statistics.histograms.histograms import block_of
 from ..version import VERSION
@@ -135,7 +136,8 @@ class SweepSession:
     def _run_trials(self) -> None:
         with _resumable(self.store, lambda: f"{len(self.done):,}", self.points):
             try:
-                self._work()
+                with recorded_interrupts() as interrupts:
+                    self._work(interrupts)
             except (KeyboardInterrupt, RunError):
                 self._collect_finished()
                 raise
@@ -145,8 +147,10 @@ class SweepSession:
             problem = f"the sweep ended with {left:,} of {len(self.points):,} points undone"
             raise RunError(f"{problem}; run the same command again")
 
-    def _work(self) -> None:
+    def _work(self, interrupts: list[KeyboardInterrupt]) -> None:
         while True:
+            if interrupts:
+                raise interrupts[0]
             self._submit_tasks()
             if not self.pending:
                 break

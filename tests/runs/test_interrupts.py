@@ -1,8 +1,9 @@
-"""A run keeps its finished trials after one Ctrl-C, but not after a second."""
+"""Ctrl-C always ends the work, and a run keeps its trials unless a second Ctrl-C follows."""
 
 import signal
 import threading
 import time
+from contextlib import suppress
 
 import pytest
 
@@ -41,3 +42,13 @@ def test_threads_have_ended_when_ctrl_c_reaches_the_caller():
     with pytest.raises(KeyboardInterrupt):
         in_threads([work], stopped.set, polled.set)
     assert ended.is_set()
+
+
+def test_a_sweep_ends_although_other_code_has_swallowed_ctrl_c():
+    def swallow(progress):
+        with suppress(KeyboardInterrupt):
+            signal.raise_signal(signal.SIGINT)
+
+    with pytest.raises(KeyboardInterrupt):
+        raftfast.sweep(nodes=[3, 5], trials=10, executor="threads", progress=swallow)
+    assert signal.getsignal(signal.SIGINT) is signal.default_int_handler

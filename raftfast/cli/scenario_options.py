@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
@@ -197,12 +198,19 @@ def builtin_option(help_text: str) -> Decorator:
     )  # fmt: skip
 
 
+def _split_names(ctx: click.Context, param: click.Parameter, texts: tuple[str, ...]) -> Any:
+    """Split a list such as "uniform,slots", but no formula."""
+    lists = (text.split(",") if re.fullmatch(r"[\w,-]+", text) else [text] for text in texts)
+    return tuple(name for names in lists for name in names)
+
+
 def strategy_option(help_text: str = "", **how: Any) -> Decorator:
     """Declare --strategy NAME, which is passed to the command as `strategy`."""
     kinds = (
         "a name from `raftfast strategies`, a formula such as 'low_ms + 20*server + k*u' with "
         "-p k=5, NAME=FORMULA, FILE.py:Class or FILE.py:function."
     )
+    how |= {"callback": _split_names} if how.get("multiple") else {}
     text = f"The timeout strategy: {kinds} {help_text}".strip()
     return click.option(
         "--strategy", metavar="NAME", shell_complete=complete_strategy, is_eager=True, help=text,

@@ -96,7 +96,11 @@ def _problem(error: click.UsageError) -> str:
         return f"{_called(error.param)}: missing"
     if isinstance(error, click.BadParameter) and (error.param or error.param_hint):
         called = _called(error.param) if error.param else str(error.param_hint).strip("'")
-        return f"{called}: {error.message.rstrip('.')}"
+        is_junit = (
+            error.message.startswith("'junit'") and error.ctx and error.ctx.info_name == "check"
+        )
+        meant = "; did you mean --junit FILE?" if is_junit else ""
+        return f"{called}: {error.message.rstrip('.')}{meant}"
     message = error.format_message().rstrip(".")
     if "extra argument" in message and error.ctx:
         if "=" in message:

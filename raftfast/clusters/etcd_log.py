@@ -78,6 +78,8 @@ _ETCD = re.compile(
     rb"|\braft[\d/]{10} [\d:]{8} INFO: |etcd Version: |send out heartbeat on time"
     rb"|starting an etcd server|local-member-id\W" % {b"one": _COMPONENT}
 )
+_WITHOUT_CALLER = re.compile(rb'\{"level"|' + _ETCD.pattern)
+"""Matches the lines of a JSON log from which a collector has removed the field "caller"."""
 _OWN_ID = re.compile(rb"local-member-id\W{3,16}" + _HEX + rb"\b")
 
 _RAFT = re.compile(
@@ -264,6 +266,9 @@ class EtcdLog:
         self.has_info = self.has_info or any(mark in block for mark in _INFO)
         # PD logs the messages of its embedded etcd in its own format, without a component name.
         own_line = _SYSTEMS["pd"] if self.system == "pd" else _ETCD
+        if block.startswith(b'{"level"') and b"caller" not in block[:_SAMPLE]:
+            self.is_etcd = self.is_etcd or bool(_ETCD.search(block, 0, _SAMPLE))
+            own_line = _WITHOUT_CALLER
         for at in range(0, len(block), _SAMPLE):
             self._add_sample(block, own_line.search(block, at, at + _LINE_MAX))
         for match in own_line.finditer(block, max(0, len(block) - _LINE_MAX)):

@@ -183,6 +183,7 @@ def test_an_absolute_limit_leaves_the_relative_limit_of_the_file(text, before, a
         assert main([*words, "--threshold", limit]) == code
 
 
+@pytest.mark.filterwarnings("ignore:the faults of")
 @pytest.mark.parametrize("under", builtin.names())
 def test_systems_with_different_timeouts_are_compared_for_the_longest_duration(under, capsys):
     assert main(["compare", "etcd", "consul", "--scenario", under, "-n2", "--json"]) == 0
@@ -244,3 +245,20 @@ def test_the_json_of_tune_has_the_uncertainty_that_its_text_names(capsys):
     advice = json.loads(printed.out)
     assert f"up to {advice['counted_per_month_ci95'][1]:.1f} a month" in advice["finding"]
     assert "--since applies only to --prometheus" in printed.err
+
+
+def test_names_of_strategies_can_be_listed_with_commas(capsys):
+    assert (
+        main(["compare", "-n2", "--json", "--strategy=uniform,slots", "--strategy=m=max(9,u)"]) == 0
+    )
+    sides = json.loads(capsys.readouterr().out)["sides"]
+    assert [side["name"] for side in sides] == ["uniform", "slots", "m"]
+
+
+def test_a_log_without_callers_covers_its_whole_period():
+    lines = {1: "starting an etcd server", 2: "a1 became leader at term 2", 31: "saved snapshot"}
+    records = (
+        {"level": "info", "ts": f"2026-03-{day:02}T00:00:00Z", "msg": x} for day, x in lines.items()
+    )
+    Path("etcd.log").write_text("".join(f"{json.dumps(record)}\n" for record in records))
+    assert raftfast.tune("etcd.log").data.days == 30

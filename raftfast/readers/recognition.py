@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import PurePath
 from typing import TypeVar
@@ -16,14 +17,18 @@ from .workbooks import is_workbook, sheets
 
 _Result = TypeVar("_Result")
 
+_HEADER_MAX = 500
 _OWN_REPORTS = (
-    *({"raftfast", key} for key in ("metrics", "comparisons", "strategies")),
-    {"slowest_of", "events"},
-    {"preset", "recommended"},
-    {"fingerprint", "sessions"},
-    {"reference", "are_means"},
-    {"measured_file", "quantiles"},
-    {"metric", "statistic", "value", "ci95_low"},
+    {"raftfast", "scenario", "digest", "metrics", "rates"},
+    {"raftfast", "system", "unplanned", "metrics", "rates"},
+    {"raftfast", "paired", "correction", "sides", "comparisons"},
+    {"raftfast", "winners", "unfinished", "strategies"},
+    {"scenario", "slowest_of", "events", "final_leader"},
+    {"preset", "reached", "recommended", "present", "others"},
+    {"fingerprint", "points", "violations", "trials_per_s", "sessions"},
+    {"reference", "others", "are_means"},
+    {"measured_file", "simulated_without_leader", "quantiles"},
+    {"metric", "statistic", "value", "ci95_low", "ci95_high"},
     {"metric", "threshold", "reference_digest"},
 )
 """The keys or headings of raftfast's own reports, whose numbers could be mistaken for times."""
@@ -56,7 +61,7 @@ def contents_of(
         for part in contents if isinstance(contents, list) else [contents]:
             part.left_out["incomplete line"] += cut_off
         return contents
-    _refuse_report(file, "".join(file.lines[:1]).split(","))
+    _refuse_report(file, re.findall(r"\w+", "".join(file.lines[:1])[:_HEADER_MAX]))
     return benchmarks.of_text(file) or [split_table(file, spaces=spaces)]
 
 

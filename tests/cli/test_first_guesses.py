@@ -262,3 +262,21 @@ def test_a_log_without_callers_covers_its_whole_period():
     )
     Path("etcd.log").write_text("".join(f"{json.dumps(record)}\n" for record in records))
     assert raftfast.tune("etcd.log").data.days == 30
+
+
+@pytest.mark.parametrize("separator", [";", "\t"])
+def test_a_report_is_still_refused_after_a_spreadsheet_saved_it(separator, capsys):
+    table = raftfast.check("etcd", thresholds="mean<9s", n=50).to_csv()
+    Path("report.csv").write_text(table.replace(",", separator), "utf-8-sig")
+    assert main(["compare", "report.csv", "old.csv"]) == 2
+    assert "is a summary that raftfast wrote" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "keys",
+    ["raftfast metrics", "raftfast strategies", "preset recommended", "fingerprint sessions"],
+)
+def test_times_beside_some_keys_of_a_report_are_read(keys):
+    document = dict.fromkeys(keys.split(), "ours") | {"election_ms": [210, 250, 230]}
+    Path("ours.json").write_text(json.dumps(document))
+    assert raftfast.compare("ours.json", "old.csv").sides[0].trials == 3

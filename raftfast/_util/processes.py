@@ -77,7 +77,7 @@ class Pool(Generic[Task, Returned]):
         except (OSError, NotImplementedError) as error:  # Some sandboxes have no semaphores.
             raise NoProcessesError from error
         self._results = self._pool._result_queue
-        self._closed, self._closing = threading.Event(), threading.Lock()
+        self._closed, self._writer_lock = threading.Event(), threading.Lock()
         self._widen_pipe()
         try:
             self._start(workers)
@@ -100,7 +100,7 @@ class Pool(Generic[Task, Returned]):
 
     def _close_writer(self) -> None:
         """Close our end, or the pool would wait for ever for the rest of a result."""
-        with self._closing:
+        with self._writer_lock:
             self._results._writer.close()  # type: ignore[attr-defined]
 
     def _start(self, workers: int) -> None:

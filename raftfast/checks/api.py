@@ -200,7 +200,7 @@ def check(
     """
     checks = keys.pop("preset", None) if checks is None else checks
     overrides = [overrides] if isinstance(overrides, str) else overrides
-    overrides = [*overrides, *as_overrides(keys, strategy)] if keys else overrides
+    overrides = [*overrides, *as_overrides(keys, strategy)]
     from_overrides(overrides)  # A mistyped argument gets its own error.
     checks, measured = _sources(checks, measured)
     if not (paths := _paths(measured)):

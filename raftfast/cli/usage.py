@@ -46,7 +46,7 @@ _OTHER_WORDS = {
     "--reference": ("--baseline", "--against"), "--limit": ("--top", "--count"),
 }  # fmt: skip
 """What other tools call some options."""
-_SEVERAL = {
+_LIST_FORMS = {
     "--per": "--per A,B", "--metrics": "--metrics A,B", "--strategy": "-L strategy=A,B",
     "--preset": "-L preset=A,B", "--scenario": "-L scenario=A,B",
 }  # fmt: skip
@@ -83,9 +83,13 @@ def repetitions(command: click.Command, words: Sequence[str]) -> Iterator[str]:
     """Yield a warning for each option that takes one value, but was given several times."""
     names = [word.partition("=")[0] for word in words]
     for param in command.params:
-        if not param.multiple and (option := param.opts[0]) in _SEVERAL and names.count(option) > 1:
-            remedy = f"; for several, write {_SEVERAL[option]}"
-            is_possible = not _SEVERAL[option].startswith("-L") or command.name == "sweep"
+        if (
+            not param.multiple
+            and (option := param.opts[0]) in _LIST_FORMS
+            and names.count(option) > 1
+        ):
+            remedy = f"; for several, write {_LIST_FORMS[option]}"
+            is_possible = not _LIST_FORMS[option].startswith("-L") or command.name == "sweep"
             yield f"warning: only the last {option} counts{remedy if is_possible else ''}"
 
 

@@ -88,7 +88,7 @@ def parse(spec: object, at: Origin, folder: PurePath, depth: int = 0) -> Distrib
     if isinstance(spec, str):
         hint = '; for a file, use { samples = "one_way.csv" } or { ping = "ping.txt" }'
     elif isinstance(spec, list) and at.key == "network.latency_ms":
-        hint = "; for each pair of servers, write the rows to a file and set matrix_ms=FILE.csv"
+        hint = "; for a matrix of latencies, write its rows to a file and set matrix_ms=FILE.csv"
     raise at.error(mismatch(spec, _EXPECTED) + hint)
 
 

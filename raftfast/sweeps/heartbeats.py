@@ -11,7 +11,9 @@ from .specs.spec import Spec
 
 
 def warn_if_rounded(spec: Spec) -> None:
-    for point in spec.distinct_points("timeouts") if "timeouts.heartbeat_ms" in spec.keys else ():
+    if "timeouts.heartbeat_ms" not in spec.keys:
+        return
+    for point in spec.distinct_points("timeouts"):
         timeouts = spec.table("timeouts", point)
         if (interval_ns := heartbeat_interval_ns(timeouts)) != ns(timeouts.heartbeat_ms):
             declared = spec.scenario(point).declared_settings

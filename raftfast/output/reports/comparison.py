@@ -297,7 +297,7 @@ class ComparisonReport(Report):
             method = _CORRECTIONS[compared.correction]
             parts.append(f"The p-values are corrected for {tests:,} tests ({method}).")
             if any(x.verdict == "undecided" and x.p < ALPHA <= x.p_corrected for x in shown):
-                parts.append("The intervals are not, so they can exclude 0 without a verdict.")
+                parts.append("The intervals are uncorrected, so they can exclude 0 by chance.")
             if len(self.groups) > 1:
                 parts.append("The p-values of the averages are corrected separately.")
         return parts

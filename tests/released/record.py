@@ -85,6 +85,13 @@ under = "rejoin"
 [sweep]
 "cluster.nodes" = [3, 5]
 """,
+    "large.toml": """trials = 20
+[sample]
+points = 1300000
+[sample.keys]
+"network.latency_ms" = { log = [1, 30] }
+"timeouts.election_ms.low" = { low = 300, high = 2000 }
+""",
     "raftfast.toml": """trials = 1000
 [[scenario]]
 name = "crash"
@@ -179,6 +186,9 @@ list(SweepResult.open("tiny.db")["election_ms.p99"])
 SweepResult.open("tiny.db").scenario(1).to_dict()
 raftfast.Raft(server=0, nodes=3, election_ms=(150, 300), seed=42).deadline_ns
 """.strip().splitlines()
+
+TIMEOUTS_SWEEP = "sweep paper --scenario site-loss -L election.low=150,600 -L nodes=3,5 -n 50"
+FAULT_CHECK = "check paper --scenario site-loss -n 200"
 
 ROWS = ["point", "trials", "digest", "election_ms.mean", "election_ms.p99", "rate.split_first_term"]
 
@@ -301,7 +311,11 @@ def store(folder: Path) -> None:
         "sweep faults.toml -o faults.db -q",
         "sweep sweep.toml -o shard.db --shard 1/2 -q",
         "sweep sweep.toml -o stalls.db --stalls 1/day --stall-ms 50..400 -q",
+        f"{TIMEOUTS_SWEEP} -o timeouts.db -q",
+        f"{TIMEOUTS_SWEEP} -o half.db --shard 1/2 -q",
+        "sweep large.toml -o large.db --shard 1/500000 -q",
         "check --save baseline.json -q",
+        f"{FAULT_CHECK} --save fault.json -q",
         "init --measure system.toml",
         "measure etcd -n 12 --clusters 2 -o times.csv -q",
         "check --measured times.csv --save measured.json -q",
@@ -310,7 +324,7 @@ def store(folder: Path) -> None:
     with contextlib.suppress(KeyboardInterrupt):
         raftfast.sweep("long.toml", "interrupted.db", jobs=1, progress=_interrupt)
     (folder / "values.json").write_text(json.dumps(stored_values(Path())), encoding="utf-8")
-    others = ("baseline.json", "system.toml", "times.csv", "measured.json")
+    others = ("baseline.json", "fault.json", "system.toml", "times.csv", "measured.json")
     for path in (*Path().glob("*.db"), *map(Path, others)):
         (folder / f"{path.name}.gz").write_bytes(gzip.compress(path.read_bytes(), mtime=0))
         path.unlink()

@@ -14,6 +14,7 @@ from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
 import raftfast
@@ -37,6 +38,7 @@ VERSIONS = {
     "9de3b53": "0.2.0",
     "318d135": "0.3.0",
     "942f57f": "0.4.0",
+    "cb37d80": "0.5.0",
 }
 """The number of each release in CHANGELOG.md."""
 INTERVALS = {
@@ -55,6 +57,7 @@ CORRECTED_PRESETS = {
     "9de3b53": {"kafka", *SINCE_0_2, *SINCE_0_4},
     "318d135": {"kafka", *SINCE_0_4},
     "942f57f": SINCE_0_4,
+    "cb37d80": set(),
 }
 """By release: the presets that have another digest today. CHANGELOG.md says why."""
 
@@ -131,11 +134,12 @@ def test_stored_files_open_with_every_command(here: Path, release: str) -> None:
 @pytest.mark.parametrize("release", [x for x in RELEASES if "stalls.db" in results_files(x)])
 def test_stalls_and_the_files_of_measure_open(here, release):
     unpack(release, "stalls.db", "system.toml", "times.csv", "measured.json")
+    mean = f"{np.mean(json.loads(Path('measured.json').read_bytes())['measured_ms']):.1f}"
     for line, expected in {
         "sweep stalls.db -q": "2 of 2 points;",
         "top stalls.db --by failover_ms": "needless_per_month",
         "compare etcd-3.5 times.csv -n 200": "12 ",
-        "check --measured times.csv --against measured.json": "1347.1 -> 1347.1 ms",
+        "check --measured times.csv --against measured.json": f"{mean} -> {mean} ms",
     }.items():
         done = run(*line.split(), cwd=here)
         assert done.returncode == 0 and expected in done.stdout, (line, done)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import inspect
 import os
 import re
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -16,8 +17,8 @@ from functools import wraps
 from numbers import Real
 from typing import Any, TypeVar, cast
 
-from ..errors import InputError, RaftfastError, UnknownKeyError
-from .error_messages import Origin, close_name
+from ..errors import InputError, Notice, RaftfastError, UnknownKeyError
+from .error_messages import Origin, close_name, refuse_given
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -37,6 +38,12 @@ _SYNONYMS = {
     "threshold": ("thresholds",), "nodes": ("servers",), "limit": ("count",),
 }  # fmt: skip
 """The arguments that a keyword stands for, if the function has no free argument of its name."""
+
+_OPTIONS = {
+    "trials": "-n", "seed": "-s", "jobs": "-j", "overrides": "-p", "strategies": "--strategy",
+    "under": "--scenario", "crashes_per_month": "--crashes", "lists": "-L", "ranges": "-P",
+}  # fmt: skip
+"""The options that are not named like their argument."""
 
 _arguments: ContextVar[Mapping[str, str] | None] = ContextVar("arguments", default=None)
 
@@ -58,6 +65,28 @@ def naming(arguments: Mapping[str, str]) -> Iterator[None]:
 def is_command() -> bool:
     """Return whether a command is running, so that a remedy may name options."""
     return _arguments.get() == {}
+
+
+def warn_unused(problem: str, **arguments: object) -> None:
+    """Warn about each of these arguments that has a value. A command refuses its option instead.
+
+    The functions accepted such arguments in earlier releases, whereas the commands never did.
+    """
+    for name in (name for name, value in arguments.items() if value not in (None, (), [])):
+        if is_command():
+            raise InputError(problem, key=_option_of(name))
+        warnings.warn(f"{name} has no effect: it {reworded(problem)}", Notice, stacklevel=4)
+
+
+def refuse_unused(problem: str, **arguments: object) -> None:
+    """Raise InputError for the first of these arguments that has a value, or for its option."""
+    if is_command():
+        arguments = {_option_of(name): value for name, value in arguments.items()}
+    refuse_given(problem, **arguments)
+
+
+def _option_of(argument: str) -> str:
+    return _OPTIONS.get(argument, f"--{argument.replace('_', '-')}")
 
 
 def reworded(text: str) -> str:

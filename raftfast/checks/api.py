@@ -13,9 +13,8 @@ from functools import partial
 from typing import Any
 
 from .._util.aliases import FilePath, Progress
-from .._util.arguments import naming_arguments, reworded
+from .._util.arguments import naming_arguments, refuse_unused, reworded, warn_unused
 from .._util.displayed import Displayed
-from .._util.error_messages import refuse_given
 from .._util.outputs import declared_output
 from .._util.units import unit_length_ms
 from .._util.wording import joined
@@ -23,14 +22,13 @@ from ..comparisons.elections import Elections, elections_of, joined_elections, r
 from ..comparisons.failovers import Failovers
 from ..comparisons.files import is_times_file
 from ..errors import InputError, Notice
-from ..scenarios.layers import as_overrides, from_overrides, read_toml
+from ..scenarios.layers import read_toml
 from . import runner
 from .baseline import Baseline, is_baseline
-from .checklist import Checklist
+from .checklist import DEFAULT_FILE, Changes, Checklist
 from .result import CHANGED, CheckResult
 from .thresholds import read_measured, table_of
 
-_DEFAULT = "raftfast.toml"
 _NUMBER = re.compile(r"[\s\d.eE+-]+|inf")
 
 
@@ -142,12 +140,12 @@ def check(
     strict: bool = False,
     seed: int | None = None,
     strategy: object = None,
-    column: str | None = None,
+    column: str | Sequence[str] | None = None,
     unit: str | None = None,
     per: str | None = None,
     overrides: Sequence[str] = (),
     progress: Progress | None = None,
-    under: str | None = None,
+    under: str | Sequence[str] | None = None,
     **keys: Any,
 ) -> Verdict:
     """Check scenarios, measured elections or both against thresholds, as `raftfast check` does.
@@ -177,13 +175,15 @@ def check(
         strict: Whether the check fails, with exit code 4, if a threshold was not checked or a
             sample could not have shown a doubling.
         seed: The random seed for every scenario. This overrides the seeds in the file.
-        strategy: The strategy for every scenario, as for `run`.
-        column: The column, sheet or benchmark that holds the times in measured files.
+        strategy: The strategy for every scenario, as for `run`, or a list of them to check each.
+        column: The column, sheet or benchmark that holds the times in measured files, or a list
+            of them to check each.
         unit: The unit of measured times if their files state none, such as "us".
         per: The columns by which to group the rows of measured files, or "none" to pool them.
         overrides: "KEY=VALUE" strings for every scenario, as accepted by the -p option.
         progress: A function that is called periodically, as for `run`.
-        under: A built-in scenario to apply to every scenario, such as "rolling-restart".
+        under: A built-in scenario to apply to every scenario, such as "rolling-restart", or a list
+            of them to check each. Its unit of time comes from the baseline.
         **keys: Keys to change in every scenario, as for `run`.
 
     Returns:
@@ -199,13 +199,14 @@ def check(
         True
     """
     checks = keys.pop("preset", None) if checks is None else checks
-    overrides = [overrides] if isinstance(overrides, str) else overrides
-    overrides = [*overrides, *as_overrides(keys, strategy)]
-    from_overrides(overrides)  # A mistyped argument gets its own error.
+    changes = Changes(_listed(overrides), _listed(under), _listed(strategy), keys)
+    if checks is measured is None and not os.path.isfile(DEFAULT_FILE):
+        changes.refuse()
     checks, measured = _sources(checks, measured)
     if not (paths := _paths(measured)):
         problem = "applies only to a file of measured times"
-        refuse_given(problem, column=column, unit=unit, per=per, failed_if=failed_if)
+        refuse_unused(problem, column=column, unit=unit, per=per, failed_if=failed_if)
+    _warn_of_allowances(against, measured, allow_changed, allow_missing)
     if not isinstance(thresholds, Mapping | None):
         texts = [thresholds] if isinstance(thresholds, str) else thresholds
         thresholds = table_of(texts, is_measured=measured is not None)
@@ -218,24 +219,29 @@ def check(
                 seed=seed,
                 is_measured=measured is not None,
                 limits=thresholds,
-                overrides=overrides,
-                under=under,
+                changes=changes,
             )
-        elif overrides or under or (thresholds and measured is None):
-            raise InputError("must be a file of scenarios or a preset", key="checks")
-        if strategy is not None:
-            checklist = checklist.with_strategy(strategy)
+        else:
+            changes.refuse()
+    if not checklist.entries:
+        warn_unused("needs a scenario to simulate", trials=trials, seed=seed)
     if thresholds is not None and measured is not None:
         checklist = Checklist(checklist.source, checklist.entries, read_measured(thresholds, None))
     if against is save is None and checklist.needs_baseline(is_measured=measured is not None):
         problem = "all thresholds are relative to a baseline; pass `against`, or `save` a baseline"
         raise InputError(problem, key="against")
 
+    columns = _listed(column)
+
     def read(key: str, *paths: str) -> dict[str, Elections]:
         earlier = baseline.methods if baseline else ()
-        with declared_output("--save", save):
-            files = read_files(paths, key, column, unit_length_ms(unit), per, failed_if, earlier)
-        return joined_elections(files.values())
+        unit_ms, elections = unit_length_ms(unit), {}
+        for one in columns or [None]:
+            with declared_output("--save", save):
+                files = read_files(paths, key, one, unit_ms, per, failed_if, earlier)
+            for name, times in joined_elections(files.values()).items():
+                elections[_in_column(name, str(one)) if columns[1:] else name] = times
+        return elections
 
     baseline: Baseline | None = None
     if isinstance(against, Failovers):
@@ -251,7 +257,7 @@ def check(
         allow_changed=allow_changed,
         allow_missing=allow_missing,
         strict=strict,
-        column=column,
+        columns=columns,
         jobs=jobs,
         progress=progress,
     )
@@ -263,9 +269,27 @@ def check(
     return Verdict(report, save is not None)
 
 
+def _warn_of_allowances(against: object, measured: object, changed: bool, missing: bool) -> None:
+    if changed and against is None:
+        warn_unused("needs --against", allow_changed=True)
+    if missing and (against is None or measured is None):
+        warn_unused("needs --measured and --against", allow_missing=True)
+
+
+def _listed(value: Any) -> list[Any]:
+    """Return the distinct values of an argument that takes one value or several."""
+    values = value if isinstance(value, list | tuple) else [] if value is None else [value]
+    return [x for place, x in enumerate(values) if x not in values[place + 1 :]]
+
+
+def _in_column(benchmark: str, column: str) -> str:
+    """Return a name that tells a benchmark from those that other values of `column` select."""
+    return benchmark if column.lower() in benchmark.lower() else f"{benchmark}.{column}".lstrip(".")
+
+
 def _sources(checks: Any, measured: Any) -> tuple[Any, Any]:
     """Return the source of the scenarios and the source of the measured times."""
-    if checks is None and measured is None and not os.path.isfile(checks := _DEFAULT):
+    if checks is None and measured is None and not os.path.isfile(checks := DEFAULT_FILE):
         raise InputError("pass a file of scenarios, measured times, or both", key="check")
     if not isinstance(checks, str | bytes | os.PathLike | Checklist | None):
         raise InputError("must be a preset or a path; pass times as measured", key="checks")

@@ -15,6 +15,7 @@ import os
 import platform
 import re
 import shlex
+import warnings
 import zlib
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -30,13 +31,16 @@ from .._util.units import MS_MAX
 from ..comparisons.elections import Elections, elections
 from ..comparisons.metrics import OF_LEASES
 from ..comparisons.sides import Trials
-from ..errors import BaselineError, InputError
+from ..errors import BaselineError, InputError, Notice
 from ..readers.elections import default_name
 from ..readers.method import Method
 from ..readers.text_files import beginning
+from ..scenarios import builtin
+from ..scenarios.faults import fault_of, with_time_unit
 from ..scenarios.layers import flatten
+from ..scenarios.preset import is_before
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import FORMULA, STRATEGY, Stop
+from ..scenarios.schema import FORMULA, STRATEGY, TIME_UNIT, Stop
 from ..statistics.histograms.format_2 import to_format_3
 from ..statistics.histograms.histograms import Histograms
 from ..statistics.quantiles import Sample
@@ -81,7 +85,7 @@ class NoBaselineYetError(BaselineError):
     """The error for a git revision without the baseline, as in the pull request that adds it."""
 
 
-class Record(msgspec.Struct, frozen=True, kw_only=True):
+class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The stored results of one scenario: its `identity`, summary and base64-encoded histograms."""
 
     fingerprint: str
@@ -95,6 +99,7 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
     rates: dict[str, dict[str, Any]]
     distribution: str
     throughput: Throughput
+    time_unit_ms: Annotated[float, msgspec.Meta(gt=0)] | None = None
 
     @classmethod
     def of(cls, result: Result, throughput: Throughput) -> Record:
@@ -107,6 +112,7 @@ class Record(msgspec.Struct, frozen=True, kw_only=True):
             scenario=dict(scenario),
             distribution=base64.b64encode(result.histograms().to_bytes()).decode(),
             throughput=throughput,
+            time_unit_ms=fault.unit_ms if (fault := fault_of(result.scenario)) else None,
             **{name: summary[name] for name in names},
         )
 
@@ -329,6 +335,23 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         """The path of the baseline file, without any git revision."""
         return self.source.partition(":")[2] if git.is_revision(self.source) else self.source
 
+    def with_fault(self, scenario: Scenario) -> Scenario:
+        """Return the scenario with the unit of time that its built-in fault has in the baseline."""
+        record, fault = self.scenarios.get(scenario.name), fault_of(scenario)
+        if record is None or fault is None:
+            return scenario
+        if not is_before(self.raftfast.version, "0.6.0"):
+            return with_time_unit(scenario, record.time_unit_ms or fault.unit_ms)
+        unit_ms = builtin.unit_behind(fault.name, record.scenario, fault.unit_ms)
+        if (adapted := with_time_unit(scenario, unit_ms)) is not scenario:
+            note = (
+                f"{self.source}: {scenario.name} faces the fault as raftfast "
+                f"{self.raftfast.version} saved it; that release let the fault grow with the "
+                f"timeout, as {TIME_UNIT}=own does now"
+            )
+            warnings.warn(note, Notice, stacklevel=5)
+        return adapted
+
     def reference(self, scenario: Scenario, *, changed: bool) -> Reference:
         """Return the record that a scenario is compared with, and how the two differ.
 
@@ -437,14 +460,14 @@ def main_name(measured: Mapping[str, Elections]) -> str | None:
 def identity(scenario: Scenario) -> Identity:
     """Return the effective value of every scenario key except name, seed and trials.
 
-    The path of a file is replaced by a hash of the file's contents. Raises InputError if such a
-    file cannot be read.
+    The unit of time is left out, too, because the events show its effect. The path of a file is
+    replaced by a hash of the file's contents. Raises InputError if such a file cannot be read.
     """
     values = flatten(scenario.to_dict(), None)
     return {
         key: contents.comparable_value(key, value, None, Path("/"), {})
         for key, value in values.items()
-        if key not in ("name", "seed", "trials")
+        if key not in ("name", "seed", "trials", TIME_UNIT)
     }
 
 

@@ -5,28 +5,34 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import resources
+from itertools import product
 from pathlib import Path
 from typing import Any
 
+from .._util.arguments import refuse_unused
 from .._util.error_messages import Origin, unknown_key
 from ..comparisons.elections import CHANGES, OF_INCIDENTS
 from ..errors import InputError
+from ..runs.meaning import void_of
 from ..scenarios import builtin, preset
+from ..scenarios.description import Description, blaming
 from ..scenarios.given import Layer
 from ..scenarios.layers import from_keys, read_toml
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import KEYS, TABLES, checked
+from ..scenarios.schema import EVENTS, KEYS, TABLES, checked
 from ..scenarios.settings import of_preset
-from ..scenarios.short_keys import full_key
-from ..statistics.columns import stop_rule_of
+from ..scenarios.unused_keys import warn_of_unused_keys
 from ..statistics.metric import Metric
 from ..sweeps.specs.axes import BASE_KEYS
 from ..sweeps.specs.base import Base, BaseSources
+from ..sweeps.specs.parser import is_scenario
 from . import key_lines, thresholds
 from .thresholds import ByMetric, Threshold
+
+DEFAULT_FILE = "raftfast.toml"
 
 _TOP = ("trials", "seed", "thresholds", "scenario", "measured")
 _OWN = ("name", "trials", "seed", "thresholds")
@@ -41,6 +47,30 @@ class ChecklistEntry:
     scenario: Scenario
     thresholds: tuple[Threshold, ...]
     off: frozenset[str] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class Changes:
+    """The arguments that change every scenario of a check.
+
+    Each scenario is checked with each combination of a fault and a strategy.
+    """
+
+    overrides: Sequence[str] = ()
+    faults: Sequence[str] = ()
+    strategies: Sequence[object] = ()
+    keys: Mapping[str, Any] = field(default_factory=dict)
+
+    def refuse(self) -> None:
+        """Raise InputError if there is any change, because there is no scenario to change."""
+        Description().with_keys(keys=self.keys)  # A mistyped argument gets its own error.
+        refuse_unused(
+            "needs a scenario to simulate", overrides=self.overrides, under=self.faults,
+            strategy=self.strategies, **self.keys,
+        )  # fmt: skip
+
+
+_UNCHANGED = Changes()
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,31 +90,33 @@ class Checklist:
     @classmethod
     def load(
         cls,
-        path: str | os.PathLike[str],
+        path: str | os.PathLike[str] | None,
         *,
         trials: int | None = None,
         seed: int | None = None,
         is_measured: bool = False,
         limits: Mapping[str, Any] | None = None,
-        overrides: Sequence[str] = (),
-        under: str | None = None,
+        changes: Changes = _UNCHANGED,
     ) -> Checklist:
         """Read a TOML file, whose paths are relative to its folder, or check a preset of that name.
 
         The number of trials and the seed come from the arguments, the [[scenario]] table, the top
         level or the scenario itself, in this order. With `is_measured`, the file needs no scenario.
         The thresholds in `limits` override the file's: with `is_measured` for the measured
-        elections, and otherwise for every scenario.
+        elections, and otherwise for every scenario. Without a `path`, DEFAULT_FILE is read, which
+        may be missing with `is_measured`.
         """
-        source = os.fspath(path)
-        tables = _tables(source)
+        source = DEFAULT_FILE if path is None else os.fspath(path)
+        is_optional = path is None and is_measured and not os.path.lexists(source)
+        tables = {} if is_optional else _tables(source)
         replaced = {"trials": trials, "seed": seed}
         fixed = {key: value for key, value in replaced.items() if value is not None}
         for_times, for_scenarios = (limits or {}, {}) if is_measured else ({}, limits or {})
-        reader = _ChecklistReader(tables, source, fixed, for_scenarios, overrides, under)
+        reader = _ChecklistReader(tables, source, fixed, for_scenarios, changes)
         entries = () if is_measured and "scenario" not in tables else reader.entries()
         if not entries:
-            refuse_changes(overrides, under)
+            changes.refuse()
+        warn_of_unused_keys({entry.name: entry.scenario for entry in entries})
         measured = thresholds.overridden(
             reader.measured(), thresholds.read_measured(for_times, None)
         )
@@ -96,22 +128,6 @@ class Checklist:
         every += (x for own in self.measured.values() for x in own if is_measured)
         return all(threshold.is_relative for threshold in every)
 
-    def with_strategy(self, strategy: object) -> Checklist:
-        """Return a copy in which every scenario uses `strategy`.
-
-        Raises InputError if the strategy is invalid or there are no scenarios.
-        """
-        if not self.entries:
-            raise InputError("needs a scenario to simulate", key="strategy")
-        entries = (replace(x, scenario=x.scenario.with_strategy(strategy)) for x in self.entries)
-        return replace(self, entries=tuple(entries))
-
-
-def refuse_changes(overrides: Sequence[str], under: str | None) -> None:
-    """Raise InputError if a check without scenarios was asked to change them."""
-    if overrides or under:
-        raise InputError("needs a scenario to simulate", key="-p" if overrides else "--scenario")
-
 
 def _tables(source: str) -> Mapping[str, Any]:
     """Return the tables of a check file, or of a check of one preset or scenario file."""
@@ -119,10 +135,15 @@ def _tables(source: str) -> Mapping[str, Any]:
         return {"scenario": [{"name": name, "preset": name}]}
     if builtin.is_name(source):
         return {"scenario": [{"name": source, "under": source}]}
+    if not os.path.lexists(source):
+        others = ", or you can name a preset or a scenario file" if source == DEFAULT_FILE else ""
+        problem = f"no such file; `raftfast init --check` writes an example{others}"
+        raise InputError(problem, source=source)
     tables = read_toml(source, what="scenarios to check")
-    has_checks = isinstance(tables.get("scenario"), list) or {"thresholds", "measured"} & {*tables}
-    keys = map(full_key, tables.keys() - {*_TOP})
-    if has_checks or not any(key in (*KEYS, *TABLES, "preset") for key in keys):
+    start = tables.get("scenario", {})  # In a scenario file, this is the table of the faults.
+    has_entries = not isinstance(start, Mapping) or start.keys() & {*_OWN, *BASE_KEYS}
+    has_checks = has_entries or {"thresholds", "measured"} & {*tables}
+    if has_checks or not ("name" in tables or is_scenario(tables)):
         return tables
     return {"scenario": [{"name": Path(source).stem, "file": Path(source).name}]}
 
@@ -136,8 +157,7 @@ class _ChecklistReader:
         source: str,
         fixed: Mapping[str, int],
         limits: Mapping[str, Any],
-        overrides: Sequence[str],
-        under: str | None,
+        changes: Changes,
     ) -> None:
         for key in tables:
             if key not in _TOP:
@@ -145,7 +165,7 @@ class _ChecklistReader:
         self.tables = tables
         self.source = source
         self.folder = Path(os.path.abspath(source)).parent
-        self.fixed, self.limits, self.overrides, self.under = fixed, limits, overrides, under
+        self.fixed, self.limits, self.changes = fixed, limits, changes
         self.numbers = _numbers(tables, source)
         self.common = thresholds.read(tables.get("thresholds", {}), source)
 
@@ -167,45 +187,67 @@ class _ChecklistReader:
         if not tables:
             raise at.error("missing; add at least one [[scenario]] with a name")
         entries: list[ChecklistEntry] = []
+        names: list[str] = []
         for i, table in enumerate(tables):
-            name = _name(at.item(i).table(table), at.item(i).part("name"), entries)
-            entries.append(self._entry(name, table))
+            name = _name(at.item(i).table(table), at.item(i).part("name"), names)
+            names.append(name)
+            entries += (self._entry(name, table, x) for x in self._scenarios(name, table))
         for metric, threshold in self.common.items():
-            if threshold and not any(_has(entry.scenario, metric) for entry in entries):
-                problem = f"no scenario has this metric: {_missing(metric)}"
+            lacks = [_lack(entry.scenario, metric) for entry in entries]
+            if threshold and all(lacks):
+                problem = f"no scenario has this metric: {lacks[0]}"
                 raise InputError(problem, key=f"thresholds.{metric}", source=self.source)
         return tuple(entries)
 
-    def _entry(self, name: str, table: Mapping[str, Any]) -> ChecklistEntry:
+    def _entry(self, name: str, table: Mapping[str, Any], scenario: Scenario) -> ChecklistEntry:
         at = key_lines.source_of(self.source, name)
-        scenario = self._scenario(name, table, at)
         main_time = scenario.stop.main_time
         own = thresholds.read(table.get("thresholds", {}), at, main_time)
         given = thresholds.read(self.limits, None, main_time)
         common = thresholds.read(self.tables.get("thresholds", {}), self.source, main_time)
         for metric in (*own, *given):
-            if not _has(scenario, metric):
-                raise InputError(_missing(metric), key=f"thresholds.{metric}", source=at)
-        # A threshold for a metric that the scenario lacks must not replace the defaults.
-        common = {key: threshold for key, threshold in common.items() if _has(scenario, key)}
+            if lack := _lack(scenario, metric):
+                raise InputError(lack, key=f"thresholds.{metric}", source=at)
+        common = {key: threshold for key, threshold in common.items() if not _lack(scenario, key)}
         own = thresholds.overridden(common | own, given)
         off = frozenset(metric for metric, limits in own.items() if not limits)
-        return ChecklistEntry(name, scenario, thresholds.chosen(common, own), off)
+        return ChecklistEntry(scenario.name, scenario, thresholds.chosen(own, scenario), off)
 
-    def _scenario(self, name: str, table: Mapping[str, Any], at: str) -> Scenario:
-        """Build the scenario for a table. The table's keys override the file and the preset."""
+    def _scenarios(self, name: str, table: Mapping[str, Any]) -> Iterator[Scenario]:
+        """Yield the scenario of a table, once for each fault and strategy of the `Changes`."""
+        at, changes = key_lines.source_of(self.source, name), self.changes
+        start = self._description(name, table, at)
+        faults: list[str | None] = [*changes.faults] or [None]
+        for fault, strategy in product(faults, changes.strategies or [None]):
+            described = _under(start, fault).with_keys(changes.overrides, changes.keys, strategy)
+            with blaming(strategy):
+                scenario = Scenario.described(described)
+            names = [name, *([fault] if changes.faults[1:] else [])]
+            names += [scenario.strategy] if changes.strategies[1:] else []
+            yield scenario.replace(**self.fixed, name=", ".join(map(str, names)))
+
+    def _description(self, name: str, table: Mapping[str, Any], at: str) -> Description:
         keys = {key: value for key, value in table.items() if key not in (*_OWN, *BASE_KEYS)}
         with of_preset(table.get("preset")):
             layer = from_keys(keys, source=at, folder=self.folder)
         base = Base(BaseSources(None, None, None), layer, (), at, self.folder)
         base.sources = base.sources_of({key: table[key] for key in BASE_KEYS if key in table})
         top = {"name": name, **self.numbers, **_numbers(table, at), **self.fixed}
-        scenario = Scenario.from_layers((*base.layers({}), Layer(at, self.folder, top)))
-        scenario = scenario.overridden(self.overrides) if self.overrides else scenario
-        return scenario if self.under is None else scenario.under(self.under, self.overrides)
+        return base.description({}).with_layer(Layer(at, self.folder, top))
 
 
-def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[ChecklistEntry]) -> str:
+def _under(entry: Description, fault: str | None) -> Description:
+    """Apply --scenario. It replaces the fault of an entry, even if the entry spells that out."""
+    own, *others = entry.keys
+    if fault is None or own.values.keys().isdisjoint(("scenario.kind", EVENTS)):
+        return entry.under(fault)
+    of_fault = {key: x for key, x in own.values.items() if key.startswith(("scenario.", "stop."))}
+    rest = {key: x for key, x in own.values.items() if key not in of_fault}
+    base = (*entry.base, replace(own, values=of_fault))
+    return replace(entry, base=base, fault=fault, keys=(replace(own, values=rest), *others))
+
+
+def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[str]) -> str:
     """Return the name of a scenario, after checking that no earlier scenario has the same name."""
     if not table.get("name"):
         raise at.error("missing; the baseline identifies scenarios by name")
@@ -213,7 +255,7 @@ def _name(table: Mapping[str, Any], at: Origin, earlier: Iterable[ChecklistEntry
         name: str = checked("name", table["name"])
     if name != name.strip():
         raise at.wrong(name, "must not begin or end with a space")
-    if any(entry.name == name for entry in earlier):
+    if name in earlier:
         raise at.wrong(name, "another scenario has this name")
     return name
 
@@ -223,20 +265,13 @@ def _numbers(table: Mapping[str, Any], source: str) -> dict[str, int]:
     return {key: checked(key, table[key], source) for key in _NUMBERS if key in table}
 
 
-def _has(scenario: Scenario, metric: str) -> bool:
-    """Return whether the scenario's stop rule allows the metric to be measured."""
-    return not _is_only_measured(metric) and stop_rule_of(metric) in (None, scenario.stop.on)
-
-
-def _is_only_measured(metric: str) -> bool:
-    return metric in (CHANGES, *OF_INCIDENTS) or Metric.of(metric).column == "failover_ms"
-
-
-def _missing(metric: str) -> str:
-    if _is_only_measured(metric):
+def _lack(scenario: Scenario, metric: str) -> str:
+    """Return why a scenario has no value for a metric, or an empty string if it has one."""
+    if metric in (CHANGES, *OF_INCIDENTS) or Metric.of(metric).column == "failover_ms":
         rows = "stalls" if metric == CHANGES else "failovers"
         return f"it applies to measured {rows}, and belongs in [measured.thresholds]"
-    return f'it needs stop.on = "{stop_rule_of(metric)}"'
+    void = void_of(metric, scenario)
+    return "" if void is None or void.has_value else f"it {void.reason}"
 
 
 def _unknown(key: str) -> str:

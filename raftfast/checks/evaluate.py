@@ -26,7 +26,7 @@ from ..comparisons.elections import (
     is_known,
 )
 from ..comparisons.metric_rows import Comparison, compare
-from ..comparisons.metrics import AGAINST, OF_LEASES, is_rate, plain
+from ..comparisons.metrics import AGAINST, is_rate, plain
 from ..comparisons.sides import Trials, TwoSides
 from ..statistics.differences import UNKNOWN, Difference
 from ..statistics.intervals import trials_for
@@ -49,7 +49,9 @@ from .thresholds import (
     ByMetric,
     Threshold,
     ThresholdEvidence,
+    chosen,
     for_measured,
+    why_idle,
 )
 
 if TYPE_CHECKING:
@@ -146,7 +148,7 @@ class _Evaluation(ABC):
         A deadline that all trials meet, or that most trials miss, shows no slowdown of any size.
         """
         limited = {*limits_by_column(results)}
-        for threshold in self.thresholds:
+        for threshold in (x.threshold for x in results if x.threshold and x.status != UNCHECKED):
             named = Metric.of(threshold.metric)
             is_limit = threshold.is_relative and threshold.high is not None
             if is_limit and named.over_ms is not None and named.column not in limited:
@@ -269,7 +271,11 @@ class Evaluation(_Evaluation):
         self.reference = reference
         same = reference is not None and record.repeats(reference)
         is_compared = reference is not None
-        super().__init__(entry.name, entry.thresholds, result.trials, is_compared, same, entry.off)
+        self._rates = reference.rates if reference else None
+        # Choose again, because the baseline can show that a limit on a rate is idle.
+        own = {**dict.fromkeys(entry.off, ()), "": entry.thresholds}
+        thresholds = chosen(own, entry.scenario, self._rates)
+        super().__init__(entry.name, thresholds, result.trials, is_compared, same, entry.off)
 
     def _samples(self, metric: str) -> list[Sample]:
         return [self._sides.column(i, Metric.of(metric).column).sample for i in range(2)]
@@ -277,10 +283,16 @@ class Evaluation(_Evaluation):
     def _find(self, metric: str) -> Difference | None:
         return self._sides.find(metric)
 
-    def _value(self, threshold: Threshold) -> CheckResult:
-        if threshold.metric.startswith(OF_LEASES) and self.entry.scenario.clients.lease == "none":
-            return self._pending(threshold, status=UNCHECKED, words="needs clients.lease")
-        return super()._value(threshold)
+    def _of_thresholds(self) -> Iterator[CheckResult]:
+        for result in super()._of_thresholds():
+            reason = result.threshold and why_idle(
+                result.threshold, self.entry.scenario, self._rates
+            )
+            # A constant can still lie beyond its limit, and the check must then fail.
+            if reason and result.settled(1.0).status != BREACHED:
+                yield self._pending(result.threshold, status=UNCHECKED, words=reason)
+            else:
+                yield result
 
     def _digest(self, threshold: Threshold) -> CheckResult:
         assert self.reference is not None

@@ -8,7 +8,7 @@ from ..comparisons.elections import CHANGES
 from ..comparisons.metrics import AGAINST, is_rate
 from ..statistics.metric import Metric
 from .result import CheckResult
-from .thresholds import ALL, OK, THROUGHPUT, UNCHECKED, limits_slowdown, status_of
+from .thresholds import ALL, OK, THROUGHPUT, UNCHECKED, UNDECIDED, limits_slowdown, status_of
 
 _BLIND = 0.2
 """The half-width of an interval, relative to the baseline, that hides even large regressions."""
@@ -44,6 +44,20 @@ def is_too_small(results: Sequence[CheckResult], factor: float, level: float) ->
     groups = [*limits_by_column(results).values()]
     groups += ([x] for x in results if x.metric == CHANGES and x.reference is not None)
     return not all(any(x.could_show_doubling(factor, level) for x in group) for group in groups)
+
+
+def hides_twice_the_limit(result: CheckResult) -> bool:
+    """Return whether the sample leaves open that a metric misses its absolute limit twofold."""
+    threshold, (low, high) = result.threshold, result.ends
+    if result.status != UNDECIDED or threshold is None or threshold.is_relative:
+        return False
+    if threshold.high:  # A limit of 0 is breached by a single event.
+        return high is None or high > 2 * threshold.high
+    if not threshold.low or (is_rate(result.metric) and threshold.low == 1):
+        return False
+    # For a share such as the availability, the rest up to 100 % is what doubles.
+    least = max(threshold.low / 2, 2 * threshold.low - 1 if is_rate(result.metric) else 0)
+    return low is None or low < least
 
 
 def is_blind(result: CheckResult) -> bool:

@@ -286,15 +286,18 @@ def check(
     allow_changed: bool = False,
     allow_missing: bool = False,
     strict: bool = False,
-    column: str | None = None,
+    columns: Sequence[str] = (),
     jobs: int | None = None,
     progress: Progress | None = None,
 ) -> CheckRun:
     """Run and evaluate every scenario, and evaluate the measured elections of each benchmark.
 
     A scenario that cannot be compared with the baseline raises BaselineError before any runs.
-    If `column` selected the benchmarks of `elections`, it also selects those of the baseline.
+    If `columns` selected the benchmarks of `elections`, they also select those of the baseline.
     """
+    if baseline:
+        entries = (replace(x, scenario=baseline.with_fault(x.scenario)) for x in checklist.entries)
+        checklist = replace(checklist, entries=(*entries,))
     references = [
         baseline.reference(entry.scenario, changed=allow_changed) if baseline else Reference()
         for entry in checklist.entries
@@ -304,7 +307,8 @@ def check(
         known, pairs = baseline.elections(), baseline.measured(elections, changed=allow_changed)
         before = {new: known[old] for new, old in pairs.items()}
         metrics = [x.method.column for x in (*elections.values(), *known.values()) if x.method.tool]
-        wanted = selected(column, [*known, *elections], metrics) if column and metrics else known
+        chosen = (x for column in columns for x in selected(column, [*known, *elections], metrics))
+        wanted = {*chosen} if columns and metrics else known
         expected = (name for name in known if name in wanted)
         missing = [name or MEASURED for name in expected if name not in pairs.values()]
     main = main_name(elections)
@@ -351,7 +355,8 @@ def check(
         checked.check_throughput(factor)
     changed: list[CheckedPart] = [*(x for x in runs if not x.same), *measured]
     too_small = [x.name for x in changed if power.is_too_small(x.results, factor, level)]
-    return replace(report, is_strict=strict, too_small=too_small)
+    too_small += (x.name for x in report.parts if any(map(power.hides_twice_the_limit, x.results)))
+    return replace(report, is_strict=strict, too_small=[*dict.fromkeys(too_small)])
 
 
 def _run(

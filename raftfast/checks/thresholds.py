@@ -14,6 +14,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 from statistics import NormalDist
+from typing import Any
 
 from .._util.error_messages import Origin, hint
 from .._util.units import COUNTS as COUNT_UNITS, SHARES, TIMES_MS, parse
@@ -32,6 +33,8 @@ from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import further_trials
 from ..errors import InputError
 from ..readers.method import LATER_TIMES
+from ..runs.meaning import is_beyond_trial, void_of
+from ..scenarios.simulated import Simulated
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
 from ..statistics.histograms.rows import RATES
@@ -134,6 +137,9 @@ _DEFAULT_TAIL = Threshold("election_ms.p95", "<= +0%", "ratio", None, 0.0)
 
 ByMetric = Mapping[str, tuple[Threshold, ...]]
 """The thresholds of a table. A metric that is set to "off" has an empty tuple."""
+
+Rates = Mapping[str, Mapping[str, Any]]
+"""The rates of a scenario in the baseline, as in its summary."""
 
 
 def read_measured(table: object, source: str | None) -> ByMetric:
@@ -332,17 +338,34 @@ def overridden(own: ByMetric, given: ByMetric) -> dict[str, tuple[Threshold, ...
 
 
 def chosen(
-    common: Mapping[str, tuple[Threshold, ...]], own: Mapping[str, tuple[Threshold, ...]]
+    own: ByMetric, scenario: Simulated, before: Rates | None = None
 ) -> tuple[Threshold, ...]:
-    """Return a scenario's thresholds. For each metric, `own` takes precedence over `common`.
+    """Return a scenario's thresholds.
 
-    `DEFAULTS` is added if no threshold is relative to the baseline and "*" is not set. Otherwise a
-    limit such as "<= 800" would let through any regression that stays below that limit.
+    `DEFAULTS` is added unless "*" is set, or a threshold that can be breached is relative to the
+    baseline. Otherwise a limit such as "<= 800" would let through any regression below that limit.
     """
-    both = {**common, **own}
-    thresholds = tuple(chain.from_iterable(both.values()))
-    has_relative = any(x.is_relative and x.metric != THROUGHPUT for x in thresholds)
-    return thresholds if has_relative or ALL in both else (*thresholds, *DEFAULTS)
+    thresholds = tuple(chain.from_iterable(own.values()))
+    effective = (
+        x for x in thresholds if x.metric != THROUGHPUT and not why_idle(x, scenario, before)
+    )
+    has_relative = any(threshold.is_relative for threshold in effective)
+    return thresholds if has_relative or ALL in own else (*thresholds, *DEFAULTS)
+
+
+def why_idle(threshold: Threshold, scenario: Simulated, before: Rates | None) -> str:
+    """Return why no regression in a scenario can breach a threshold, or an empty string."""
+    if void := void_of(threshold.metric, scenario):
+        return f"this metric {void.reason}"
+    named, high = Metric.of(threshold.metric), threshold.high
+    is_time_limit = named.is_time and threshold.of != "ratio" and threshold.low is None
+    if is_time_limit and high and is_beyond_trial(named.column, high, scenario):
+        return "the limit is no shorter than a whole trial"
+    rate = (before or {}).get(named.name.removeprefix("rate."), {}).get("value")
+    is_rise_limit = threshold.is_relative and threshold.low is None
+    if rate and is_rise_limit and rate + (threshold.bounds(rate)[1] or 0.0) >= 1:
+        return "the limit allows this rate to be 100 %; use a count, such as terms.mean"
+    return ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,7 @@ from .._util.printable import in_line, without_commands
 from ..errors import InputError, Notice, RaftfastError
 from ..readers.reading import collecting
 from ..version import VERSION
-from . import usage
+from . import repetitions, usage
 from .invocation import TYPED
 from .messages import advise, advise_readings
 from .options import accept_quiet
@@ -77,9 +77,10 @@ class _Group(click.Group):
         args = ["--format=json" if word == "--json" else word for word in args]
         ctx.meta[TYPED] = args[1:]
         name, command, words = super().resolve_command(ctx, args)
-        if command and not ctx.resilient_parsing and {"-q", "--quiet"}.isdisjoint(words):
-            for warning in usage.repetitions(command, words):
-                advise(warning)
+        if command and not ctx.resilient_parsing:
+            for warning in repetitions.warnings(command, words):
+                if {"-q", "--quiet"}.isdisjoint(words):
+                    advise(f"warning: {warning}")
         return name, command, words
 
     # By default, click prints an empty line on Ctrl-C, and exits with code 1 on a closed pipe.

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 import click
 
+from .._util.arguments import refuse_unused
 from .._util.files import whole_file
 from ..errors import InputError, RaftfastError
-from ..scenarios.builtin import is_name as is_builtin
 from .invocation import asked, is_given
 from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
@@ -22,11 +22,16 @@ from .options import (
     column_arguments,
     column_options,
     examples,
-    refuse_column_options,
     run_options,
 )
 from .output import picture_options, show
-from .scenario_options import builtin_option, is_preset_name, keys_option, strategy_option
+from .repetitions import every_value
+from .scenario_options import (
+    builtin_option,
+    keys_option,
+    split_strategy,
+    strategy_option,
+)
 
 if TYPE_CHECKING:
     from ..checks.checklist import Checklist
@@ -82,8 +87,10 @@ _SHOWN = 3
     "absolute. Repeatable.",
 )  # fmt: skip
 @keys_option("Set a key in all scenarios, such as nodes=3. Repeatable.")
-@builtin_option("Fault or event to simulate in all scenarios, such as rejoin.")
-@strategy_option("It applies to all scenarios.")
+@builtin_option(
+    "Fault or event to simulate in all scenarios, such as rejoin. Repeatable.", multiple=True
+)
+@strategy_option("It applies to all scenarios. Repeatable.", multiple=True)
 @click.option(
     "--github", is_flag=True, help="Also write a GitHub step summary and annotations.",
 )  # fmt: skip
@@ -106,8 +113,8 @@ def command(
     strict: bool,
     thresholds: tuple[str, ...],
     overrides: tuple[str, ...],
-    builtin: str | None,
-    strategy: str | None,
+    builtin: tuple[str, ...],
+    strategy: tuple[str, ...],
     github: bool,
     junit: str | None,
     verbose: bool,
@@ -145,7 +152,9 @@ def command(
     3 breached threshold, 4 no comparable baseline or an incomplete check, 130 interrupted.
     """
     from ..checks.api import check, holds_times
+    from ..checks.checklist import Changes, Checklist
     from ..checks.runner import NOT_REPLACED
+    from ..checks.thresholds import table_of
     from ..output.reports.check import CheckReport
     from .progress import reporting
 
@@ -153,39 +162,33 @@ def command(
     if not measured and holds_times(checklist):
         checklist, measured, is_named = _DEFAULT, (checklist,), False
     with _annotating(github, checklist):
-        if allow_changed and against is None:
-            raise InputError("needs --against", key="--allow-changed")
-        if allow_missing and (against is None or not measured):
-            raise InputError("needs --measured and --against", key="--allow-missing")
         if not measured:
-            refuse_column_options("needs --measured")
+            refuse_unused("needs --measured", **column_arguments())
         _check_folder("--save", save)
         _check_folder("--junit", junit)
-        wanted = _checklist(
-            checklist,
-            settings,
-            thresholds,
-            overrides,
-            builtin,
-            is_measured=bool(measured),
-            is_named=is_named,
-        )
-        if strategy is not None:
-            wanted = wanted.with_strategy(strategy)
+        splits = [split_strategy(overrides, name) for name in dict.fromkeys(strategy or [None])]
+        strategies = [name for _, name in splits if name is not None]
+        wanted = Checklist.load(
+            checklist if is_named else None, trials=settings.trials, seed=settings.seed,
+            is_measured=bool(measured), limits=table_of(thresholds, is_measured=bool(measured)),
+            changes=Changes(splits[0][0], [*dict.fromkeys(builtin)], strategies),
+        )  # fmt: skip
         advise_once(entry.scenario.strategy_note for entry in wanted.entries)
         advise_once(
             f"{entry.name}: {text}"
             for entry in wanted.entries
             for text in (*entry.scenario.late_events, *entry.scenario.caveats)
         )
-        if save is None and against is None:
+        if save is None and against is None and not (allow_changed or allow_missing):
             _suggest_baseline(wanted, bool(measured))
+        reading = {**column_arguments(), "column": every_value("column")}
+        reading["per"] = ",".join(every_value("per")) or None
         total = sum(entry.scenario.trials for entry in wanted.entries)
         with reporting(total, scenarios=[entry.scenario for entry in wanted.entries]) as progress:
             verdict = check(
                 wanted, against=against, measured=measured or None, save=save,
                 allow_changed=allow_changed, allow_missing=allow_missing, strict=strict,
-                jobs=settings.jobs, progress=progress, **column_arguments(),
+                jobs=settings.jobs, progress=progress, **reading,
             )  # fmt: skip
     report, is_saved = verdict._report, verdict._is_saved
     if save is not None and not is_saved and asked("quiet"):
@@ -206,35 +209,6 @@ def command(
     _report_exit_code(report, against)
     if report.exit_code:
         raise click.exceptions.Exit(report.exit_code)
-
-
-def _checklist(
-    path: str,
-    settings: RunOptions,
-    limits: Sequence[str],
-    overrides: Sequence[str],
-    builtin: str | None,
-    *,
-    is_measured: bool,
-    is_named: bool,
-) -> Checklist:
-    """Load the check file, which may be missing if only measured elections are checked."""
-    from ..checks.checklist import Checklist, refuse_changes
-    from ..checks.thresholds import read_measured, table_of
-
-    table = table_of(limits, is_measured=is_measured)
-    if os.path.lexists(path) or is_preset_name(path) or is_builtin(path):
-        return Checklist.load(
-            path, trials=settings.trials, seed=settings.seed, is_measured=is_measured, limits=table,
-            overrides=overrides, under=builtin,
-        )  # fmt: skip
-    if is_measured and not is_named:
-        refuse_changes(overrides, builtin)
-        return Checklist(path, (), read_measured(table, None))
-    others = "" if is_named else ", or you can name a preset or a scenario file"
-    raise InputError(
-        f"no such file; `raftfast init --check` writes an example{others}", source=path
-    )
 
 
 @contextmanager

@@ -14,10 +14,9 @@ from .._util import cores
 from .._util.limits import INT64_MAX
 from .._util.units import MS_MAX, TIMES_MS
 from ..errors import InputError
-from .invocation import asked, is_given
+from .invocation import asked
 from .option_types import quantity, whole
 from .options import (
-    COLUMN_OPTIONS,
     FILE,
     RunOptions,
     band_option,
@@ -26,7 +25,6 @@ from .options import (
     examples,
     given_stalls,
     per_month,
-    refuse_column_options,
     run_options,
     stall_options,
     where_option,
@@ -40,22 +38,12 @@ from .scenario_options import (
     parse_axes,
     preset_option,
     strategy_option,
-    with_parameters,
 )
 
 if TYPE_CHECKING:
     from .variants import Variant
 
-_ALWAYS = {"words", "form", "mode", "quiet", "output"}
-_SCENARIO = {"file", "preset", "builtin", "strategy", "overrides", "servers", "latency_ms"}
-_SIMULATION = {*_SCENARIO, "lists", "ranges", "trials", "seed", "jobs"}
-_VERDICTS = {"reference", "metrics", "band", "plot", "report"}
-_ALLOWED = {
-    "--by": {"by", "where", "correction", "jobs", *_VERDICTS},
-    "measured times and a scenario": {"measured", "plot", "report", *COLUMN_OPTIONS, *_SIMULATION},
-    "files of measured times": {"measured", *COLUMN_OPTIONS, *_VERDICTS},
-}
-"""The parameters that each special mode allows."""
+_OF_POINTS = ("reference", "metrics", "band", "correction", "where", "jobs")
 
 
 def _complete_side(
@@ -131,7 +119,7 @@ def _complete_side(
     "--until", type=click.Choice(("decided",)), help="Add trials until no verdict is undecided.",
 )  # fmt: skip
 @click.option(
-    "--max-trials", "most", type=whole(1, INT64_MAX), metavar="N",
+    "--max-trials", type=whole(1, INT64_MAX), metavar="N",
     help="Maximum number of trials for each scenario with --until.  [default: 1e6]",
 )  # fmt: skip
 @output_option
@@ -147,15 +135,12 @@ def command(
     builtin: str | None,
     overrides: tuple[str, ...],
     by: str | None,
-    where: tuple[str, ...],
     measured: tuple[str, ...],
     metrics: str | None,
     band: float,
     stalls: float | str | None,
     stall_ms: object,
     crashes: float,
-    until: str | None,
-    most: int | None,
     settings: RunOptions,
     **options: Any,
 ) -> None:
@@ -170,59 +155,42 @@ def command(
     Benchmarks are matched by name. An election that found no leader (written as "timeout") counts
     as longer than all other elections.
     """
-    common = ScenarioSource(file, preset, overrides, builtin)
-    if by is not None:
-        _check_one_sweep(words, by)
-        _refuse_others("--by")
-    elif where:
-        raise InputError("needs --by and the results file of a sweep", key="--where")
-    else:
-        from ..comparisons.files import is_times_file
-        from ..comparisons.strategies import is_strategy
-
-        is_strategy_first = [*map(is_strategy, words)] == [True, False]
-        files = tuple(filter(is_times_file, words))
-        strategy = (*filter(is_strategy, words), *strategy)
-        words = tuple(word for word in words if word not in files and not is_strategy(word))
-        alone = not (words or lists or ranges or strategy) and common == ScenarioSource()
-        measured += files
-        if alone and (len(measured) > 1 or files == measured != ()):
-            _refuse_others("files of measured times")
-            _compare_times(
-                (), measured, band=band / 100, metrics=_names(metrics),
-                reference=options["reference"],
-            )  # fmt: skip
-            return
-        if measured:
-            _refuse_others("measured times and a scenario")
-        else:
-            refuse_column_options("needs files of measured times")
-    stalling = given_stalls(stalls, stall_ms)
-    if most is not None and until is None:
-        raise InputError("needs --until decided", key="--max-trials")
-    options |= {"metrics": _names(metrics), "band": band / 100}
+    from ..comparisons.api import check_by
+    from ..comparisons.files import is_times_file
+    from ..comparisons.strategies import is_strategy
+    from ..scenarios.keywords import with_parameters
     from .variants import named, sides_of, variants, with_strategies
 
-    overrides, ranges, lists = (
-        tuple(with_parameters(x, strategy)) for x in (overrides, ranges, lists)
-    )
-    common = replace(common, overrides=overrides)
-    axes = parse_axes(ranges, lists, preset or next(iter(words), None))
+    options |= {"metrics": _names(metrics), "band": band / 100, **asdict(settings)}
+    options |= {"stalls": given_stalls(stalls, stall_ms), **column_arguments()}
+    if by is not None:
+        taken = {name: options.pop(name) for name in _OF_POINTS}
+        check_by(
+            words, by, file=file, preset=preset, under=builtin, overrides=overrides,
+            strategy=strategy, lists=lists, ranges=ranges, measured=measured, **options,
+        )  # fmt: skip
+        _compare_points(words[0], by, taken)
+        return
+    is_strategy_first = [*map(is_strategy, words)] == [True, False] and not strategy
+    files = tuple(filter(is_times_file, words))
+    strategy = (*filter(is_strategy, words), *strategy)
+    words = tuple(word for word in words if word not in files and not is_strategy(word))
+    common = ScenarioSource(file, preset, (*with_parameters(overrides, strategy),), builtin)
+    axes = parse_axes(ranges, lists, preset or next(iter(words), None), strategy)
     common, axes = with_strategies(strategy, words, common, axes)
-    if measured:
+    measured += files
+    if not (words or axes) and common == ScenarioSource() and (files or len(measured) > 1):
+        _compare_times((), measured, **options)
+    elif measured:
         common, delay_ms = _without_delay(common)
         sides = variants(words, common, axes) if axes else sides_of(words, common)
-        _compare_times(sides, [*dict.fromkeys(measured)], delay_ms=delay_ms, **asdict(settings))
-    elif by is not None:
-        options |= {"where": where, "jobs": cores.workers(settings.jobs)}
-        _compare_points(words, by, options)
+        _compare_times(sides, [*dict.fromkeys(measured)], delay_ms=delay_ms, **options)
     else:
         sides = variants(words, common, axes)
-        if is_strategy_first and len(sides) == 2 and not (lists or ranges or is_given("strategy")):
+        if is_strategy_first and len(sides) == 2 and not (lists or ranges):
             sides.reverse()  # The first argument is the reference.
         options["reference"] = named(options["reference"], sides)
-        options |= {"stalls": stalling, "crashes": per_month(crashes)}
-        _compare_scenarios(sides, {**options, "until": until, "max_trials": most}, settings)
+        _compare_scenarios(sides, options, per_month(crashes))
 
 
 def _names(metrics: str | None) -> list[str]:
@@ -235,54 +203,31 @@ def _names(metrics: str | None) -> list[str]:
     return names
 
 
-def _refuse_others(what: str) -> None:
-    """Raise InputError if the user gave an option that is not allowed in this mode."""
-    for param in click.get_current_context().command.params:
-        other = param.name or ""
-        if other not in _ALWAYS | _ALLOWED[what] and is_given(other):
-            raise InputError(f"cannot be combined with {what}", key=param.opts[0])
-
-
-def _compare_scenarios(
-    sides: Sequence[Variant], options: dict[str, Any], settings: RunOptions
-) -> None:
+def _compare_scenarios(sides: Sequence[Variant], options: dict[str, Any], crashes: float) -> None:
     """Compare scenarios and write the result. A safety violation ends the command with exit code 1.
 
     `options` holds keyword arguments for `raftfast.compare`. After Ctrl-C, this function writes the
     result of the completed rounds of trials, and then raises KeyboardInterrupt.
     """
     from ..comparisons.api import ComparisonInterrupted, compare, with_prices
-    from ..comparisons.result import common_duration
     from ..output.reports.comparison import ComparisonReport
     from .progress import reporting
     from .run import report_violations
     from .variants import load_all
 
-    scenarios, stalls, crashes = load_all(sides), options.pop("stalls"), options.pop("crashes")
-    builtin = sides[0].source.builtin
-    for key, value in common_duration(builtin, scenarios).items() if builtin else ():
-        if key not in sides[0].keys:
-            sides = [side.overridden(f"{key}={value:.15g}") for side in sides]
-            scenarios = [side.load() for side in sides]
+    scenarios, stalls = load_all(sides), options.pop("stalls")
     names = [side.name for side in sides]
     first = names.index(options["reference"]) if options["reference"] in names else 0
-    begin = settings.trials or scenarios[first].trials
-    most = options["max_trials"]
-    if most is not None and most < begin:
-        problem = f"{most}: must be at least the initial number of trials, {begin:,}"
-        raise InputError(problem, key="--max-trials")
+    begin = options["trials"] = options["trials"] or scenarios[first].trials
     interrupted = False
     with reporting(len(sides) * begin, scenarios=scenarios) as progress:
         try:
-            compared = compare(
-                *scenarios, names=names, trials=begin, seed=settings.seed, jobs=settings.jobs,
-                progress=progress, **options,
-            )  # fmt: skip
+            compared = compare(*scenarios, names=names, progress=progress, **options)
         except ComparisonInterrupted as error:
             compared, interrupted = error.compared, True
     if stalls is not None and not interrupted:
         with reporting(len(sides), "scenarios with stalls") as progress:
-            compared = with_prices(compared, stalls, settings.jobs, progress, crashes)
+            compared = with_prices(compared, stalls, options["jobs"], progress, crashes)
     labels = {side.name: side.label for side in sides if side.label}
     report = ComparisonReport(compared, varied=[*sides[0].keys], labels=labels)
     show(report, begin, compared.sides[0].seed)
@@ -307,7 +252,7 @@ def _compare_times(sides: Sequence[Variant], paths: Sequence[str], **options: An
     with reporting(0, mode=None if sides else "none", scenarios=scenarios.values()) as progress:
         compared = compare(
             *scenarios.values(), names=[*scenarios], measured=paths, progress=progress,
-            **column_arguments(), **options,
+            **options,
         )  # fmt: skip
     best = compared.sides[0]
     show(report_on_times(compared), best.trials if sides else None, best.seed)
@@ -335,30 +280,22 @@ def _without_delay(common: ScenarioSource) -> tuple[ScenarioSource, float]:
     return replace(common, overrides=tuple(others)), delay_ms
 
 
-def _check_one_sweep(words: Sequence[str], by: str) -> None:
-    from ..comparisons.files import is_times_file
-
-    if any(map(is_times_file, words)):
-        problem = f"needs the results file of a sweep; to group measured times, use --per {by}"
-        raise InputError(problem, key="--by")
-    if len(words) != 1:
-        problem = "takes the results file of one sweep, such as results.db"
-        raise InputError(f"{problem}; to choose metrics, use --metrics", key="--by")
-
-
-def _compare_points(words: Sequence[str], by: str, options: dict[str, Any]) -> None:
+def _compare_points(path: str, by: str, options: dict[str, Any]) -> None:
     """Compare the points of a sweep and write the result. Raises RunError if safety was
     violated."""
     from ..comparisons.sweep_points import compare_points
+    from ..output.reports.best_points import faults
     from ..output.reports.comparison import ComparisonReport
     from ..sweeps.results import SweepResult
     from .progress import reporting
 
     forms = {asked("form"), (asked("output") or "").rpartition(".")[2].lower()}
+    options["jobs"] = cores.workers(options["jobs"])
     options["only_shown"] = forms.isdisjoint(("json", "csv"))
-    with SweepResult.open(words[0]) as result, reporting(0, "groups") as progress:
+    with SweepResult.open(path) as result, reporting(0, "groups") as progress:
         compared = compare_points(result, by, progress=progress, **options)
-        source = ": ".join(filter(None, [words[0], result.spec.name]))
+        source = ": ".join(filter(None, [path, result.spec.name]))
+        about = faults(result.spec)
     source += "".join(f"; only {condition}" for condition in options["where"])
-    show(ComparisonReport(compared, source))
+    show(ComparisonReport(compared, "; ".join([source, *about])))
     check_safety((side.point, side.violations) for side in compared.sides)

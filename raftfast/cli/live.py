@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -20,12 +20,14 @@ from .scenario_options import (
 )
 
 if TYPE_CHECKING:
-    from ..scenarios.scenario import Scenario
+    pass
 
 
 PRESETS = ("availsim", "default", "gist-2015", "paper")
 """The presets that can run in real time. They are listed here because loading all presets would
 slow down --help."""
+
+_DEFAULTS = {"name": "live", "nodes": 3, "heartbeat": "election.low/3"}
 
 
 @click.command(
@@ -68,19 +70,10 @@ def command(
     loss. Ticks, disks, faults and the rules of most real systems are available only in simulations.
     """
     is_default = source == ScenarioSource(overrides=source.overrides)
-    scenario = _default(source) if is_default else source.load()
+    scenario = source.load(_DEFAULTS if is_default else None)
     from ..runs.live.cluster import live
 
     seed = scenario.seed if seed is None else seed
     outcome = live(scenario, duration_s, kill_leader_every_s, click.echo, seed)
     if outcome["violations"]:
         raise RunError(f"safety violated; violations: {outcome['violations']:,}")
-
-
-def _default(source: ScenarioSource) -> Scenario:
-    tables: dict[str, Any] = {"name": "live", "cluster": {"nodes": 3}}
-    # The heartbeat interval depends on the timeouts, which -p may set. Load the scenario with a
-    # tiny interval, which is valid with any timeout, to find out what the timeouts are.
-    scenario = source.load({**tables, "timeouts": {"heartbeat_ms": 1e-6}})
-    heartbeat_ms = scenario.timeouts.election_ms[0] / 3
-    return source.load({**tables, "timeouts": {"heartbeat_ms": heartbeat_ms}})

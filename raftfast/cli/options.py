@@ -11,7 +11,6 @@ import click
 
 from .._util import units
 from .._util.limits import INT64_MAX, SEED_MAX
-from ..errors import InputError
 from ..output.formats import FORMATS
 from .invocation import asked, is_given, keep
 from .option_types import (
@@ -87,6 +86,12 @@ where_option = click.option(
     help="Use only the points that meet a condition, such as 'rate.split_first_term<1% and "
     "election_ms.p99<1.5s' or cluster.nodes=3,5. The operators <=, >, >= and != work, too. "
     "Repeatable.",
+)  # fmt: skip
+metrics_option = click.option(
+    "--metrics", metavar="A,B,...", default="",
+    callback=lambda ctx, param, text: text.replace(",", " ").split(),
+    help="Also report these metrics, such as election_ms.over_3s (the share of elections that take "
+    "longer than 3 s), election_ms.p99.99 or rate.won_by_0.",
 )  # fmt: skip
 quiet_option = kept_option("-q", "--quiet", is_flag=True, help=_QUIET)
 progress_option = kept_option(
@@ -211,9 +216,3 @@ COLUMN_OPTIONS = ("column", "unit", "per", "failed_if")
 
 def column_arguments() -> dict[str, Any]:
     return {name: asked(name) for name in COLUMN_OPTIONS}
-
-
-def refuse_column_options(problem: str) -> None:
-    """Raise InputError if one of `column_options` was given."""
-    for name in filter(is_given, COLUMN_OPTIONS):
-        raise InputError(problem, key=f"--{name.replace('_', '-')}")

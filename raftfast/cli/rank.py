@@ -28,6 +28,7 @@ from .scenario_options import (
 if TYPE_CHECKING:
     from ..ranking.result import Leaderboard
     from ..scenarios.scenario import Scenario
+    from ..sweeps.specs.axes import Axis
 
 _OPTIONS = {"by": "--by", "strategy": "--strategy"}
 
@@ -124,6 +125,7 @@ def command(
     your own; see `raftfast strategies`.
     """
     from ..ranking.api import RankingInterrupted, rank
+    from ..scenarios.keywords import with_parameters
     from .progress import reporting
 
     if stalls == "own" and stall_ms is not None:
@@ -132,9 +134,9 @@ def command(
         check_name(save, (".toml",), "--save")
     divert_prints()
     bounds, stepped = _bounds(ranges, strategy)
-    base, environments = _environments(
-        word, ScenarioSource(None, preset, overrides), stepped, lists
-    )
+    common = ScenarioSource(None, preset, (*with_parameters(overrides, strategy),))
+    axes = parse_axes(stepped, lists, preset or word, strategy)
+    base, environments = _environments(word, common, axes)
     options |= {"stalls": "own" if stalls == "own" else (stalls or 1.0, stall_ms), "bounds": bounds}
     options |= {"needless_per_month": per_month(needless), "crashes_per_month": per_month(crashes)}
     options |= {"band": band / 100, "verify": not no_verify}
@@ -173,14 +175,13 @@ def _bounds(
 
 
 def _environments(
-    word: str | None, common: ScenarioSource, ranges: Sequence[str], lists: Sequence[str]
+    word: str | None, common: ScenarioSource, axes: Sequence[Axis]
 ) -> tuple[Scenario, dict[str, Scenario]]:
     """Return the scenario, and a variant of it for each combination of the listed values."""
     from ..scenarios.named_strategies import is_parameter
     from .variants import sides_of, variants
 
     words = [word] if word else []
-    axes = parse_axes(ranges, lists, common.preset or word)
     for axis in axes:
         if axis.keys[0].removeprefix("timeouts.") in ("strategy", "formula", "scale"):
             problem = "is what rank chooses, so it cannot be an environment; use --strategy"

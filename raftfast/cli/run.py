@@ -14,7 +14,7 @@ from .._util.files import check_name
 from ..scenarios import builtin
 from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
-from .options import RunOptions, clients_option, examples, run_options
+from .options import RunOptions, clients_option, examples, metrics_option, run_options
 from .output import picture_options, save, show
 from .scenario_options import ScenarioSource, scenario_options
 
@@ -29,7 +29,7 @@ class _WithScenarios(click.Command):
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         super().format_options(ctx, formatter)
-        with formatter.section('Built-in scenarios ("timeout" means the longest election timeout)'):
+        with formatter.section("Built-in scenarios (by default, a unit is the longest timeout)"):
             formatter.write_dl([(name, builtin.describe(name)) for name in builtin.names()])
 
 
@@ -57,11 +57,7 @@ class _WithScenarios(click.Command):
     "--samples", type=OUTPUT, metavar="FILE",
     help="Also write the measurements of every trial to a .csv, .npz or .parquet file.",
 )  # fmt: skip
-@click.option(
-    "--metrics", metavar="A,B,...",
-    help="Also report these metrics, such as election_ms.over_3s (the share of elections that take "
-    "longer than 3 s), election_ms.p99.99 or rate.won_by_0.",
-)  # fmt: skip
+@metrics_option
 @clients_option
 @picture_options
 def command(
@@ -69,7 +65,7 @@ def command(
     settings: RunOptions,
     output: str | None,
     samples: str | None,
-    metrics: str | None,
+    metrics: list[str],
     clients: str | None,
 ) -> None:
     """Simulate the elections of a scenario file, a preset, or the default scenario.
@@ -79,6 +75,7 @@ def command(
     missing values are left empty.
     """
     from ..output.reports.run import RunReport
+    from ..runs.meaning import warn_of_voids
     from ..runs.result import RunInterrupted, checked_metrics, need_samples
     from ..runs.sample_files import SUFFIXES
 
@@ -92,7 +89,8 @@ def command(
     if samples is not None:
         _check_samples(samples)
         need_samples(settings.trials or scenario.trials, settings.jobs)
-    named = checked_metrics((metrics or "").replace(",", " ").split(), scenario, "--metrics")
+    named = checked_metrics(metrics, scenario.stop.main_time, "--metrics")
+    warn_of_voids(named, [scenario])
     if warning := equal_timeouts(scenario.timeouts):
         advise(warning)
     try:
@@ -142,7 +140,13 @@ def report_violations(result: Result, source: ScenarioSource, name: str | None =
 
     `name` identifies the scenario if several were run.
     """
+    from ..scenarios.faults import DURATION, fault_of
+    from ..scenarios.schema import TIME_UNIT
+
     words = ["raftfast", "trace", *source.words()]
+    if name is not None and fault_of(result.scenario):  # The other sides may have stretched it.
+        keys = [TIME_UNIT, DURATION] if result.scenario.stop.lasting_ms else [TIME_UNIT]
+        words += (x for key in keys for x in ("-p", f"{key}={result.scenario.value(key)}"))
     words += ["--trial", str(result.first_violation), "--seed", str(result.seed)]
     broken = ", ".join(result.broken) or "an invariant"
     where = "" if name is None else f"{name}: "

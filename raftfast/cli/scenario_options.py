@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -17,11 +17,12 @@ from .._util.wording import joined
 from ..errors import InputError
 from ..scenarios import builtin, preset
 from .invocation import asked, divert_prints
-from .messages import advise_once, tell
+from .messages import advise_once
 from .option_types import lengths_ms, whole
 from .options import Decorator, combined, kept_option, together
 
 if TYPE_CHECKING:
+    from ..scenarios.description import Description
     from ..scenarios.scenario import Scenario
     from ..sweeps.specs.axes import Axis
 
@@ -40,39 +41,30 @@ class ScenarioSource:
 
     def load(self, defaults: Mapping[str, Any] | None = None, *, warns: bool = True) -> Scenario:
         """Load the scenario, or use the tables in `defaults` if there is no file and no preset."""
-        from .strategy_options import Loader
+        from ..scenarios.description import blaming
+        from ..scenarios.scenario import Scenario
+        from ..scenarios.unused_keys import warn_of_unused_keys
 
-        loader = Loader(self.strategy, divert_prints)
-        with loader.blaming_option():
-            source = replace(self, overrides=tuple(loader.overrides(self.overrides)))
-            scenario = source._scenario(defaults).with_code(loader.codes)
-        # A key with no effect causes only a warning, as scripts may pass the same keys for every
-        # system. Built-in scenarios cause none, as they may override the file's stop condition.
-        if warns and self.builtin is None and not asked("quiet"):
-            for error in scenario.without_effect():
-                tell(str(error))
+        start = defaults if self.point is None else self._point_of_sweep(self.point)
+        with blaming(self.strategy):
+            scenario = Scenario.described(self.describe(start), start)
         if warns:
+            warn_of_unused_keys({"": scenario})
             advise_once(scenario.late_events)
         return scenario
 
-    def _scenario(self, defaults: Mapping[str, Any] | None) -> Scenario:
-        from ..scenarios.scenario import Scenario
+    def describe(self, start: object = None) -> Description:
+        from ..scenarios.description import Description
+        from ..scenarios.scenario import description_of
 
-        if self.point is not None:
-            scenario = self._point_of_sweep(self.point)
-        elif self.preset is None and is_preset_name(self.path):
-            scenario = Scenario.preset(str(self.path), self.overrides)
-        elif self.builtin is None and builtin.is_name(self.path):
-            return replace(self, path=None, builtin=self.path)._scenario(defaults)
-        elif self.path is not None:
-            _check_path(self.path)
-            scenario = Scenario.load(self.path, self.overrides, self.preset)
-        elif self.preset is not None:
-            scenario = Scenario.preset(self.preset, self.overrides)
+        path, preset, under = sort_argument(self.path, self.preset, self.builtin)
+        if path is None or self.point is not None:
+            description = description_of(start, preset)
         else:
-            scenario = Scenario.from_dict(defaults or {}, overrides=self.overrides)
-        # A built-in scenario is adapted to the cluster, and -p takes precedence over both.
-        return scenario if self.builtin is None else scenario.under(self.builtin, self.overrides)
+            _check_path(path)
+            description = Description.of_file(path, preset)
+        overrides, strategy = split_strategy(self.overrides, self.strategy)
+        return description.under(under).with_keys(overrides, strategy=strategy)
 
     def _point_of_sweep(self, point: int) -> Scenario:
         """Return the scenario of a point in a results file, with that point's number of trials."""
@@ -85,7 +77,7 @@ class ScenarioSource:
         with SweepResult.open(self.path) as result:
             scenario = result.scenario(point)
             trials = [f"trials={row['trials']}" for row in result.rows_of([point])]
-        return scenario.overridden([*trials, *self.overrides])
+        return scenario.overridden(trials)
 
     def words(self) -> list[str]:
         """Return the command-line arguments that select this scenario from the current
@@ -98,28 +90,53 @@ class ScenarioSource:
         return words + [word for text in self.overrides for word in ("-p", text)]
 
 
-def parse_axes(ranges: Sequence[str], lists: Sequence[str], preset: str | None) -> list[Axis]:
-    """Return the axes defined by -P and -L. These options may name the preset's settings."""
+def sort_argument(
+    word: str | None, preset: str | None, under: str | None
+) -> tuple[str | None, str | None, str | None]:
+    """Return the file, the preset and the built-in scenario. `word` can be any of the three."""
+    if preset is None and is_preset_name(word):
+        return None, word, under
+    return (
+        (None, preset, word) if under is None and builtin.is_name(word) else (word, preset, under)
+    )
+
+
+def split_strategy(overrides: Sequence[str], strategy: str | None) -> tuple[list[str], str | None]:
+    """Turn `-p strategy=FILE.py:Class` into the value of --strategy, which alone loads code."""
+    from ..scenarios.layers import OVERRIDE, parse_value, split_override
+    from ..scenarios.named_strategies import CODE_FILE
+
+    others, own = [], {}
+    for text in overrides:
+        key, value = split_override(text)
+        if key.removeprefix("timeouts.") != "strategy":
+            others.append(text)
+        elif strategy is not None:
+            raise InputError(f"cannot be combined with -p {key}", key="--strategy")
+        else:
+            own = {text: str(parse_value(value, key, OVERRIDE))}
+    chosen = next(iter(own.values()), strategy)
+    if not CODE_FILE.fullmatch(chosen or ""):
+        return [*others, *own], strategy
+    divert_prints()
+    return others, chosen
+
+
+def parse_axes(
+    ranges: Sequence[str], lists: Sequence[str], preset: str | None, formulas: Sequence[object]
+) -> list[Axis]:
+    """Return the axes of -P and -L, which may name settings and the parameters of formulas."""
     if not ranges and not lists:
         return []
+    from ..scenarios.keywords import with_parameters
     from ..scenarios.settings import of_preset
     from ..sweeps.specs.axes import parse_list, parse_range
 
     with of_preset(preset):
         return [
-            *map(parse_range, with_parameters(ranges)),
-            *map(parse_list, with_parameters(lists)),
+            *map(parse_range, with_parameters(ranges, formulas)),
+            *map(parse_list, with_parameters(lists, formulas)),
         ]
-
-
-def with_parameters(texts: Sequence[str], strategies: tuple[str, ...] = ()) -> list[str]:
-    """Expand each KEY=VALUE whose key is a parameter of a formula, by default from --strategy."""
-    from ..scenarios.settings import as_parameter
-
-    given = strategies or click.get_current_context().params.get("strategy")
-    formulas = given if isinstance(given, tuple) else [given]
-    parts = (text.partition("=") for text in texts)
-    return [as_parameter(key, formulas) + sign + value for key, sign, value in parts]
 
 
 def is_preset_name(argument: str | None) -> bool:
@@ -149,7 +166,6 @@ def _with_values(ctx: click.Context, param: click.Parameter, texts: tuple[str, .
     if texts:
         from ..scenarios.layers import split_override
 
-        texts = (*with_parameters(texts),)
         for key, _ in map(split_override, texts):
             if values.get(key):
                 raise InputError("is already set by its own option", key=key, source="-p")
@@ -191,10 +207,11 @@ def preset_option(help_text: str) -> Decorator:
     )  # fmt: skip
 
 
-def builtin_option(help_text: str) -> Decorator:
+def builtin_option(help_text: str, **how: Any) -> Decorator:
     """Declare --scenario NAME, which is passed to the command as `builtin`."""
     return click.option(
         "--scenario", "builtin", metavar="NAME", shell_complete=complete_builtin, help=help_text,
+        **how,
     )  # fmt: skip
 
 
@@ -213,9 +230,8 @@ def strategy_option(help_text: str = "", **how: Any) -> Decorator:
     how |= {"callback": _split_names} if how.get("multiple") else {}
     text = f"The timeout strategy: {kinds} {help_text}".strip()
     return click.option(
-        "--strategy", metavar="NAME", shell_complete=complete_strategy, is_eager=True, help=text,
-        **how,
-    )  # fmt: skip
+        "--strategy", metavar="NAME", shell_complete=complete_strategy, help=text, **how
+    )
 
 
 def keys_option(help_text: str) -> Decorator:

@@ -21,18 +21,26 @@ from .._util.printable import as_argument
 from .._util.wording import counted, duration
 from ..errors import InputError
 from ..output import formats
-from ..scenarios.builtin import is_name as is_builtin
 from ..sweeps.export import FORMATS as EXPORT_FORMATS, export
 from .invocation import asked, divert_prints, is_given, repeat
 from .messages import advise, tell
-from .options import RunOptions, examples, given_stalls, per_month, run_options, stall_options
+from .options import (
+    RunOptions,
+    examples,
+    given_stalls,
+    metrics_option,
+    per_month,
+    run_options,
+    stall_options,
+)
 from .output import axes_options, check_safety, draw, layout, picture_options
 from .scenario_options import (
     builtin_option,
-    is_preset_name,
     keys_option,
     parse_axes,
     preset_option,
+    sort_argument,
+    split_strategy,
     strategy_option,
 )
 
@@ -106,6 +114,7 @@ def _shard(text: str) -> tuple[int, int]:
 @click.option("--samples", is_flag=True, help="Also save the measurements of every trial.")
 @click.option("--fail-fast", is_flag=True, help="Stop at the first point that fails.")
 @click.option("--dry-run", is_flag=True, help="Show some points and the estimated duration.")
+@metrics_option
 @picture_options
 @axes_options
 @run_options
@@ -124,6 +133,7 @@ def command(
     stalls: float | str | None,
     stall_ms: object,
     crashes: float,
+    metrics: list[str],
     settings: RunOptions,
     **how: Any,
 ) -> None:
@@ -150,41 +160,45 @@ def command(
       "timeouts.election_ms.low" = { low = 200, high = 2000 }
       "cluster.nodes" = { choice = [3, 5, 7] }
 
-    The table shows the effect of each key and the three best points or, if the network, the disks
-    or the faults vary, the best setting for each of these environments. The csv and md formats give
-    the same output as `raftfast export`, and the json format gives the same output as `raftfast
-    status`.
+    The output lists all points if there are at most 40, and otherwise the best ones. It also shows
+    the effect of each key and, if the network, the disks or the faults vary, the best setting for
+    each of these environments. The csv and md formats give the same output as `raftfast export`,
+    and the json format gives the same output as `raftfast status`. With --metrics, all three have
+    a row for each point with its swept keys and these metrics.
     """
     from ..output.reports.sweep import SweepReport
-    from ..sweeps.estimate import TimeLeft
-    from ..sweeps.runner import FIXED, check_code, shard_of, stored_sweep, sweep
+    from ..runs.meaning import main_time
+    from ..runs.result import checked_metrics
+    from ..scenarios.description import blaming
+    from ..sweeps.runner import FIXED, shard_of, stored_sweep, sweep
+    from ..sweeps.specs.arguments import names_code, spec_of
     from ..sweeps.storage.database import is_database
     from .progress import reporting
-    from .strategy_options import Loader
     from .sweep_warnings import varied, warn
 
-    preset, file = (file, None) if preset is None and is_preset_name(file) else (preset, file)
-    builtin, file = (file, None) if builtin is None and is_builtin(file) else (builtin, file)
+    file, preset, builtin = sort_argument(file, preset, builtin)
     how |= {"stalls": given_stalls(stalls, stall_ms), "crashes_per_month": per_month(crashes)}
-    loader = Loader(strategy, divert_prints)
-    axes = loader.axes(parse_axes(ranges, lists, preset))
-    keys, path = loader.overrides(overrides), out
-    with loader.blaming_option():
+    axes, path = parse_axes(ranges, lists, preset, [strategy]), out
+    keys, chosen = split_strategy(overrides, strategy)
+    if any(map(names_code, axes)):
+        divert_prints()
+    with blaming(strategy):
         if file is not None and is_database(file):
             if preset is not None or builtin is not None or overrides or axes:
                 raise InputError(f"{FIXED} --preset, --scenario, -p, -P and -L", source=file)
             resolved, has_samples = stored_sweep(file, strategy)
             path, samples = out or file, samples or has_samples
         else:
-            resolved = _new_spec(file, keys, axes, preset, builtin).with_code(loader.codes)
+            _check_start(file, axes)
+            resolved = spec_of(file, axes, preset, builtin, chosen, keys)
             if file is not None and out is None and not resolved.is_scenario:
                 path = f"{os.path.splitext(file)[0]}.db"
         resolved = resolved.replace(trials=settings.trials, seed=settings.seed)
         resolved = _checked(resolved, leave_out=bool(axes), is_stored=not dry_run)
     points = shard_of(resolved.size, shard)
+    named = checked_metrics(metrics, main_time(resolved.kinds), "--metrics")
     warn(resolved)
     if dry_run:
-        check_code(resolved)
         _estimate_duration(resolved, points, settings.jobs)
         return
     places = layout(resolved)
@@ -194,15 +208,11 @@ def command(
         _warned(path),
         reporting(len(points) * resolved.trials, scenarios=varied(resolved)) as progress,
     ):
-        counting: Callable[[SweepProgress], None] | None = (
-            None if progress is None else partial(_report_progress, progress)
-        )
-        if progress is not None and how.get("scheduler") is None:
-            counting = _Forecast(progress, TimeLeft(resolved, points), cores.workers(settings.jobs))
+        counting = _counter(progress, resolved, points, how) if progress else None
         result = sweep(resolved, path, progress=counting, **how)
     with result:
         seed = None if "seed" in resolved.keys else resolved.seed
-        report = SweepReport.of(result, path, places)
+        report = SweepReport.of(result, path, places, named)
         report.command = repeat(resolved.trials, seed)
         try:
             draw(report)
@@ -211,26 +221,23 @@ def command(
         _report_failures(result)
 
 
-def _new_spec(
-    file: str | None,
-    overrides: Sequence[str],
-    axes: Sequence[Axis],
-    preset: str | None,
-    builtin: str | None,
-) -> Spec:
-    """Build the sweep from a file and the options. Raises InputError if it is invalid."""
-    from ..sweeps.specs.spec import Spec
-
-    if file is not None:
-        if is_given("samples") and file.isdecimal() and not os.path.exists(file):
-            remedy = "`raftfast sweep --help` shows a sweep file for random points"
-            raise InputError(f"keeps every trial, and takes no number; {remedy}", key="--samples")
-        return Spec.load(file, overrides, axes, preset, builtin)
-    if not axes:
+def _check_start(file: str | None, axes: Sequence[Axis]) -> None:
+    if file and is_given("samples") and file.isdecimal() and not os.path.exists(file):
+        remedy = "`raftfast sweep --help` shows a sweep file for random points"
+        raise InputError(f"keeps every trial, and takes no number; {remedy}", key="--samples")
+    if file is None and not axes:
         problem = "give a sweep file (`raftfast init` writes one), or vary keys with -P or -L"
         raise InputError(problem, key="sweep")
-    base = {} if preset is None else {"base": {"preset": preset}}
-    return Spec.from_dict(base, overrides=overrides, axes=axes, under=builtin)
+
+
+def _counter(
+    reporter: Reporter, spec: Spec, points: Sequence[int], how: dict[str, Any]
+) -> Callable[[SweepProgress], None]:
+    from ..sweeps.estimate import TimeLeft
+
+    if how["scheduler"] is not None:  # A pilot here says nothing about other machines.
+        return partial(_report_progress, reporter)
+    return _Forecast(reporter, TimeLeft(spec, points), cores.workers(how["jobs"]))
 
 
 @dataclass
@@ -303,6 +310,7 @@ def _checked(spec: Spec, *, leave_out: bool, is_stored: bool) -> Spec:
     If `leave_out` is true, invalid combinations of values are left out with a note on stderr,
     because the command line has no way to exclude them.
     """
+    from ..sweeps.specs.arguments import left_out
     from ..sweeps.specs.stored import check_size
     from .progress import reporting
 
@@ -314,8 +322,7 @@ def _checked(spec: Spec, *, leave_out: bool, is_stored: bool) -> Spec:
             return spec
         valid, refused = spec.without_conflicts(report)
     if refused:
-        count = f"{len(refused):,} of {spec.size:,} points"
-        tell(f"left out {count}; the first: {refused[0]}")
+        tell(*left_out(refused, spec.size))
     return valid
 
 
@@ -323,7 +330,9 @@ def _estimate_duration(spec: Spec, points: Sequence[int], jobs: int | None) -> N
     """Run some trials of a few points and write how long the whole sweep would take."""
     from .. import engine
     from ..sweeps.estimate import estimate
+    from ..sweeps.runner import check_code
 
+    check_code(spec)
     if not points:
         formats.say(["This shard has no points."])
         return
@@ -350,7 +359,7 @@ def _write(report: SweepReport, form: str) -> None:
     if form in ("csv", "md"):
         prints.restore()
         sys.stdout.flush()
-        export(report.result, form, sys.stdout.buffer)
+        export(report.result, form, sys.stdout.buffer, report.columns)
     else:
         formats.write(report, form)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+from contextlib import suppress
 from typing import Any
 
 import click
@@ -11,10 +12,11 @@ import click
 from .._util.files import whole_file
 from .._util.printable import as_argument, in_line
 from .._util.units import DAY_S, MONTH_DAYS
+from ..errors import InputError
 from ..output import formats
 from ..scenarios.preset import SHORT_NAMES
 from ..tuning.places import PLACES
-from .invocation import divert_prints, is_given, repeat
+from .invocation import is_given, repeat
 from .messages import advise
 from .option_types import OUTPUT, rate, rate_or_zero, seconds
 from .options import (
@@ -27,7 +29,13 @@ from .options import (
     stall_ms_option,
 )
 from .output import picture_options, show
-from .scenario_options import is_preset_name, keys_option, preset_option, strategy_option
+from .scenario_options import (
+    is_preset_name,
+    keys_option,
+    preset_option,
+    split_strategy,
+    strategy_option,
+)
 
 
 def _since(text: str) -> float:
@@ -140,7 +148,6 @@ def command(
     from ..scenarios.scenario import Scenario
     from ..tuning.api import tune
     from .progress import reporting
-    from .strategy_options import Loader
 
     files = (*("/dev/stdin" if x == "-" and not os.path.exists(x) else x for x in files),)
     is_folder_of_logs = files and files[0] in SHORT_NAMES and os.path.isdir(files[0])
@@ -157,17 +164,15 @@ def command(
             raise click.UsageError("a preset without files needs --stalls and --stall-ms")
     if is_given("since") and not prometheus:
         advise("warning: --since applies only to --prometheus, so the files are read whole")
-    loader = Loader(strategy, divert_prints)
-    with loader.blaming_option(), reporting(1, "simulations") as progress:
-        keys = loader.overrides(overrides)
+    keys, strategy = split_strategy(overrides, strategy)
+    with reporting(1, "simulations") as progress:
         advice = tune(
             files, goal=goal, needless_per_month=needless * MONTH_DAYS,
             crashes_per_month=None if crashes is None else crashes * MONTH_DAYS,
             lost_leases_per_month=None if lost_leases is None else lost_leases * MONTH_DAYS,
             clients=clients, preset=preset, overrides=keys, stalls_per_day=stalls,
             stall_ms=stall_ms, place=place, prometheus=prometheus, since_days=since / DAY_S,
-            demo=demo, progress=progress, seed=seed, jobs=jobs,
-            strategy=next(iter(loader.codes.values()), None),
+            demo=demo, progress=progress, seed=seed, jobs=jobs, strategy=strategy,
         )  # fmt: skip
     scenario = advice.cluster.scenario
     if save:
@@ -175,6 +180,7 @@ def command(
             file.write(f"# {in_line(shlex.join(repeat()))}\n{scenario.to_short_toml()}".encode())
     elif preset is None and len(files) == 1 and files[0].endswith(".toml"):
         # Reuse the input file, so that we never suggest overwriting it.
-        is_same = Scenario.load(files[0]).replace(trials=scenario.trials) == scenario
-        save = files[0] if is_same else None
+        with suppress(InputError):  # The file may be valid only with -p.
+            is_same = Scenario.of(files[0], trials=scenario.trials) == scenario
+            save = files[0] if is_same else None
     show(TuningReport(advice, as_argument(save) if save else None))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 import click
 
@@ -46,10 +46,6 @@ _OTHER_WORDS = {
     "--reference": ("--baseline", "--against"), "--limit": ("--top", "--count"),
 }  # fmt: skip
 """What other tools call some options."""
-_LIST_FORMS = {
-    "--per": "--per A,B", "--metrics": "--metrics A,B", "--strategy": "-L strategy=A,B",
-    "--preset": "-L preset=A,B", "--scenario": "-L scenario=A,B",
-}  # fmt: skip
 
 
 def line(error: click.UsageError, words: Sequence[str]) -> str:
@@ -77,20 +73,6 @@ def long_dash(words: Sequence[str]) -> str | None:
             name = word.partition("=")[0][1:]
             return f"{word}: begins with a long dash; write {'-' if len(name) == 1 else '--'}{name}"
     return None
-
-
-def repetitions(command: click.Command, words: Sequence[str]) -> Iterator[str]:
-    """Yield a warning for each option that takes one value, but was given several times."""
-    names = [word.partition("=")[0] for word in words]
-    for param in command.params:
-        if (
-            not param.multiple
-            and (option := param.opts[0]) in _LIST_FORMS
-            and names.count(option) > 1
-        ):
-            remedy = f"; for several, write {_LIST_FORMS[option]}"
-            is_possible = not _LIST_FORMS[option].startswith("-L") or command.name == "sweep"
-            yield f"warning: only the last {option} counts{remedy if is_possible else ''}"
 
 
 def _problem(error: click.UsageError) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import itertools
 import math
 import os
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -15,13 +14,14 @@ from typing import TYPE_CHECKING, Any
 from .._util.toml import inline
 from ..comparisons.strategies import listed
 from ..errors import InputError
+from ..scenarios.faults import with_same_fault
 from ..scenarios.layers import split_override
-from ..scenarios.named_strategies import NAMED_FORMULA, is_parameter
+from ..scenarios.named_strategies import NAMED_FORMULA
 from ..scenarios.preset import full_name, is_file, label as preset_label
 from ..scenarios.range_parts import short_name
 from ..scenarios.short_keys import full_key
 from ..sweeps.storage.database import is_database
-from .messages import advise, advise_once
+from .messages import advise_once
 from .scenario_options import ScenarioSource
 
 if TYPE_CHECKING:
@@ -49,10 +49,6 @@ class Variant:
     keys: Mapping[str, str | None] = field(default_factory=dict, hash=False)
     label: str = ""
 
-    def overridden(self, override: str) -> Variant:
-        source = replace(self.source, overrides=(*self.source.overrides, override))
-        return replace(self, source=source)
-
     def load(self) -> Scenario:
         """Load the scenario. If a varied value is invalid, the InputError names the option that
         supplied it."""
@@ -67,16 +63,8 @@ class Variant:
 
 
 def load_all(sides: Sequence[Variant]) -> list[Scenario]:
-    """Load the scenarios, and warn on stderr about keys that have no effect. Raises InputError.
-
-    A strategy parameter causes a warning only if none of the scenarios uses it.
-    """
-    scenarios = [side.load() for side in sides]
-    plain = (x for x, side in zip(scenarios, sides, strict=True) if side.source.builtin is None)
-    errors = Counter((x.key or "", str(x)) for scenario in plain for x in scenario.without_effect())
-    for (key, message), count in errors.items():
-        if not is_parameter(key) or count == len(sides):
-            advise(message)
+    """Load the scenarios with a common fault, and warn about events that never happen."""
+    scenarios = with_same_fault([side.load() for side in sides])
     for scenario, side in zip(scenarios, sides, strict=True):
         advise_once(f"{side.name}: {warning}" for warning in scenario.late_events)
     return scenarios
@@ -101,7 +89,7 @@ def with_strategies(
 def _has_strategy(words: Sequence[str], common: ScenarioSource) -> bool:
     with suppress(InputError):  # If the error matters, loading the variants reports it.
         source = source_of(words[0], common) if words else common
-        return source.load(warns=False).strategy is not None
+        return source.describe().has_strategy
     return False
 
 

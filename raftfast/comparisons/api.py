@@ -14,11 +14,12 @@ from numpy.typing import NDArray
 
 from .._util import cores
 from .._util.aliases import FilePath, Progress
-from .._util.arguments import is_command, naming_arguments
+from .._util.arguments import is_command, naming_arguments, refuse_unused, warn_unused
 from .._util.error_messages import hint, refuse_given
 from .._util.interrupts import interruptible
 from ..callbacks import Strategy
 from ..errors import InputError, Interrupted, Notice
+from ..runs.meaning import warn_of_voids
 from ..runs.result import Result, check_memory, run
 from ..scenarios import preset
 from ..scenarios.scenario import Scenario
@@ -118,7 +119,8 @@ def compare(
         crashes_per_month: The number of leader crashes per month, for `prices`.
         strategies: More strategies, or "all". Several strategies are compared in one scenario. A
             single strategy is compared with a single scenario, or applied to each of several.
-        scenario: A built-in scenario for all sides, such as "leader-crash".
+        scenario: A built-in scenario for all sides, such as "leader-crash". Its unit of time is
+            the longest election timeout among the sides.
         where: Conditions that the points of a sweep must meet, as for `SweepResult.ranked`.
         measured: More files of measured times, such as pipes, which are not recognised as sides.
         column: The column, sheet, benchmark or group that holds the times in measured files.
@@ -148,47 +150,51 @@ def compare(
     metrics = known.split(metrics) if isinstance(metrics, str) else metrics or ()
     remedy = "compare results of run, or pass a result of sweep together with by"
     refuse_given(f"unknown argument; {remedy}", vary=keys.get("vary"))
+    of_runs = {"trials": trials, "seed": seed}
+    of_scenarios = {"until": until, "max_trials": max_trials, "stalls": stalls}
+    of_files = {"column": column, "unit": unit, "per": per, "failed_if": failed_if}
+    if stalls is None and crashes_per_month != 1:
+        warn_unused("needs stalls", crashes_per_month=crashes_per_month)
     if by is not None:
-        if len(sides) > 1:
-            raise InputError(f"{ONE_SWEEP}; to choose metrics, use metrics", key="by")
-        refuse_given(
-            "cannot be combined with by", names=names or None, trials=trials, seed=seed,
-            until=until, max_trials=max_trials, stalls=stalls, strategies=strategies,
-            scenario=scenario, measured=measured, column=column, unit=unit, per=per,
-            failed_if=failed_if, delay_ms=delay_ms, **keys,
+        check_by(
+            sides, by, names=names or None, **of_runs, **of_scenarios, strategies=strategies,
+            scenario=scenario, measured=measured, **of_files, delay_ms=delay_ms, **keys,
         )  # fmt: skip
         return _of_sweep(
             sides, by, reference=reference, band=band, correction=correction, metrics=metrics,
             progress=progress, where=[where] if isinstance(where, str) else where,
             jobs=1 if jobs is None else cores.workers(jobs),
         )  # fmt: skip
-    refuse_given("needs by and the results of a sweep", where=where)
+    refuse_unused("needs --by and the results file of a sweep", where=where)
     given = Inputs(sides, measured, strategies, scenario, names, keys)
-    if given.paths:
-        given.read(column, unit, per, failed_if)
-    else:
-        problem = "needs files of measured times"
-        refuse_given(problem, column=column, unit=unit, per=per, failed_if=failed_if)
+    if not given.paths:
+        refuse_unused("needs files of measured times", **of_files)
     progress = progress or (lambda done, total: None)
+    other_correction = None if correction == "holm" else correction
     if given.has_times and (scenarios := given.scenarios(trials, seed)):
-        problem = "does not apply to scenarios beside measured times"
-        refuse_given(problem, reference=reference, until=until, stalls=stalls)
+        problem = "cannot be combined with measured times and a scenario"
+        refuse_unused(problem, reference=reference, until=until, stalls=stalls)
+        warn_unused(problem, max_trials=max_trials, correction=other_correction)
+        if is_command():  # The report of a fit has no verdicts.
+            refuse_unused(problem, metrics=metrics, band=None if band == BAND else band)
+        given.read(column, unit, per, failed_if)
         fitter = Fitter(scenarios, delay_ms or 0.0, jobs, progress)
         return fitter.compare(given.single_times(), band, metrics)
     refuse_given("needs a scenario and measured times", delay_ms=delay_ms)
     if given.has_times:
         refuse_given("needs a preset beside the measured times", scenario=scenario)
+        problem = "cannot be combined with files of measured times"
+        warn_unused(problem, **of_runs, **of_scenarios, jobs=jobs, correction=other_correction)
+        given.read(column, unit, per, failed_if)
         files = given.benchmarks()
         return compare_files(files, [*files][_reference_index([*files], reference)], band, metrics)
+    if until is None:
+        warn_unused("needs --until decided", max_trials=max_trials)
     if stalls is not None and stalls != "own":
         from ..runs.long_run.stalls import stall_event
 
         stall_event(stalls)  # Refuse invalid stalls before the trials, not after them.
-    labels, simulated = [*given.sides], [*given.sides.values()]
-    first = _reference_index(labels, reference)
-    simulated.insert(0, simulated.pop(first))
-    labels.insert(0, labels.pop(first))
-    check_stops(labels, [scenario_of(side) for side in simulated])
+    labels, simulated = _reference_first(given, reference)
     begin = scenario_of(simulated[0]).replace(**{} if trials is None else {"trials": trials}).trials
     most = max(MAX_TRIALS, begin) if max_trials is None else max_trials
     sizes = looks(begin, most) if until == DECIDED else [begin]
@@ -201,6 +207,27 @@ def compare(
     )
 
 
+def _reference_first(given: Inputs, reference: str | None) -> tuple[list[str], list[Any]]:
+    labels, simulated = [*given.sides], [*given.sides.values()]
+    first = _reference_index(labels, reference)
+    simulated.insert(0, simulated.pop(first))
+    labels.insert(0, labels.pop(first))
+    check_stops(labels, [scenario_of(side) for side in simulated])
+    return labels, simulated
+
+
+def check_by(sides: Sequence[object], by: str, **others: object) -> None:
+    """Raise InputError unless there is one sweep, and none of the other arguments was given."""
+    if any(map(is_times_file, sides)):
+        problem = f"needs the results file of a sweep; to group measured times, use --per {by}"
+        raise InputError(problem, key="--by")
+    if len(sides) != 1:
+        in_shell = "takes the results file of one sweep, such as results.db"
+        problem = in_shell if is_command() else ONE_SWEEP
+        raise InputError(f"{problem}; to choose metrics, use --metrics", key="--by")
+    refuse_unused("cannot be combined with --by", **others)
+
+
 def _of_sweep(sides: Sequence[object], by: str, **options: Any) -> Compared:
     from ..sweeps.results import SweepResult
     from .sweep_points import compare_points
@@ -208,7 +235,7 @@ def _of_sweep(sides: Sequence[object], by: str, **options: Any) -> Compared:
     match sides:
         case [SweepResult() as result]:
             return compare_points(result, by, **options)
-        case [str() | os.PathLike() as path] if not is_times_file(path):
+        case [str() | os.PathLike() as path]:
             with SweepResult.open(path) as result:
                 return compare_points(result, by, **options)
     raise InputError(f"{ONE_SWEEP}; to group measured times, use per", key="by")
@@ -278,6 +305,7 @@ def _run_looks(
             raise
         raise ComparisonInterrupted(_with_sides(compared, runs.names, results)) from None
     assert compared is not None
+    warn_of_voids(metrics, [result.scenario for result in results])
     return _with_sides(compared, runs.names, results)
 
 
@@ -293,7 +321,7 @@ def looks(trials: int, most: int) -> list[int]:
     """
     if most < trials:
         problem = f"{most}: must be at least {trials:,}, the number of trials in the first round"
-        raise InputError(problem, key="max_trials")
+        refuse_unused(problem, max_trials=most)
     sizes = [trials]
     while 2 * sizes[-1] < most:
         sizes.append(2 * sizes[-1])

@@ -3,30 +3,40 @@
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from .._util.array_types import Floats
 from .._util.error_messages import Origin, refuse_given
 from .._util.units import unit_length_ms
-from ..errors import InputError
+from ..errors import InputError, Notice
 from ..readers.elections import POOLED, ElectionTimes
 from ..runs.result import Result
 from ..scenarios import named_strategies, preset
-from ..scenarios.scenario import Scenario
-from ..scenarios.settings import keyword_keys
+from ..scenarios.faults import with_same_fault
+from ..scenarios.keywords import keyword_keys
+from ..scenarios.scenario import Scenario, description_of
+from ..scenarios.schema import FORMULA
+from ..scenarios.short_keys import full_key
+from ..scenarios.unused_keys import warn_of_unused_keys
 from ..sweeps.storage.database import is_database
 from .best_fit import with_time
 from .elections import Elections, elections_of, joined_elections, read_files
 from .failovers import Failovers
 from .files import is_times_file
-from .result import common_duration
 from .strategies import is_strategy, listed
 
 ONE_SWEEP = "pass exactly one sweep result, together with the key to compare by"
 _TIMES = (np.ndarray, list, tuple, range, Failovers)
+
+
+class _Unloaded(NamedTuple):
+    """A simulated side as the caller gave it, before the common arguments are applied."""
+
+    given: Any
 
 
 class Inputs:
@@ -45,22 +55,13 @@ class Inputs:
         if measured or any(isinstance(x, _TIMES) or is_times_file(x) for x in items):
             items = [_times_of(x) if isinstance(x, Result) else x for x in items]
         named = [_named(x, i) for i, x in enumerate(items, 1) if not is_strategy(x)]
-        if strategies := [*filter(is_strategy, items), *_as_list(strategies)]:
-            keys = keyword_keys(keys, strategies)
-            named = _with_strategies(named, strategies, keys)
-            if [*map(is_strategy, items)] == [True, False] and len(named) == 2:
-                named.reverse()  # The first argument is the reference.
+        strategies = [*filter(is_strategy, items), *_as_list(strategies)]
+        named = _loaded(named, strategies, builtin, keyword_keys(keys, strategies))
+        if [*map(is_strategy, items)] == [True, False] and len(named) == 2:
+            named.reverse()  # The first argument is the reference.
         if keys and not any(_is_simulated(x) for _, x in named):
             Scenario.of(None, **keys)  # A mistyped argument gets its own error.
             refuse_given("needs a scenario to change", **keys)
-        if builtin is not None or keys:
-            named = [
-                (name, Scenario.of(scenario_of(x), builtin, **keys) if _is_simulated(x) else x)
-                for name, x in named
-            ]
-        if builtin is not None and all(_is_simulated(x) for _, x in named):
-            lasting = common_duration(builtin, [x for _, x in named])
-            named = [(name, Scenario.of(x, None, **lasting)) for name, x in named]
         own = [name for name, _ in named]
         if len({*own}) < len(own):
             own = [(_is_simulated(x) and scenario_of(x).strategy) or name for name, x in named]
@@ -70,10 +71,22 @@ class Inputs:
         labels = _labels([*own, *paths], [*names, *paths] if names else ())
         loaded: list[Any] = [*(side for _, side in named), *paths]
         self.sides = dict(zip(labels, loaded, strict=True))
+        self._share_fault()
         self.paths = [side for side in self.sides.values() if isinstance(side, str)]
         self.has_times = not all(map(_is_simulated, self.sides.values()))
         self._files: dict[str, dict[str, ElectionTimes]] = {}
         self._is_grouped = self._is_one_group = False
+
+    def _share_fault(self) -> None:
+        """Give all scenarios the same fault. A finished run can only be warned about."""
+        given = {name: scenario_of(x) for name, x in self.sides.items() if _is_simulated(x)}
+        warn_of_unused_keys(given)
+        for name, scenario in zip(given, with_same_fault([*given.values()]), strict=True):
+            if isinstance(self.sides[name], Scenario):
+                self.sides[name] = scenario
+            elif scenario != given[name]:
+                remedy = "pass its scenario instead of its run"
+                warnings.warn(f"{name} was run with a shorter fault; {remedy}", Notice, 5)
 
     def read(self, column: str | None, unit: str | None, per: str | None, failed_if: Any) -> None:
         key = "--measured" if any(map(_is_simulated, self.sides.values())) else "compare"
@@ -153,29 +166,47 @@ def _named(side: Any, number: int) -> tuple[str, Any]:
     if is_times_file(side):
         return os.fspath(side), os.fspath(side)
     if isinstance(side, str | os.PathLike) and not is_database(side):
-        return preset.label(os.fspath(side)), Scenario.of(side)
+        return preset.label(os.fspath(side)), _Unloaded(side)
     if isinstance(side, Result | Scenario | dict):
-        loaded = side if isinstance(side, Result) else Scenario.of(side)
-        return scenario_of(loaded).name, loaded
+        return "", _Unloaded(side)
     if isinstance(side, str | os.PathLike | Mapping):
         raise InputError(ONE_SWEEP, key="by")
     raise Origin("sides").wrong(side, "must be a scenario, a strategy, a run or measured times")
 
 
-def _with_strategies(
-    named: list[tuple[str, Any]], strategies: list[Any], keys: Mapping[str, Any]
+def _loaded(
+    named: list[tuple[str, Any]], strategies: list[Any], under: str | None, keys: dict[str, Any]
 ) -> list[tuple[str, Any]]:
-    times = [(name, x) for name, x in named if not _is_simulated(x)]
-    bases = [(name, Scenario.of(scenario_of(x), **keys)) for name, x in named if _is_simulated(x)]
-    name, base = bases[0] if bases else ("", Scenario.of(None, **keys))
-    chosen = listed(strategies, is_alone=len(bases) < 2, has_own=base.strategy is not None)
+    """Build the scenario of each simulated side, or one scenario for each strategy."""
+
+    def load(name: str, side: Any, strategy: object = None) -> tuple[str, Any]:
+        if not isinstance(side, _Unloaded):
+            return name, side
+        # A formula among the keys belongs to the side without another strategy.
+        own = {x: keys[x] for x in keys if strategy is None or full_key(x) != FORMULA}
+        own |= {} if strategy is None else {"strategy": strategy}
+        scenario = Scenario.of(scenario_of(side.given), under, **own)
+        return name or scenario.name, side.given if scenario is scenario_of(
+            side.given
+        ) else scenario
+
+    if not strategies:
+        return [load(*side) for side in named]
+    times = [(name, x) for name, x in named if not isinstance(x, _Unloaded)]
+    bases = [(name, x) for name, x in named if isinstance(x, _Unloaded)]
+    name, base = bases[0] if bases else ("", _Unloaded(None))
+    start = description_of(scenario_of(base.given), keys.get("preset"))
+    has_own = start.with_keys(keys={x: keys[x] for x in keys if x != "preset"}).has_strategy
+    chosen = listed(strategies, is_alone=len(bases) < 2, has_own=has_own)
     if len(chosen) == 1:
-        return [*((name, x.with_strategy(chosen[0])) for name, x in bases), *times]
+        return [*(load(*side, chosen[0]) for side in bases), *times]
     if len(bases) > 1:
         raise InputError(f"are compared in one scenario, not {len(bases)}", key="strategies")
-    own = [(name or "default", base)] if chosen[0] is None else []
-    variants = map(base.with_strategy, chosen[len(own) :])
-    return [*own, *((str(x.strategy), x) for x in variants), *times]
+    sides = []
+    for strategy in chosen:
+        label, side = load(name, base, strategy)
+        sides.append(((label or "default") if strategy is None else side.strategy, side))
+    return [*sides, *times]
 
 
 def _times_of(result: Result) -> Floats:

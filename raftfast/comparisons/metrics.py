@@ -8,9 +8,9 @@ from functools import cache
 
 from .._util.error_messages import Origin, hint
 from ..errors import InputError
-from ..statistics.columns import COLUMNS, TIMES, UNDIGESTED
+from ..statistics.columns import TIMES, UNDIGESTED
 from ..statistics.metric import Metric, full_metric
-from ..statistics.summary import FLAGS, RATES
+from ..statistics.summary import METRICS, RATES
 
 Chosen = Callable[[str], bool]
 """A function that takes the name of a metric and returns whether the user requested it."""
@@ -18,7 +18,7 @@ Chosen = Callable[[str], bool]
 QUANTILES = ("p50", "p99", "p99.9")
 """The quantiles that are compared for each time measurement."""
 
-COUNTS = tuple(x for x in COLUMNS if x not in (*TIMES, *FLAGS, "leader", "violations"))
+COUNTS = tuple(x for x in METRICS if x not in (*TIMES, "leader", "violations"))
 """The measurements that are counts. Comparisons use their means."""
 
 OF_LEASES = ("lost_leases", "leaseless_ms")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
@@ -13,7 +12,7 @@ from .._util.deprecation import warn_renamed
 from .._util.displayed import Displayed
 from .._util.error_messages import missing_item
 from .._util.wording import joined
-from ..errors import InputError, Notice
+from ..errors import InputError
 from ..scenarios.preset import full_name
 from ..statistics.corrections import CORRECTIONS
 from ..statistics.intervals import trials_for
@@ -324,20 +323,6 @@ def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
                     f"be compared, for example by {how} stop.{key}={same}"
                 )
                 raise InputError(problem, key=f"stop.{key}")
-
-
-def common_duration(builtin: str, scenarios: Sequence[Simulated]) -> dict[str, float]:
-    """Return the key that lets a built-in scenario last equally long on all sides, if needed.
-
-    Its times are multiples of each side's timeout. This function warns if the faults differ, too.
-    """
-    timeouts = {scenario.timeouts.scaled_ms[1] for scenario in scenarios}
-    if len(timeouts) > 1 and len({scenario.scenario.event for scenario in scenarios}) > 1:
-        problem = f"the faults of {builtin} last longer if the election timeout is longer"
-        remedy = "to compare timeouts, give every scenario the same [[scenario.event]]"
-        warnings.warn(f"{problem}; {remedy}", Notice, stacklevel=5)
-    durations_ms = {x.stop.duration_ms for x in scenarios if x.stop.on == "duration"}
-    return {"stop.duration_ms": max(durations_ms)} if len(durations_ms) > 1 else {}
 
 
 def _plain(value: object) -> str:

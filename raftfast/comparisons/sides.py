@@ -189,12 +189,23 @@ class TwoSides:
         """Like `find`, but never replace a mean by the restricted mean, or vice versa."""
         named = Metric.of(metric)
         if named.winner is not None and not self._outlasted:
-            wins = (self._values(i, "leader") == named.winner for i in range(2))
-            return rate_difference(*wins, **self._how)
+            first, second = (self._wins(i, named.winner) for i in range(2))
+            if first is None or second is None:
+                return None
+            return rate_difference(first, second, **self._how)
         if named.column == "rate":
             return self._rate(named.statistic)
         both = self._columns(named.column)
         return self._statistic(named, both) if both else None
+
+    def _wins(self, i: int, server: int) -> Bools | None:
+        """Return a mask of the trials that a server won, or None if older results lack it."""
+        if self._values(i, "election_ms").any():
+            return np.equal(self._values(i, "leader"), server)
+        winners = self._values(i, "last_winner")  # The trials began with a leader.
+        if self._values(i, "leader_changes")[np.isnan(winners)].any():
+            return None
+        return np.equal(winners, server)
 
     def _statistic(self, named: Metric, both: list[SideColumn]) -> Difference | None:
         name, statistic = named.column, named.statistic

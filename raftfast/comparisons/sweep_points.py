@@ -23,6 +23,7 @@ from .._util.error_messages import Origin, hint
 from .._util.processes import each_result
 from .._util.toml import inline
 from ..errors import InputError
+from ..runs.meaning import warn_of_voids
 from ..scenarios.layers import parse_value
 from ..scenarios.preset import full_name
 from ..scenarios.short_keys import key_among
@@ -121,7 +122,7 @@ def compare_points(
     """
     check_options(band, correction, None)
     by = key_among(by, result.keys_swept) or by
-    metrics = [full_metric(name, result.scenario(0).stop.main_time) for name in metrics]
+    metrics = [full_metric(name, result.main_time) for name in metrics]
     if by not in (keys := result.keys_swept):
         raise Origin("by").wrong(by, f"is not swept; {hint(by, keys)} keys: {', '.join(keys)}")
     chosen = known.choose(metrics) if metrics else None
@@ -151,6 +152,7 @@ def compare_points(
     pairs = judged(unjudged, band, correction)
     if not any(pair.rows for pair in pairs):
         raise known.no_metrics_error(metrics)
+    warn_of_voids(metrics, result.spec.kinds)
     tests = sum(compared.tests for *_, compared in unjudged)
     compared = Compared(
         first, (*sides.values(),), pairs, band, correction, tests, asked=tuple(metrics)

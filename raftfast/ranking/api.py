@@ -21,9 +21,9 @@ from ..runs.long_run.stalls import Lengths
 from ..runs.long_run.trials import check_crashes
 from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
+from ..scenarios.keywords import keyword_keys
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
-from ..scenarios.settings import keyword_keys
 from .entrants import entrants, searched_key
 from .environments import environments_of
 from .result import Leaderboard, Standing, placed, standing

@@ -10,9 +10,9 @@ from .._util.error_messages import Origin
 from ..errors import InputError, Notice
 from ..scenarios import named_strategies
 from ..scenarios.formulas import names_in
+from ..scenarios.keywords import as_parameter
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import PARAMETERS
-from ..scenarios.settings import as_parameter
 from ..scenarios.short_keys import full_key
 
 RATIO = "timeouts.election_ms.ratio"
@@ -74,6 +74,8 @@ def entrants(
         name = scenarios[0].strategy or "default"
         if name in found and found[name].scenarios != scenarios:
             raise InputError(f"two strategies are called {name}; rename one", key="strategy")
+        for key in filter(environments[0].is_given, scenarios[0]._resolved.given.replaced):
+            warnings.warn(f"{key}: has no effect on {name}, which sets it", Notice, stacklevel=4)
         own = _bounds(scenarios[0], environments[0], bounds) if searches else {}
         for key, (low, high) in own.items():
             if key in bounds and (low, high) != (*bounds[key],):

@@ -26,7 +26,7 @@ from ..core import constants
 from ..core.config import EngineConfig
 from ..errors import InputError, Interrupted
 from ..scenarios.scenario import Scenario
-from ..scenarios.settings import keyword_keys
+from ..scenarios.unused_keys import warn_of_unused_keys
 from ..statistics import summary
 from ..statistics.columns import COLUMNS, TIMES, Columns
 from ..statistics.histograms.counted import SLOWEST, UNSAFE_MAX, CountedTrials
@@ -40,6 +40,7 @@ from ..version import VERSION
 from . import sample_files
 from .batch import Batch, run_batch
 from .engine_config import engine_config
+from .meaning import warn_of_voids
 from .repeatable import warn_if_unrepeatable
 from .worker import Worker
 
@@ -95,7 +96,8 @@ def run(
         strategy: A timeout strategy to use instead of the scenario's own. It can be a name such as
             "slots", a formula, a function, or anything else that `Scenario.with_strategy` accepts.
         under: A built-in scenario to apply, such as "rolling-restart".
-        **keys: Keys of the scenario to change, as in `nodes=3` or `latency="10..40ms"`.
+        **keys: Keys of the scenario to change, as in `nodes=3` or `latency="10..40ms"`. They
+            override the strategy and the built-in scenario.
 
     Returns:
         The measurements of every trial, with their summary and digest. If the trials do not fit
@@ -110,7 +112,9 @@ def run(
         >>> run("etcd-3.5", trials=100_000, seed=7)
         <Result of 'etcd-3.5': 100000 trials, seed 7, election_ms p50 1073.8>
     """
-    scenario = Scenario.of(scenario, under, **keyword_keys(keys, [strategy]))
+    given, scenario = scenario, Scenario.of(scenario, under, strategy=strategy, **keys)
+    if scenario is not given:
+        warn_of_unused_keys({"": scenario})
     if trials is not None:
         scenario = scenario.replace(trials=trials)
     if seed is not None:
@@ -121,8 +125,6 @@ def run(
         raise InputError(
             f"value {scenario.trials}: must be fewer: at most {TRIALS_MAX:,}", key="trials"
         )
-    if strategy is not None:
-        scenario = scenario.with_strategy(strategy)
     engine = engine or engines.name()
     config = engine_config(scenario)
     warn_if_unrepeatable(scenario)
@@ -175,10 +177,10 @@ def need_samples(trials: int, jobs: int | None = None) -> None:
     check_memory(trials, trial_bytes=_TRIAL_BYTES, memory_bytes=_memory_bytes(trials, jobs))
 
 
-def checked_metrics(names: Iterable[str], scenario: Scenario, key: str) -> list[str]:
+def checked_metrics(names: Iterable[str], main_time: str, key: str) -> list[str]:
     """Return the full names. Raises InputError for `key` if `Result.estimate` lacks a metric."""
     known = statistics()
-    names = dict.fromkeys(full_metric(name, scenario.stop.main_time) for name in names)
+    names = dict.fromkeys(full_metric(name, main_time) for name in names)
     for name in names:
         if name not in known and not Metric.of(name).is_computable:
             examples = "use a name such as p99.99, over_3s, messages.mean or rate.won_by_0"
@@ -287,6 +289,8 @@ class Result(Displayed):
     def __getitem__(self, name: str) -> Any:
         """Return a metric such as "election_ms.p99", with nan if it is unknown, or the `samples` of
         a measurement such as "election_ms". Raises KeyError for any other name."""
+        if isinstance(name, str):
+            warn_of_voids([full_metric(name, self.scenario.stop.main_time)], [self.scenario])
         for column in {name, f"{name}_ms"}.intersection(COLUMNS):
             return self.samples[column]
         try:
@@ -315,7 +319,7 @@ class Result(Displayed):
         Raises:
             InputError: The metric is unknown.
         """
-        (metric,) = checked_metrics([metric], self.scenario, "metric")
+        (metric,) = checked_metrics([metric], self.scenario.stop.main_time, "metric")
         named, stop = Metric.of(metric), self.scenario.stop
         if named.is_computable and named.statistic not in (*INTERVALS, "max"):
             refine = self._exact.ordered if isinstance(self._exact, ExactSummary) else None

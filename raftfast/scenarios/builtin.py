@@ -1,14 +1,15 @@
 """The built-in scenarios, which are sets of faults that can be simulated with any cluster.
 
-Times are multiples of the longest election timeout, so that the scenarios suit every preset.
-`raftfast run --help` and docs/reference/scenarios.md show the docstring of each scenario's function
-as its description.
+Times are multiples of a unit, scenario.time_unit_ms, so that the scenarios suit every preset.
+The docstring of each scenario's function is its description, in which {10} stands for ten units.
 """
 
 from __future__ import annotations
 
+import math
 import os
-from collections.abc import Callable, Mapping, Sequence
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .._util.arguments import is_command
@@ -20,12 +21,12 @@ if TYPE_CHECKING:
     from .schema import Cluster  # `raftfast --help` imports this module, and must start quickly.
 
 Tables = Mapping[str, Any]
-DECIDING_KEYS = (
-    *(f"cluster.{name}" for name in ("nodes", "down", "witnesses", "learners", "log", "leader")),
-    "timeouts.election_ms",
-    "timeouts.scale",
+CLUSTER_KEYS = tuple(
+    f"cluster.{name}" for name in ("nodes", "down", "witnesses", "learners", "log", "leader")
 )
-"""The scenario keys on which the result of `tables` depends."""
+"""The keys of the cluster on which the result of `tables` depends."""
+
+_UNITS = re.compile(r"\{([\d.]+)\}")
 
 
 def names() -> list[str]:
@@ -33,9 +34,18 @@ def names() -> list[str]:
     return sorted(_BUILTIN)
 
 
-def describe(name: str) -> str:
-    """Return the description of a built-in scenario."""
-    return (_BUILTIN[name].__doc__ or "").strip()
+def describe(name: str, unit_ms: float | None = None) -> str:
+    """Return the description of a built-in scenario, in seconds if the unit is known."""
+
+    def time(units: re.Match[str]) -> str:
+        return f"{float(units[1]) * unit_ms / 1000:g} s" if unit_ms else f"{units[1]} units"
+
+    return _UNITS.sub(time, " ".join((_BUILTIN[name].__doc__ or "").split()))
+
+
+def has_times(name: str | None) -> bool:
+    """Return whether the unit of time matters in a built-in scenario."""
+    return name not in (None, "leader-crash")
 
 
 def is_name(argument: object) -> bool:
@@ -43,12 +53,7 @@ def is_name(argument: object) -> bool:
     return isinstance(argument, str) and argument in names() and not os.path.isfile(argument)
 
 
-def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
-    """Return the TOML tables that apply a built-in scenario to a cluster.
-
-    `election_ms` is the longest election timeout. Raises InputError if the name is unknown or the
-    cluster has too few servers.
-    """
+def check_name(name: str) -> None:
     at = Origin("scenario")
     if name in ("cold-start", "steady"):
         remedy = f"-p scenario.kind={name}" if is_command() else f"kind={name!r}"
@@ -57,9 +62,47 @@ def tables(name: str, cluster: Cluster, election_ms: float) -> Tables:
         near = suggestions(str(name), names())
         meant = f"did you mean {joined(near, 'or')}? " if near else ""
         raise at.wrong(name, f"unknown scenario; {meant}scenarios: {', '.join(names())}")
+
+
+def tables(name: str, cluster: Cluster, unit_ms: float) -> Tables:
+    """Return the TOML tables that apply a built-in scenario to a cluster.
+
+    Raises InputError if the name is unknown or the cluster has too few servers.
+    """
+    check_name(name)
     if cluster.nodes < 3 and name != "leader-crash":
-        raise at.wrong(name, f"needs cluster.nodes of 3 or more, not {cluster.nodes}")
-    return _BUILTIN[name](cluster, min(election_ms, MS_MAX / 1000.0))
+        raise Origin("scenario").wrong(
+            name, f"needs cluster.nodes of 3 or more, not {cluster.nodes}"
+        )
+    unit_ms = min(unit_ms, MS_MAX / 1000.0)
+    unit = {"scenario.time_unit_ms": unit_ms} if has_times(name) else {}
+    return {**_BUILTIN[name](cluster, unit_ms), **unit}
+
+
+def unit_behind(name: str, values: Tables, likely_ms: float) -> float:
+    """Return the unit with which a built-in scenario gave the stored `values`.
+
+    Releases before 0.6.0 did not store the unit. The result is `likely_ms` if the values agree with
+    it, or if they describe another fault.
+    """
+    from .schema import Cluster, checked
+
+    stored = dict(_leaves(values))
+    cluster = Cluster(nodes=checked("cluster.nodes", values.get("cluster.nodes")))
+    once, twice = (dict(_leaves(_BUILTIN[name](cluster, unit_ms))) for unit_ms in (1, 2))
+    place = next(place for place in once if once[place] != twice[place])
+    if not isinstance(time_ms := stored.get(place), int | float) or time_ms <= 0:
+        return likely_ms
+    unit_ms: float = round(time_ms / once[place], 6)
+    return likely_ms if math.isclose(unit_ms, likely_ms, abs_tol=1e-6) else unit_ms
+
+
+def _leaves(value: Any, place: str = "") -> Iterator[tuple[str, Any]]:
+    if isinstance(value, Mapping | list):
+        for name, part in value.items() if isinstance(value, Mapping) else enumerate(value):
+            yield from _leaves(part, f"{place}.{name}")
+    else:
+        yield place, value
 
 
 def _steady(duration_ms: float, *events: Tables) -> Tables:
@@ -78,19 +121,19 @@ def _leader(cluster: Cluster, choose: Callable[..., int]) -> int:
     return choose(cluster.possible_leaders, default=0) if cluster.leader is None else cluster.leader
 
 
-def _leader_crash(cluster: Cluster, timeout_ms: float) -> Tables:
+def _leader_crash(cluster: Cluster, unit_ms: float) -> Tables:
     """The leader crashes within one heartbeat interval."""
     return {"scenario": {"kind": "leader-crash"}}
 
 
-def _rolling_restart(cluster: Cluster, timeout_ms: float) -> Tables:
-    """The servers crash in turn, ten timeouts apart, and each is down for three timeouts."""
-    return _in_turn(range(cluster.nodes), _spacing_ms(cluster, timeout_ms))
+def _rolling_restart(cluster: Cluster, unit_ms: float) -> Tables:
+    """The servers crash in turn, {10} apart, and each is down for {3}."""
+    return _in_turn(range(cluster.nodes), _spacing_ms(cluster, unit_ms))
 
 
-def _spacing_ms(cluster: Cluster, timeout_ms: float) -> float:
+def _spacing_ms(cluster: Cluster, unit_ms: float) -> float:
     # With many servers the spacing shrinks, so that the last restart happens before MS_MAX.
-    return min(10 * timeout_ms, MS_MAX / (cluster.nodes + 2))
+    return min(10 * unit_ms, MS_MAX / (cluster.nodes + 2))
 
 
 def _in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables:
@@ -102,52 +145,52 @@ def _in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables
     return _steady((len(order) + 1) * spacing_ms, *others, *restarts)
 
 
-def _partition_heal(cluster: Cluster, timeout_ms: float) -> Tables:
-    """A partition separates a majority from the other servers for ten timeouts."""
+def _partition_heal(cluster: Cluster, unit_ms: float) -> Tables:
+    """A partition separates a majority from the other servers for {10}."""
     majority = list(range(cluster.nodes // 2 + 1))
-    return _steady(40 * timeout_ms, _partition(majority, 10 * timeout_ms, 10 * timeout_ms))
+    return _steady(40 * unit_ms, _partition(majority, 10 * unit_ms, 10 * unit_ms))
 
 
 def _partition(side: list[int], at_ms: float, for_ms: float) -> Tables:
     return {"do": "partition", "groups": [side], "at_ms": at_ms, "for_ms": for_ms}
 
 
-def _bridge(cluster: Cluster, timeout_ms: float) -> Tables:
-    """Two halves of the cluster lose contact; one server still reaches both."""
+def _bridge(cluster: Cluster, unit_ms: float) -> Tables:
+    """Two halves of the cluster lose contact for {50}; one server still reaches both."""
     middle = cluster.nodes // 2
     left, right = list(range(middle)), list(range(middle + 1, cluster.nodes))
-    block = {"do": "block", "from": left, "to": right, "at_ms": 10 * timeout_ms}
-    return _steady(60 * timeout_ms, block)
+    block = {"do": "block", "from": left, "to": right, "at_ms": 10 * unit_ms}
+    return _steady(60 * unit_ms, block)
 
 
-def _deaf(cluster: Cluster, timeout_ms: float) -> Tables:
-    """Server 0 stops receiving messages, but can still send them."""
+def _deaf(cluster: Cluster, unit_ms: float) -> Tables:
+    """Server 0 receives no messages for {50}, but can still send them."""
     others = list(range(1, cluster.nodes))
-    block = {"do": "block", "from": others, "to": 0, "one_way": True, "at_ms": 10 * timeout_ms}
-    return _steady(60 * timeout_ms, block)
+    block = {"do": "block", "from": others, "to": 0, "one_way": True, "at_ms": 10 * unit_ms}
+    return _steady(60 * unit_ms, block)
 
 
-def _slow_disk(cluster: Cluster, timeout_ms: float) -> Tables:
-    """The leader crashes, and writing a term or vote takes a fifth of a timeout on average."""
-    write_ms = {"exponential": timeout_ms / 5}
+def _slow_disk(cluster: Cluster, unit_ms: float) -> Tables:
+    """The leader crashes, and writing a term or vote takes {0.2} on average."""
+    write_ms = {"exponential": unit_ms / 5}
     return {"scenario": {"kind": "leader-crash"}, "node": {"persist_ms": write_ms}}
 
 
-def _flaky_link(cluster: Cluster, timeout_ms: float) -> Tables:
-    """Half of all messages from and to server 0 are lost."""
+def _flaky_link(cluster: Cluster, unit_ms: float) -> Tables:
+    """Half of all messages from and to server 0 are lost for {60}."""
     link = {"from": 0, "to": list(range(1, cluster.nodes)), "loss": 0.5}
-    return {**_steady(60 * timeout_ms), "network": {"link": [link]}}
+    return {**_steady(60 * unit_ms), "network": {"link": [link]}}
 
 
-def _rejoin(cluster: Cluster, timeout_ms: float) -> Tables:
-    """The last server is isolated for twenty timeouts, then reconnects."""
+def _rejoin(cluster: Cluster, unit_ms: float) -> Tables:
+    """The last server is isolated for {20}, then reconnects."""
     alone = [cluster.nodes - 1]
-    return _steady(60 * timeout_ms, _partition(alone, 5 * timeout_ms, 20 * timeout_ms))
+    return _steady(60 * unit_ms, _partition(alone, 5 * unit_ms, 20 * unit_ms))
 
 
-def _rolling_upgrade(cluster: Cluster, timeout_ms: float) -> Tables:
-    """Like rolling-restart, but the leader restarts last, after transferring its leadership."""
-    spacing_ms = _spacing_ms(cluster, timeout_ms)
+def _rolling_upgrade(cluster: Cluster, unit_ms: float) -> Tables:
+    """The servers are down in turn for {3}, {10} apart; the leader hands over and goes last."""
+    spacing_ms = _spacing_ms(cluster, unit_ms)
     leader = _leader(cluster, max)
     able = {*cluster.running} - {*cluster.witnesses, *cluster.learners}
     successor = min(able - {leader}, default=leader)
@@ -157,17 +200,17 @@ def _rolling_upgrade(cluster: Cluster, timeout_ms: float) -> Tables:
     return {**_in_turn(order, spacing_ms, transfer), "cluster": {"leader": leader}}
 
 
-def _site_loss(cluster: Cluster, timeout_ms: float) -> Tables:
-    """The largest possible minority, including the leader, is down for ten timeouts."""
+def _site_loss(cluster: Cluster, unit_ms: float) -> Tables:
+    """The largest possible minority, including the leader, is down for {10}."""
     leader = _leader(cluster, min)
     site = [(leader + i) % cluster.nodes for i in range((cluster.nodes - 1) // 2)]
-    loss = {"do": "crash", "who": site, "at_ms": 10 * timeout_ms, "for_ms": 10 * timeout_ms}
-    return {**_steady(40 * timeout_ms, loss), "cluster": {"leader": leader}}
+    loss = {"do": "crash", "who": site, "at_ms": 10 * unit_ms, "for_ms": 10 * unit_ms}
+    return {**_steady(40 * unit_ms, loss), "cluster": {"leader": leader}}
 
 
-def _member_down(cluster: Cluster, timeout_ms: float) -> Tables:
-    """One server is down for a day, and the leader stalls once an hour for up to two timeouts."""
-    stall = {"uniform": [0, 2 * timeout_ms]}
+def _member_down(cluster: Cluster, unit_ms: float) -> Tables:
+    """One server is down for a day, and the leader stalls once an hour for up to {2}."""
+    stall = {"uniform": [0, 2 * unit_ms]}
     return _steady(
         DAY_MS,
         {"do": "crash", "who": cluster.nodes - 1, "at_ms": 0, "for_ms": DAY_MS},
@@ -175,11 +218,11 @@ def _member_down(cluster: Cluster, timeout_ms: float) -> Tables:
     )
 
 
-def _slow_member(cluster: Cluster, timeout_ms: float) -> Tables:
-    """One disk stalls about every ten timeouts, for a fifth of a timeout. No server crashes."""
-    last, stall_ms = cluster.nodes - 1, {"exponential": timeout_ms / 5}
-    stall = {"do": "disk-stall", "who": last, "every_ms": 10 * timeout_ms, "for_ms": stall_ms}
-    tables = _steady(400 * timeout_ms, stall)
+def _slow_member(cluster: Cluster, unit_ms: float) -> Tables:
+    """One disk stalls about every {10}, for {0.2} on average. No server crashes."""
+    last, stall_ms = cluster.nodes - 1, {"exponential": unit_ms / 5}
+    stall = {"do": "disk-stall", "who": last, "every_ms": 10 * unit_ms, "for_ms": stall_ms}
+    tables = _steady(400 * unit_ms, stall)
     return {**tables, "scenario": {**tables["scenario"], "writes_per_s": 10}}
 
 

@@ -12,12 +12,25 @@ from typing import Any
 
 from .._util.error_messages import show
 from ..errors import InputError
+from . import heartbeat_share
 from .clients import LEASES, Clients
 from .fault_events import check_events
 from .formulas import names_in
 from .given import Given
 from .named_strategies import is_code
-from .schema import FORMULA, LINKS, PARAMETERS, SERVERS, STRATEGY, Cluster, Node, Stop, Timeouts
+from .schema import (
+    EVENTS,
+    FORMULA,
+    LINKS,
+    PARAMETERS,
+    SERVERS,
+    STRATEGY,
+    TIME_UNIT,
+    Cluster,
+    Node,
+    Stop,
+    Timeouts,
+)
 from .timer_policies import ALWAYS_REDRAW, POLICIES
 from .value_types import NANOSECOND_MS, short_ids
 
@@ -329,7 +342,10 @@ def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
             "can expire one tick early; reduce tick_ms"
         )
     else:
-        problem += ", or followers time out between two heartbeats and no leader lasts"
+        problem += (
+            ", or followers time out between two heartbeats and no leader lasts; "
+            f"heartbeat={heartbeat_share.EXAMPLE} ties the interval to the timeout"
+        )
     raise merged.error(problem, *keys)
 
 
@@ -367,6 +383,10 @@ def without_effect(merged: Given, structs: Mapping[str, Any]) -> Iterator[InputE
             needed = " or ".join(show(needed) for needed in values)
             problem = f"has no effect with {other} = {show(value)}; it needs {needed}"
             yield merged.error(problem, key)
+    has_times = any(layer.fault and TIME_UNIT in layer.values for layer in merged.layers)
+    start_rank = max(merged.rank.get(key, 0) for key in ("scenario.kind", EVENTS))
+    if not has_times and merged.rank.get(TIME_UNIT, 0) > start_rank:
+        yield merged.error("has no effect without a built-in scenario that has times", TIME_UNIT)
     timeouts: Timeouts = structs["timeouts"]
     protocol, key = structs["protocol"], "protocol.priorities"
     is_read = is_code(timeouts.strategy or "") or "priority" in names_in(timeouts.formula or "0")

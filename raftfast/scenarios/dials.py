@@ -11,7 +11,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from . import range_parts, settings
+from . import heartbeat_share, range_parts, settings
 from .given import Given, Layer
 from .layers import merge_layers
 from .named_strategies import named
@@ -75,11 +75,12 @@ class Template:
     @cached_property
     def _election(self) -> tuple[Given, list[str], tuple[float, float]] | None:
         """The merged values, the parts that decide the election timeout, and the range without
-        these parts. The value is None if a strategy, a setting or another range depends on it."""
+        these parts. The value is None if a strategy, a setting or another key depends on it."""
         merged, strategy = merge_layers(self._layers), named().get(self.table.strategy)
         others = (range_parts.deciding(merged, x) for x in range_parts.RANGES if x != _ELECTION)
         has_settings = any(map(settings.is_setting, merged.values))
-        if has_settings or (strategy and strategy.widths) or any(others):
+        has_shares = heartbeat_share.is_used(merged) or (strategy and strategy.widths)
+        if has_settings or has_shares or any(others):
             return None
         ends = range_parts.unchanged(merged.values, merged).election_ms
         return merged, range_parts.deciding(merged, _ELECTION), ends

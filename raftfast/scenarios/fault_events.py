@@ -12,7 +12,11 @@ from .distributions import Distribution
 from .given import Given
 from .schema import EVENTS, Cluster, Event, directed
 
-_TARGETS = {"leader": constants.CURRENT_LEADER, "random": constants.RANDOM_SERVER}
+_TARGETS = {
+    "leader": constants.CURRENT_LEADER,
+    "follower": constants.RANDOM_FOLLOWER,
+    "random": constants.RANDOM_SERVER,
+}
 _LINK = ("from", "to")
 # The required keys (apart from the time) and the optional keys for each kind of event.
 _KEYS: Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
@@ -53,7 +57,7 @@ def check_events(merged: Given, structs: Mapping[str, Any]) -> None:
             raise merged.error(problem, EVENTS, part=(f"[{i}]", event.do))
     start = structs["scenario"]
     if start.writes_per_s == 0 and any(event.do == "disk-stall" for event in start.event):
-        problem = "must be above 0 for a disk-stall, because the stall delays the next write"
+        problem = "scenario.writes_per_s must be above 0 for a disk-stall, which delays a write"
         raise merged.error(problem, "scenario.writes_per_s", EVENTS)
     if start.kind == "steady" and structs["stop"].on != "duration":
         problem = f'kind "steady" needs stop.on = "duration", not {show(structs["stop"].on)}'
@@ -75,15 +79,17 @@ def _key_problem(event: Event) -> str:
 
 
 def _target_problem(event: Event) -> str:
-    """Return an error message if the event misuses "leader" or "random", and otherwise ""."""
-    if event.who == "leader" and event.do in ("restart", "resume"):
+    """Return an error message if the event misuses one of _TARGETS, and otherwise ""."""
+    if event.who in ("leader", "follower") and event.do in ("restart", "resume"):
         return 'who must be "random", an id or a list of ids'
     if event.who not in (None, "leader") and event.do == "transfer":
         return 'who must be "leader" or unset: only a leader can transfer its leadership'
     if event.do == "unblock" and min(*_ids(event.from_), *_ids(event.to)) < 0:
         return "from and to must be ids"
     if sum(isinstance(server, str) for group in event.groups for server in group) > 1:
-        return 'groups can have one "leader" or "random"'
+        return 'groups can have one "leader", "follower" or "random"'
+    if (event.from_, event.to) in (("follower", "random"), ("random", "follower")):
+        return 'the other end of a link of a "follower" must be "leader" or ids'
     return ""
 
 
@@ -132,7 +138,7 @@ def rows(
             # Groups are numbered from 1. All servers that are not listed are in group 0.
             group_of = {x: i for i, group in enumerate(event.groups, 1) for x in group}
             groups += [group_of.get(server, 0) for server in range(nodes)]
-            # If a group contains "leader" or "random", record that target and its group. The engine
+            # If a group contains one of _TARGETS, record that target and its group. The engine
             # chooses the actual server when the partition begins.
             ends = [(who, group_of[name]) for name, who in _TARGETS.items() if name in group_of]
             ends = ends or [(constants.NONE, 0)]
@@ -147,7 +153,7 @@ def rows(
 
 
 def _ids(servers: str | tuple[int, ...] | None) -> tuple[int, ...]:
-    """Return server ids as a tuple. "leader" and "random" become special negative ids."""
+    """Return server ids as a tuple. The _TARGETS become special negative ids."""
     return (_TARGETS[servers],) if isinstance(servers, str) else servers or ()
 
 

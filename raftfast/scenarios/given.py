@@ -25,11 +25,15 @@ class Layer:
             from a results file, this is a `PurePath` and not a `Path`, and no file is read from it.
         values: The unvalidated values, by dotted key. The key "settings" holds the declarations of
             a system's settings.
+        fault: The name of the built-in scenario whose values the layer holds, if any.
+        yields_to: The number of layers directly below whose keys override this layer's strategy.
     """
 
     source: str | None
     folder: PurePath
     values: Mapping[str, object]
+    fault: str | None = None
+    yields_to: int = 0
 
 
 @dataclass(frozen=True)

@@ -12,10 +12,9 @@ from typing import Any
 
 from .._util.error_messages import Origin, show, suggestion, unknown_key
 from .._util.files import read_text
-from .._util.toml import inline
 from .._util.units import ambiguous
 from ..errors import InputError, UnknownKeyError
-from . import named_strategies, range_parts, settings
+from . import heartbeat_share, named_strategies, range_parts, settings
 from .given import SETTINGS, Given, Layer
 from .notation import in_numbers, takes_whole_numbers
 from .range_parts import PART_KEYS, PARTS, RANGES
@@ -79,7 +78,7 @@ def merge_layers(layers: Iterable[Layer]) -> Given:
 
 def with_derived_keys(merged: Given) -> Given:
     """Return the merged values plus the keys derived from settings, range parts and strategies."""
-    return named_strategies.apply(range_parts.apply(settings.apply(merged)))
+    return heartbeat_share.apply(named_strategies.apply(range_parts.apply(settings.apply(merged))))
 
 
 @lru_cache(maxsize=8)  # Only the last layer is new for each point of a sweep.
@@ -92,8 +91,9 @@ def _over(merged: Given, layer: Layer) -> Given:
     for replaced in _replaced_by(layer):
         values.pop(replaced, None)
         rank.pop(replaced, None)
-    values |= layer.values
-    rank |= dict.fromkeys(layer.values, len(merged.layers))
+    own = settings.as_declared(layer.values, merged.declared)
+    values |= own
+    rank |= dict.fromkeys(own, len(merged.layers))
     return Given((*merged.layers, layer), values, rank)
 
 
@@ -322,12 +322,6 @@ def from_overrides(overrides: Sequence[str]) -> tuple[Layer, ...]:
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
     values = _values(map(_override, overrides), OVERRIDE)
     return (Layer(OVERRIDE, Path.cwd(), values),) if values else ()
-
-
-def as_overrides(keys: Mapping[str, Any], strategy: object) -> list[str]:
-    """Return keyword arguments in the form of -p options."""
-    values = settings.keyword_keys(keys, [strategy])
-    return [f"{key}={inline(plain(value))}" for key, value in values.items()]
 
 
 def split_override(text: str) -> tuple[str, str]:

@@ -196,12 +196,14 @@ def _with_named(merged: Given, strategy: NamedStrategy, rank: int) -> Given:
 def _with_keys(merged: Given, keys: Mapping[str, object], rank: int) -> Given:
     """Return the merged values with `keys` applied.
 
-    A key keeps its value if layer `rank` or a higher layer sets it explicitly.
+    A key keeps its value if layer `rank`, a higher layer or a layer to which it yields sets it.
     """
+    lowest = rank - merged.layers[rank].yields_to
     values, ranks, replaced = dict(merged.values), dict(merged.rank), dict(merged.replaced)
     for key, value in keys.items():
         before = _value(merged, key)
-        if before == value or (merged.rank.get(key, 0) >= rank and key in merged.layer(key).values):
+        is_explicit = merged.rank.get(key, 0) >= lowest and key in merged.layer(key).values
+        if before == value or is_explicit:
             continue
         values[key], ranks[key] = value, rank
         if key == _TIMER or before != _default(key):

@@ -6,26 +6,22 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from .._util import toml
-from .._util.error_messages import Origin
-from .._util.plain_data import plain_data
 from ..errors import InputError
 from . import builtin, consistency, named_strategies, rules, settings
 from .caveats import CONDITIONS, late_events, limits_of_connections, spared_favourite
+from .description import Description, blaming, preset_layers, preset_of
 from .given import SETTINGS, Layer
-from .layers import flatten, from_keys, from_overrides, merge_layers, nested, read_toml
+from .layers import from_keys, merge_layers, nested
 from .preset import (
     SOURCE_PREFIX,
     describe,
     earlier_values,
-    full_name,
     is_file,
     is_preset,
-    load as load_preset,
 )
 from .range_parts import PART_KEYS, part_of, range_of
 from .schema import FORMULA, PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
@@ -36,7 +32,6 @@ from .timer_policies import POLICIES
 if TYPE_CHECKING:
     from .strategy_code import Code
 
-_REPLACED = "replace"
 TOP_TABLES = tuple(table for table in TABLES if table and "." not in table)
 
 
@@ -81,18 +76,7 @@ class Scenario(Simulated):
         Raises:
             InputError: The file cannot be read, or the scenario is invalid.
         """
-        if is_preset(os.fspath(path)):  # Add "./", so that the file is not taken for a preset.
-            path = f"./{os.fspath(path)}"
-        source = os.fspath(path)
-        tables = read_toml(path)
-        base: tuple[Layer, ...] = ()
-        if preset is not None:
-            tables.pop("preset", None)
-            base = preset_layers(preset)
-        folder = Path(os.path.abspath(path)).parent
-        with settings.of_preset(preset):
-            layers = (*base, *table_layers(tables, source, folder))
-        return cls.from_layers(_with_overrides(layers, overrides))
+        return cls.described(Description.of_file(path, preset).with_keys(overrides))
 
     @classmethod
     def from_dict(
@@ -115,8 +99,19 @@ class Scenario(Simulated):
         Raises:
             InputError: The scenario is invalid.
         """
-        layers = table_layers(plain_data(tables), source, Path(os.path.abspath(folder)))
-        return cls.from_layers(_with_overrides(layers, overrides))
+        start = Description.of_tables(tables, source=source, folder=folder)
+        return cls.described(start.with_keys(overrides))
+
+    @classmethod
+    def described(cls, description: Description, like: object = None) -> Scenario:
+        """Build and validate a scenario. If `like` is a scenario, its files are not read again."""
+        similar = like if isinstance(like, Scenario) else None
+        return cls.from_layers(description.layers(), like=similar, codes=description.codes)
+
+    @property
+    def description(self) -> Description:
+        """A description in which this scenario takes the place of the scenario file."""
+        return Description(self._resolved.given.layers[1:], codes=self._resolved.codes)
 
     @classmethod
     def from_layers(
@@ -147,7 +142,7 @@ class Scenario(Simulated):
         Raises:
             InputError: The name is unknown, or an override is invalid.
         """
-        return cls.from_layers(_with_overrides(preset_layers(name), overrides))
+        return cls.described(Description(preset_layers(name)).with_keys(overrides))
 
     @classmethod
     def of(
@@ -162,7 +157,8 @@ class Scenario(Simulated):
             given: A `Scenario`, the name of a preset or a built-in scenario, the path of a scenario
                 file, or a dict of tables. None stands for the defaults.
             under: A built-in scenario to apply, such as "rolling-restart".
-            **keys: Values to change, as for `replace`. They also override the built-in scenario.
+            **keys: Values to change, as for `replace`. They override the built-in scenario and
+                the strategy. They may include `preset`, and `strategy` as for `with_strategy`.
 
         Returns:
             The validated scenario. Without further arguments, a `Scenario` is returned unchanged.
@@ -170,21 +166,12 @@ class Scenario(Simulated):
         Raises:
             InputError: The preset or file is not found, or the scenario is invalid.
         """
-        if under is None and builtin.is_name(given):
-            given, under = None, str(given)
-        if keys:
-            changed = cls.of(keys.pop("preset", None) if given is None else given).replace(**keys)
-            # A built-in scenario is adapted to the changed cluster.
-            return changed if under is None else changed.under(under).replace(**keys)
-        if under is not None:
-            return cls.of(given).under(under)
-        if isinstance(given, Scenario):
+        preset, strategy = keys.pop("preset", None), keys.pop("strategy", None)
+        if isinstance(given, Scenario) and not keys and under is preset is strategy is None:
             return given
-        if isinstance(given, str) and not is_file(given):
-            return cls.preset(given)
-        if isinstance(given, str | os.PathLike):
-            return cls.load(given)
-        return cls.from_dict({} if given is None else given)
+        description = description_of(given, preset, under).with_keys(keys=keys, strategy=strategy)
+        with blaming(strategy):
+            return cls.described(description, given)
 
     def under(self, name: str, overrides: Sequence[str] = ()) -> Scenario:
         """Apply a built-in scenario to this cluster.
@@ -199,9 +186,7 @@ class Scenario(Simulated):
         Raises:
             InputError: The name is unknown, the cluster is too small, or an override is invalid.
         """
-        tables = builtin.tables(name, self.cluster, self.timeouts.scaled_ms[1])
-        over = table_layers(tables, f"scenario {name}", Path())
-        return self._over((*over, *from_overrides(overrides)))
+        return self.described(self.description.under(name).with_keys(overrides), self)
 
     def replace(self, **keys: Any) -> Scenario:
         """Return a copy of the scenario with some values changed.
@@ -217,9 +202,7 @@ class Scenario(Simulated):
             >>> Scenario.preset("paper").replace(nodes=7, latency=10).cluster.nodes
             7
         """
-        formulas = [keys.get("strategy"), keys.get("formula"), self.timeouts.formula]
-        keys = settings.keyword_keys(keys, formulas)
-        return self.layered(plain_data(keys), source=_REPLACED, folder=".")
+        return self.described(self.description.with_keys(keys=keys), self)
 
     def overridden(self, overrides: Sequence[str]) -> Scenario:
         """Return a copy of the scenario with command-line overrides applied.
@@ -230,16 +213,15 @@ class Scenario(Simulated):
         Raises:
             InputError: The new scenario is invalid.
         """
-        layers = self._resolved.given.layers[1:]
-        return self.from_layers(_with_overrides(layers, overrides), like=self)
+        return self.described(self.description.with_keys(overrides), self)
 
     def layered(
         self, keys: Mapping[str, Any], *, source: str | None, folder: str | os.PathLike[str]
     ) -> Scenario:
         """Return a copy with `keys` from the file `source` in `folder`, as for `replace`."""
-        with settings.of_preset(_preset_of(self._resolved.given.layers)):
+        with settings.of_preset(preset_of(self._resolved.given.layers)):
             layer = from_keys(keys, source=source, folder=Path(os.path.abspath(folder)))
-        return self._over((layer,))
+        return self.described(self.description.with_layer(layer), self)
 
     def with_strategy(self, strategy: object) -> Scenario:
         """Return a copy of the scenario with another timeout strategy.
@@ -252,15 +234,7 @@ class Scenario(Simulated):
         Raises:
             InputError: The strategy is invalid or cannot be loaded.
         """
-        from .strategy_code import loaded
-
-        text, codes = loaded(strategy)
-        try:
-            return self.layered({STRATEGY: text}, source=None, folder=".").with_code(codes)
-        except InputError as error:
-            if error.key != STRATEGY:
-                raise
-            raise InputError(error.problem, key="strategy") from None
+        return self.of(self, strategy=strategy)
 
     def with_code(self, codes: Mapping[str, Code]) -> Scenario:
         """Return the scenario with its strategy's code attached, if `codes` has its reference."""
@@ -308,7 +282,7 @@ class Scenario(Simulated):
 
     def _with_earlier_values(self, since: str) -> Iterator[Scenario]:
         layers = [*self._resolved.given.layers[1:]]
-        name = _preset_of(layers)
+        name = preset_of(layers)
         for replaced in earlier_values(name, since) if name else ():
             layers = [_before_correction(x, replaced) if is_preset(x.source) else x for x in layers]
             # Skip a version whose old values conflict with the current values.
@@ -369,14 +343,14 @@ class Scenario(Simulated):
     @property
     def note(self) -> str | None:
         """The preset's general note followed by its `caveats`, or None if there is neither."""
-        name = _preset_of(self._resolved.given.layers)
+        name = preset_of(self._resolved.given.layers)
         general = describe(name).note if name else None
         return " ".join(filter(None, [general, *self.caveats])) or None
 
     @property
     def caveats(self) -> list[str]:
         """Notes on how the preset may differ from the real system in this scenario."""
-        name = _preset_of(self._resolved.given.layers)
+        name = preset_of(self._resolved.given.layers)
         texts = describe(name).caveats if name else {}
         left_out = (text for condition, text in texts.items() if CONDITIONS[condition](self))
         return [
@@ -410,7 +384,8 @@ class Scenario(Simulated):
         if named_strategies.is_parameter(key):
             return dict(self.timeouts.parameters or ()).get(key.removeprefix(f"{PARAMETERS}."))
         if settings.is_setting(key):
-            return self.settings.get(key.partition(".")[2])
+            name = settings.declared_name(key.partition(".")[2], self.declared_settings)
+            return self.settings.get(name)
         if key in PART_KEYS:
             whole, part = PART_KEYS[key]
             return part_of(range_of(self.timeouts, whole), part)
@@ -455,48 +430,20 @@ class Scenario(Simulated):
             f"stop on {self.stop.on}, {self.trials} trials, seed {self.seed}>"
         )
 
-    def _over(self, layers: Iterable[Layer]) -> Scenario:
-        """Return the scenario with more layers on top, without reading its files again."""
-        return self.from_layers((*self._resolved.given.layers[1:], *layers), like=self)
 
-
-def preset_layers(name: str, source: str | None = None) -> tuple[Layer, ...]:
-    """Return a preset's layer. Raises InputError, citing `source`, if the name is unknown."""
-    with Origin("preset", source).blamed():
-        return _preset_layers(full_name(name))
-
-
-@cache  # Parsing the file accounts for most of the time needed to create a scenario.
-def _preset_layers(name: str) -> tuple[Layer, ...]:
-    return table_layers(load_preset(name), f"{SOURCE_PREFIX}{name}", Path())
-
-
-def table_layers(tables: Mapping[str, Any], source: str | None, folder: Path) -> tuple[Layer, ...]:
-    """Return the layer for a scenario's tables, preceded by the layer of their preset, if any.
-
-    Raises InputError if a key or the preset is unknown.
-    """
-    tables = Origin(None, source).table(tables)
-    base: tuple[Layer, ...] = ()
-    if "preset" in tables:
-        name = tables["preset"]
-        if not isinstance(name, str):
-            raise Origin("preset", source).mismatch(name, "the name of a preset, a string")
-        base = preset_layers(name, source=source)
-    own = {key: value for key, value in tables.items() if key != "preset"}
-    with settings.of_preset(tables.get("preset")):
-        return (*base, Layer(source, folder, flatten(own, source)))
-
-
-def _preset_of(layers: Iterable[Layer]) -> str | None:
-    """Return the name of the preset among the layers, or None if there is no preset."""
-    sources = (layer.source or "" for layer in layers)
-    return next((x.removeprefix(SOURCE_PREFIX) for x in sources if is_preset(x)), None)
-
-
-def _with_overrides(layers: Sequence[Layer], overrides: Sequence[str]) -> tuple[Layer, ...]:
-    with settings.of_preset(_preset_of(layers)):
-        return (*layers, *from_overrides(overrides))
+def description_of(given: Any, preset: str | None = None, under: str | None = None) -> Description:
+    """Describe anything that `Scenario.of` accepts. `preset` replaces the preset of a file."""
+    if under is None and builtin.is_name(given):
+        given, under = None, given
+    if isinstance(given, os.PathLike) or (isinstance(given, str) and is_file(given)):
+        start = Description.of_file(given, preset)
+    elif not isinstance(given, Scenario | str):
+        start = Description.of_tables({} if given is None else given, preset)
+    elif preset is not None:
+        raise InputError("applies only to a scenario file or a dict", key="preset")
+    else:
+        start = Description(preset_layers(given)) if isinstance(given, str) else given.description
+    return start.under(under)
 
 
 def _before_correction(layer: Layer, replaced: Mapping[str, Any]) -> Layer:

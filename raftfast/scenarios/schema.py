@@ -185,7 +185,8 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
         timeout. If unset, `timer` decides.
     redraw_on: The events that restart the timer with a new timeout. If unset, `timer` decides.
     heartbeat_ms: Interval between a leader's heartbeats. If a trial starts with a leader, the
-        interval must be below the lowest election timeout.
+        interval must be below the lowest election timeout. A value such as `"election.low/3"` makes
+        it a share of that timeout.
     timer: When a server draws a new timeout. With `"redraw"`, it does so at every contact with the
         leader. With `"keep"` (etcd), it does so when its term or role changes.
     tick_ms: Length of a tick. If set, timeouts are whole numbers of ticks. 0 means no ticks.
@@ -467,8 +468,8 @@ class Node(Struct, frozen=True, kw_only=True, cache_hash=True):
 class Event(Struct, frozen=True, kw_only=True):
     """A [[scenario.event]] entry, with `at_ms` or `every_ms` and the keys that its kind needs.
 
-    `who`, `from_` and `to` are "leader", "random" or a tuple of ids. Each id is in at most one of
-    the `groups`. At most one entry across all groups can be "leader" or "random".
+    `who`, `from_` and `to` are a `Target` or a tuple of ids. Each id is in at most one of the
+    `groups`. At most one entry across all groups can be a `Target`.
 
     do: The kind of event. `"crash"`, `"restart"`, `"pause"` and `"resume"` act on a server.
         `"disk-stall"` makes a server's next write take `for_ms`, and `"isolate"` cuts all of its
@@ -478,15 +479,15 @@ class Event(Struct, frozen=True, kw_only=True):
     every_ms: Repeat the event at random intervals with this mean. Use this key instead of `at_ms`.
     for_ms: Undo the event after a time drawn from this distribution. If unset, the event is never
         undone.
-    who: The affected servers: `"leader"`, `"random"`, an id, or a list of ids. `"random"` picks a
-        running server, except that a restart picks a crashed server and a resume picks a paused
-        server.
-    from: The servers at one end of the links, `"leader"`, or `"random"` for one random server.
-    to: The servers at the other end of the links, `"leader"` or `"random"`. If both ends are
+    who: The affected servers: `"leader"`, `"follower"`, `"random"`, an id, or a list of ids.
+        `"follower"` picks a running server that does not lead. `"random"` picks any running server,
+        except that a restart picks a crashed server and a resume picks a paused server.
+    from: The servers at one end of the links, written as for `who`.
+    to: The servers at the other end of the links, written as for `who`. If both ends are
         random, they are two different servers. For a transfer, this is the new leader.
     one_way: Whether the event affects only this direction, and not the reverse direction.
     groups: The sides of a partition, such as `[[0, 1], [2, 3, 4]]`. Servers that are not listed
-        form one more side. One of the listed servers can be `"leader"` or `"random"`.
+        form one more side. One of the listed servers can be `"leader"`, `"follower"` or `"random"`.
     add_ms: Latency added by `"slow"`.
     """
 
@@ -509,7 +510,7 @@ class Event(Struct, frozen=True, kw_only=True):
     for_ms: Distribution | None = None
     who: Annotated[
         Target | tuple[NodeId, ...],
-        Meta(description='"leader", "random", an id or a list of ids, such as [1, 2]'),
+        Meta(description='"leader", "follower", "random", an id or a list of ids, such as [1, 2]'),
     ] | None = None  # fmt: skip
     from_: LinkEnd | None = msgspec.field(name="from", default=None)
     to: LinkEnd | None = None
@@ -529,6 +530,9 @@ class Start(Struct, frozen=True, kw_only=True, cache_hash=True):
     writes_per_s: How many entries clients write each second.
     crash_phase: With `"synchronised"`, the last heartbeat before the crash reaches all servers at
         once. With `"uniform"`, it is delayed by the latency of each link.
+    time_unit_ms: The unit of time of the [built-in scenarios](#built-in-scenarios). If unset, it is
+        the longest election timeout among all scenarios that are compared. With `"own"`, each
+        scenario uses its own longest timeout.
     """
 
     kind: Literal["cold-start", "leader-crash", "steady"] = "cold-start"
@@ -537,6 +541,10 @@ class Start(Struct, frozen=True, kw_only=True, cache_hash=True):
         float, Meta(ge=0, le=1e6, description="a number from 0 to 1e6 writes per second")
     ] = 0.0
     event: tuple[Event, ...] = ()
+    time_unit_ms: Annotated[
+        Literal["own"] | Annotated[float, Meta(gt=0, le=1e6)],
+        Meta(description='"own" or a number of milliseconds above 0 and up to 1e6'),
+    ] | None = None  # fmt: skip
 
 
 class Stop(Struct, frozen=True, kw_only=True, cache_hash=True):
@@ -600,6 +608,7 @@ SERVERS = "timeouts.server"
 STRATEGY = "timeouts.strategy"
 FORMULA = "timeouts.formula"
 PARAMETERS = "timeouts.parameters"
+TIME_UNIT = "scenario.time_unit_ms"
 
 
 def keys_of(table: type[Struct]) -> dict[str, Key]:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 import operator
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import cache, cached_property
@@ -26,8 +26,8 @@ from ..errors import InputError, UnknownKeyError
 from . import notation, preset
 from .given import SETTINGS, Given, Layer
 from .range_parts import PART_KEYS, RANGES
-from .schema import DISTRIBUTIONS, KEYS, PARAMETERS, STRATEGY, TABLES, checked
-from .short_keys import full_key, key_among
+from .schema import KEYS, STRATEGY, TABLES, checked
+from .short_keys import full_key
 from .value_types import rounded
 
 _DOT = f"{SETTINGS}."
@@ -190,22 +190,23 @@ def whole_key(key: str) -> str:
     return _DOT + name if name in known() else key
 
 
-def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[str, Any]:
-    """Expand the parameters of the formulas, and apply `keyword_value`."""
-    return {as_parameter(key, formulas): keyword_value(key, value) for key, value in keys.items()}
+def declared_name(name: str, declared: Iterable[str]) -> str:
+    """Return a preset's own spelling of a setting, which another system may spell differently."""
+    if name in declared:
+        return name
+    spellings = {own.lower().replace("-", "_"): own for own in declared}
+    return spellings.get(name.lower().replace("-", "_"), name)
 
 
-def keyword_value(key: str, value: object) -> object:
-    """Read a tuple of two times as a uniform distribution, if the key takes one."""
-    is_pair = isinstance(value, tuple) and len(value) == 2
-    return {"uniform": value} if is_pair and full_key(key) in DISTRIBUTIONS else value
-
-
-def as_parameter(key: str, formulas: Iterable[object]) -> str:
-    """Expand a word of one of the formulas to timeouts.parameters.NAME, unless it is a key."""
-    is_used = any(key in re.findall(r"\w+", x) for x in formulas if isinstance(x, str))
-    is_free = is_used and key_among(key, (*KEYS, *_TABLES, *known())) is None
-    return f"{PARAMETERS}.{key}" if is_free else key
+def as_declared(values: Mapping[str, object], declared: Iterable[str]) -> Mapping[str, object]:
+    """Return the values of a layer, with each setting under its `declared_name`."""
+    if not declared or SETTINGS in values or not any(map(is_setting, values)):
+        return values
+    renamed = dict(values)
+    for key in filter(is_setting, values):
+        name = declared_name(key.removeprefix(_DOT), declared)
+        renamed[_DOT + name] = in_numbers(name, renamed.pop(key))
+    return renamed
 
 
 def read(tables: object, source: str | None) -> dict[str, Setting]:
@@ -264,14 +265,14 @@ def apply(merged: Given) -> Given:
     numbers = _numbers(merged)
     set_by: dict[str, str] = {}
     for name, setting in declared.items():
-        at = _rank(merged, name)
-        keys = [key for key in setting.sets if merged.rank.get(key, 0) <= at]
+        keys = [key for key in setting.sets if merged.rank.get(key, 0) <= _rank(merged, key)]
         if keys:
             _check(merged, name, setting, numbers)
         number = numbers[name] * numbers.get(setting.unit, 1)
         if setting.whole:
             number -= number % numbers[setting.whole]
         for key in keys:
+            at = _rank(merged, key)
             if _DOT + name in merged.values and merged.rank.get(key) == at:
                 raise merged.error(f"cannot be combined with {name}, which sets it", key)
             values[key] = _value(merged, name, key, number, values.get(key))
@@ -279,6 +280,7 @@ def apply(merged: Given) -> Given:
             if _DOT + name in merged.values:
                 set_by[key] = _DOT + name
         for key, factor in setting.caps.items():
+            at = merged.rank.get(_DOT + name, 0)
             is_open = merged.rank.get(key, 0) < max(at, merged.rank[SETTINGS] + 1)
             if is_open and key in values and number * factor < checked(key, values[key]):
                 values[key] = rounded(number * factor)
@@ -321,7 +323,7 @@ def in_force(merged: Given) -> dict[str, float]:
     return {
         name: number
         for name, number in _numbers(merged).items()
-        if all(merged.rank.get(key, 0) <= _rank(merged, name) for key in merged.declared[name].sets)
+        if all(merged.rank.get(key, 0) <= _rank(merged, key) for key in merged.declared[name].sets)
     }
 
 
@@ -366,9 +368,12 @@ def of_preset(name: object) -> Iterator[None]:
             raise
         names = [*declared(name)]
         if _is_mistyped(error.key or "", names):
-            raise
+            problem = unknown_key(error.key or "", names, name)
+            raise UnknownKeyError(problem, key=error.key, source=error.source) from None
         if names:
             own = f"of the settings of {name}, it simulates {joined(names)}"
+            if re.search("timeout.*(max|upper)", error.key or "", re.IGNORECASE):
+                own += "; the key for the longest timeout is election.high"
         elif preset.describe(name).group in ("systems", "libraries"):
             own = f"{name} has no settings here, only the keys that `raftfast presets {name}` shows"
         else:
@@ -453,13 +458,12 @@ def _is_mistyped(name: str, names: Iterable[str]) -> bool:
     return bool(get_close_matches(name, [*names], cutoff=0.92))
 
 
-def _rank(merged: Given, name: str) -> int:
-    """Return the rank of the layer that sets a setting, or else of the layer that declares it.
+def _rank(merged: Given, key: str) -> int:
+    """Return the highest rank among the settings that determine a key, or parts of it.
 
-    Settings that determine parts of the same range share the highest of their ranks.
+    A setting that is not given has the rank of the layer that declares it.
     """
-    keys = merged.declared[name].sets.keys()
-    parts = (other for other, setting in merged.declared.items() if keys & setting.sets.keys())
+    parts = (name for name, setting in merged.declared.items() if key in setting.sets)
     return max(merged.rank.get(_DOT + other, merged.rank[SETTINGS]) for other in parts)
 
 

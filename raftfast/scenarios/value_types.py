@@ -54,10 +54,10 @@ IdOrIds = Annotated[
     tuple[NodeId, ...],
     Meta(min_length=1, description="an id or a list of ids from 0, such as 0 or [1, 2]"),
 ]
-Target = Literal["leader", "random"]
+Target = Literal["leader", "follower", "random"]
 LinkEnd = Annotated[
     Target | tuple[NodeId, ...],
-    Meta(description='an id, a list of ids from 0, "leader" or "random"'),
+    Meta(description='an id, a list of ids from 0, "leader", "follower" or "random"'),
 ]
 Flag = Annotated[bool, Meta(description="true or false")]
 Places = Annotated[
@@ -82,6 +82,7 @@ UNSETTABLE = (
     "protocol.recheck_ms",
     "protocol.redraw_on_precandidate",
     "network.connection_timeout_ms",
+    "scenario.time_unit_ms",
 )
 """The keys that accept None, which unsets the value from a lower layer.
 

@@ -51,16 +51,6 @@ CHUNK_MAX = 4 * BLOCK
 would wait for each other in Python. Larger chunks would not fit into the CPU caches."""
 
 
-def stop_rule_of(metric: str) -> str | None:
-    """Return the value of stop.on that a metric requires, or None if any stop rule will do.
-
-    For example, "followed_ms.p99" has a value only if stop.on is "followed".
-    """
-    if metric == "rate.availability":
-        return "duration"
-    return "followed" if metric.startswith("followed_ms.") else None
-
-
 def event_size(name: str, outage_ms: float | None) -> float:
     """Return the amount that one rare event adds to a column.
 
@@ -150,6 +140,11 @@ class Columns(_Arrays):
     def __reduce__(self) -> tuple[Any, ...]:
         # Without this method, pickle would treat the object as a dict and store every array.
         return Columns, (), {"_chunks": self._chunks}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        for first, (count, packed) in state["_chunks"].items():
+            missing = [-1] * (len(COLUMNS) - len(packed))  # Earlier releases had fewer columns.
+            self._chunks[first] = count, [*packed, *missing]
 
     def add(self, first: int, block: NDArray[np.int64], bounds: Any = None) -> None:
         """Add a chunk of trials, in which `block[c, i]` is column c of trial `first + i`.

@@ -18,7 +18,7 @@ from .intervals import PERCENTILES, Z
 FLAGS = ("censored", "split_first_term")
 """Columns that are reported as rates and not as metrics."""
 
-METRICS = tuple(name for name in COLUMNS if name not in FLAGS)
+METRICS = tuple(name for name in COLUMNS if name not in (*FLAGS, "last_winner"))
 """The columns that have statistics."""
 
 RATES = {

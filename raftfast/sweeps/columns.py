@@ -14,6 +14,8 @@ from numpy.typing import NDArray
 
 from .._util.arguments import is_command
 from .._util.error_messages import Origin, hint, missing_item
+from ..runs.meaning import main_time
+from ..scenarios.range_parts import PART_KEYS
 from ..scenarios.schema import KEYS
 from ..scenarios.short_keys import key_among
 from ..statistics.histograms.rows import COUNTS, METRICS, statistics
@@ -47,16 +49,20 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
 
     def _expanded(self, name: str) -> str:
         """Return the full name of a key or a metric, or `name` if there is no such column."""
-        if self._has(name) or name in METRICS:
+        if self._has(name) or (name in METRICS and name not in self.spec.parts.homonyms):
             return name
-        metric = full_metric(name, self._main_time)
+        ranges = (PART_KEYS[key][0] for key in self.spec.keys if key in PART_KEYS)
+        if key := key_among(name, dict.fromkeys((*self.spec.keys, *ranges))):
+            return key
+        metric = full_metric(name, self.main_time)
         if self._has(metric) or metric in METRICS:
             return metric
-        return key_among(name, [*self.spec.keys, *FIGURES]) or key_among(name, DERIVED) or name
+        return key_among(name, FIGURES) or key_among(name, DERIVED) or name
 
     @cached_property
-    def _main_time(self) -> str:
-        return self.spec.scenario(0).stop.main_time
+    def main_time(self) -> str:
+        """The measurement to which a bare statistic such as "p99" refers."""
+        return main_time(self.spec.kinds)
 
     def __contains__(self, name: object) -> bool:
         return isinstance(name, str) and self._has(name)

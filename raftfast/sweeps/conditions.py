@@ -55,6 +55,7 @@ class Condition:
             problem = f"{self.column} must have numbers, not {show(wrong)}"
             if self.column in RANGES:
                 problem += f"; compare a part of it, such as {self.column}.low"
+                problem += ", or a result, such as election_ms.mean"
             raise _WHERE.wrong(self.text, problem) from None
 
 

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 MARKDOWN_COLUMNS = ("trials", "election_ms.mean", "election_ms.p50", "election_ms.p99")
 """The default columns of a Markdown table, after the point and its swept keys."""
+_LASTING_COLUMNS = ("unavailable_ms.mean", "leader_changes.mean")
 
 _BLOCKS_IN_GROUP = 40  # The size of a Parquet row group. Each group is compressed separately.
 
@@ -46,6 +47,7 @@ def export(
             *result.table.named,
             *result.keys_swept,
             *MARKDOWN_COLUMNS,
+            *(() if result.main_time == "election_ms" else _LASTING_COLUMNS),
             *result.table.added[::3],
         ]
     _WRITERS[form](result, result.blocks(where), [*(columns or defaults)], file)

@@ -181,7 +181,7 @@ class SweepResult(Displayed, SweepColumns):
                 self, metric, count, largest, (), where, per=keys, frontier=frontier, worst=worst
             )
             rows = [] if count == 0 else best.records([*self.columns, *best.shown])
-            return [SweepRow(row, best.shown, self._main_time) for row in rows]
+            return [SweepRow(row, best.shown, self.main_time) for row in rows]
         if largest is None and Metric.of(self.column(metric)).is_better_if_larger:
             warnings.warn(f"the worst {metric} comes first; pass largest=True", Notice, 3)
         points = self.ranked(metric, largest=bool(largest), where=where)

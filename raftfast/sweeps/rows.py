@@ -8,7 +8,8 @@ from typing import Any
 
 from .._util.error_messages import missing_item
 from ..scenarios.short_keys import key_among
-from ..statistics.metric import full_metric
+from ..statistics.columns import COLUMNS
+from ..statistics.metric import RATE, Metric, full_metric
 
 
 class SweepRow(dict[str, Any]):
@@ -20,10 +21,14 @@ class SweepRow(dict[str, Any]):
         super().__init__(cells)
         self._shown, self._main_time = shown, main_time
 
+    @property
+    def _keys(self) -> list[str]:
+        return [name for name in self._shown if Metric.of(name).column not in (*COLUMNS, RATE)]
+
     def __missing__(self, name: str) -> Any:
-        metric = full_metric(str(name), self._main_time)
-        column = metric if metric in self else key_among(str(name), self._shown)
-        if column is None or column not in self:
+        column = key_among(str(name), self._keys) or full_metric(str(name), self._main_time)
+        column = column if column in self else key_among(str(name), self._shown) or column
+        if column not in self:
             raise missing_item(name, f"use a column such as {', '.join(self._shown)}")
         return self[column]
 

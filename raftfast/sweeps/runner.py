@@ -3,23 +3,28 @@
 from __future__ import annotations
 
 import os
+import random
+import warnings
 from collections.abc import Mapping
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any, Literal
 
 from .._util.aliases import FilePath
-from .._util.arguments import naming_arguments
-from .._util.error_messages import Origin
-from ..errors import InputError
+from .._util.arguments import naming_arguments, warn_unused
+from .._util.error_messages import Origin, refuse_given
+from ..errors import InputError, Notice
+from ..runs.meaning import warn_of_voids
 from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
+from ..scenarios.description import blaming
 from ..scenarios.scenario import Scenario
+from ..scenarios.unused_keys import warn_if_never_used
 from .executors import make
 from .heartbeats import warn_if_rounded
 from .reproducer import with_stored_code
 from .results import SweepResult
 from .session import OnProgress, SweepProgress, SweepSession
-from .specs.keywords import around
+from .specs.arguments import left_out, sorted_keywords, spec_of
 from .specs.spec import Spec
 from .storage.database import is_database
 from .storage.meta_table import options_meta
@@ -31,6 +36,7 @@ if TYPE_CHECKING:
 __all__ = ["OnProgress", "SweepProgress", "sweep"]
 
 FIXED = "holds the results of a sweep, whose keys cannot be changed: remove"
+_EXAMINED_MAX = 1000
 
 
 @naming_arguments(path="-o")
@@ -81,7 +87,9 @@ def sweep(
         trials: The number of trials per point. A larger number adds trials to a stored sweep.
         seed: The random seed. If given, it overrides the sweep's value.
         vary: The values to try for each key, as in the table [sweep] of a sweep file.
-        under: A built-in scenario for all points, such as "rolling-restart".
+            Combinations that contradict each other are left out, with a `Notice`.
+        under: A built-in scenario for all points, such as "rolling-restart". Its unit of time is
+            the longest election timeout among the points.
         **keys: Keys of the scenario to set for all points. A list, as in `nodes=[3, 5]`, is varied
             instead, unless it is a single value of its key, such as a range of timeouts.
 
@@ -101,19 +109,25 @@ def sweep(
     """
     if isinstance(path, Mapping) and vary is None:
         path, vary = None, path
-    if vary or under or keys or spec is None or isinstance(spec, Scenario):
-        spec = around(spec, vary or {}, under, keys, strategy)
-    elif isinstance(spec, str | os.PathLike) and is_database(spec):
+    if stalls is None and crashes_per_month != 1:
+        warn_unused("needs stalls", crashes_per_month=crashes_per_month)
+    may_leave_out = False
+    if isinstance(spec, str | os.PathLike) and is_database(spec):
+        refuse_given("cannot change a stored sweep", vary=vary or None, under=under, **keys)
         path = path or spec
         spec, has_samples = stored_sweep(spec, strategy)
-        samples, strategy = samples or has_samples, None
-    elif not isinstance(spec, Spec):
-        spec = Spec.from_dict(spec) if isinstance(spec, Mapping) else Spec.load(spec)
-    if strategy is not None:
-        spec = spec.with_strategy(strategy)
+        samples = samples or has_samples
+    elif isinstance(spec, Spec):
+        refuse_given("cannot change a Spec", vary=vary or None, under=under, **keys)
+        spec = spec if strategy is None else spec.with_strategy(strategy)
+    else:
+        arguments = sorted_keywords(spec, vary or {}, under, strategy, keys)
+        spec, may_leave_out = spec_of(**arguments, strategy=strategy), bool(arguments["axes"])
     if (trials, seed) != (None, None):
         spec = spec.replace(trials=trials, seed=seed)
-    spec.validate_to_start()
+    with blaming(strategy):
+        spec = _validated(spec, may_leave_out)
+    _warn_of_idle_words(spec)
     if vary or keys:
         warn_if_rounded(spec)
     spec = with_stored_code(spec, path)
@@ -135,6 +149,26 @@ def sweep(
             SweepSession(spec, store, workers, points, fail_fast, progress).run()
     # The lock is released by now, so another sweep may add trials while the results are open.
     return SweepResult(store)
+
+
+def _validated(spec: Spec, may_leave_out: bool) -> Spec:
+    try:
+        spec.validate_to_start()
+        return spec
+    except InputError:
+        if not may_leave_out:
+            raise
+    valid, refused = spec.without_conflicts()
+    warnings.warn("\n".join(left_out(refused, spec.size)), Notice, stacklevel=4)
+    return valid
+
+
+def _warn_of_idle_words(spec: Spec) -> None:
+    if spec.adaptive is not None:
+        warn_of_voids([spec.adaptive.metric], spec.kinds)
+    some = random.Random(0).sample(range(spec.size), min(spec.size, _EXAMINED_MAX))
+    with suppress(InputError):  # The workers report an invalid point of a large sweep.
+        warn_if_never_used(map(spec.scenario, some))
 
 
 def stored_sweep(path: FilePath, strategy: object) -> tuple[Spec, bool]:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from .._util.aliases import FilePath, Progress
-from .._util.arguments import naming_arguments
+from .._util.arguments import is_command, naming_arguments, warn_unused
 from .._util.error_messages import Origin, refuse_given
 from .._util.files import whole_file
 from .._util.outputs import declared_output
@@ -19,9 +19,12 @@ from .._util.units import MONTH_DAYS
 from ..clusters.cluster_files import SINCE_DAYS
 from ..errors import InputError
 from ..runs.long_run.stalls import Lengths, Stalls
-from ..scenarios.layers import as_overrides, from_overrides, split_override
+from ..scenarios.description import blaming
+from ..scenarios.keywords import as_overrides, with_parameters
+from ..scenarios.layers import from_overrides, split_override
 from ..scenarios.preset import full_name, names
-from ..scenarios.scenario import Scenario
+from ..scenarios.scenario import Scenario, description_of
+from ..scenarios.strategy_code import Code, loaded
 from . import places
 from .inputs import TunedCluster, of_steady, read
 from .recommendation import Objective, Recommendation, recommend
@@ -112,15 +115,23 @@ def tune(
     if isinstance(overrides, str):
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
     preset = preset and full_name(preset)
-    given = [*([f"clients.lease={clients}"] if clients else []), *overrides]
+    given = [
+        *([f"clients.lease={clients}"] if clients else []),
+        *with_parameters(overrides, [strategy]),
+    ]
     refuse_given("does not apply, because tune chooses its own", trials=keys.get("trials"))
-    given += as_overrides(keys, strategy)
+    is_idle = not prometheus and since_days != SINCE_DAYS and not is_command()
+    warn_unused("applies only to prometheus", since_days=since_days if is_idle else None)
+    name, codes = (None, {}) if strategy is None else loaded(strategy)
+    given += as_overrides(keys if name is None else {**keys, "strategy": name}, name)
     overrides = [key for text in given for key in _with_lease_of_pd(text)]
     from_overrides(overrides if keys else ())  # A mistyped argument gets its own error.
     if isinstance(files, Scenario | dict):
         if more_files or preset or prometheus or demo:
             raise InputError("a scenario cannot be combined with preset, prometheus, demo or files")
-        cluster = of_steady(Scenario.of(files).overridden(overrides), stalls, place)
+        with blaming(strategy):
+            scenario = Scenario.described(description_of(files).with_keys(overrides), files)
+        cluster = of_steady(scenario, stalls, place)
     else:
         paths = [path for some in (files, *more_files) for path in _paths(some)]
         first = str(paths[0]) if paths else ""
@@ -132,11 +143,11 @@ def tune(
             problem = "no input; give the logs and metrics of a cluster, a scenario, or a preset"
             raise InputError(f"{problem} with stalls_per_day and stall_ms")
         paths = [*sorted(_SAMPLE.iterdir())] if demo else paths
-        with declared_output("save", save):
+        with declared_output("save", save), blaming(strategy):
             cluster = read(paths, preset, overrides, stalls, place, prometheus, since_days)
     if overrides != given and cluster.scenario.clients.lease != "pd":
         raise InputError("is a setting of PD; add --preset pd", key="lease")
-    cluster = _adjusted(cluster, seed, strategy, needs_lease=lost_leases_per_month is not None)
+    cluster = _adjusted(cluster, seed, codes, needs_lease=lost_leases_per_month is not None)
     crashes = next((x.evidence for x in cluster.findings if x.kind == "crashes"), None)
     if crashes and crashes_per_month is None:
         observed = crashes["count"] / crashes["days"] * MONTH_DAYS
@@ -155,13 +166,13 @@ def _paths(files: FilePath | Iterable[FilePath]) -> list[FilePath]:
 
 
 def _adjusted(
-    cluster: TunedCluster, seed: int | None, strategy: object, *, needs_lease: bool
+    cluster: TunedCluster, seed: int | None, codes: Mapping[str, Code], *, needs_lease: bool
 ) -> TunedCluster:
     if cluster.is_too_small and cluster.data is None:
         problem = f"{cluster.voters} servers can vote, too few to replace a crashed leader"
         raise InputError(problem, key="cluster")
     scenario = cluster.scenario if seed is None else cluster.scenario.replace(seed=seed)
-    scenario = scenario if strategy is None else scenario.with_strategy(strategy)
+    scenario = scenario.with_code(codes)
     if needs_lease and scenario.clients.lease == "none":
         scenario = scenario.overridden(["clients.lease=kubernetes"])
     return replace(cluster, scenario=scenario)

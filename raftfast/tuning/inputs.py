@@ -35,9 +35,10 @@ from ..runs.long_run.stalls import (
     steady,
 )
 from ..scenarios import settings
+from ..scenarios.description import Description
 from ..scenarios.distributions import Distribution, share_above
 from ..scenarios.layers import from_overrides, split_override
-from ..scenarios.scenario import Scenario
+from ..scenarios.scenario import Scenario, description_of
 from . import places
 from .choices import ELECTION, HEARTBEATS
 from .decision import SURVIVED_MIN, Evidence, Reason, are_far_more
@@ -186,12 +187,13 @@ def read(
         contents = read_files(others, prometheus, since_days)
         return replace(_of_files(contents, preset, overrides, stalls, place), links=contents.links)
     if scenarios:
-        scenario = Scenario.load(scenarios[0], (), preset)
+        start = Description.of_file(scenarios[0], preset)
     else:
-        scenario = Scenario.preset(preset or (place if place in places.WITH_PRESET else _ETCD))
-    scenario, disk, links = _with_measurements(scenario, others)
+        start = description_of(None, preset or (place if place in places.WITH_PRESET else _ETCD))
+    measured, disk, links = _measurements(others)
+    scenario = Scenario.described(start.with_keys(keys=measured).with_keys(overrides))
     needs_stalls = bool(scenarios) and not others
-    cluster = of_steady(scenario.overridden(overrides), stalls, place, needs_stalls=needs_stalls)
+    cluster = of_steady(scenario, stalls, place, needs_stalls=needs_stalls)
     return replace(cluster, disk=disk, links=links)
 
 
@@ -202,10 +204,11 @@ def _is_measurement(path: str) -> bool:
     return is_ping or fio.is_fio(start)
 
 
-def _with_measurements(
-    scenario: Scenario, paths: list[str]
-) -> tuple[Scenario, Histogram | None, list[pings.PingedHost]]:
-    """Apply ping's latencies and fio's slowest disk to a scenario, and return both as well."""
+def _measurements(
+    paths: list[str],
+) -> tuple[dict[str, object], Histogram | None, list[pings.PingedHost]]:
+    """Return the keys for ping's latencies and fio's slowest disk, then that disk and the hosts."""
+    keys: dict[str, object] = {}
     links, disks, pinged = [], [], []
     for path in map(os.path.abspath, paths):
         file = load(locate(path, Origin(None), Path()))
@@ -219,11 +222,11 @@ def _with_measurements(
         links += [{"ping": path}] if len(hosts) == 1 else named
     if links:
         mixture = {"mixture": [[1 / len(links), link] for link in links]}
-        scenario = scenario.replace(**{"network.latency_ms": mixture if links[1:] else links[0]})
+        keys["network.latency_ms"] = mixture if links[1:] else links[0]
     if not disks:
-        return scenario, None, pinged
+        return keys, None, pinged
     _, path, disk = max(disks, key=lambda entry: entry[:2])
-    return scenario.replace(**{"node.persist_ms": {"samples": path}}), disk, pinged
+    return {**keys, "node.persist_ms": {"samples": path}}, disk, pinged
 
 
 def _of_files(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import example, given, strategies as st
 
+from raftfast import Scenario
 from raftfast.checks.thresholds import (
     BREACHED,
     DEFAULTS,
@@ -130,7 +131,7 @@ def test_every_metric_takes_a_value() -> None:
 def test_thresholds_of_a_scenario_replace_common_ones_by_metric() -> None:
     common = read({"election_ms.p99": "<= +5%", "messages.mean": "<= +1%"}, None)
     own = read({"election_ms.p99": "<= +9%", "messages.mean": "off"}, None)
-    assert [str(x) for x in chosen(common, own)] == ["election_ms.p99 <= +9%"]
+    assert [str(x) for x in chosen(common | own, Scenario.of(None))] == ["election_ms.p99 <= +9%"]
 
 
 @pytest.mark.parametrize(
@@ -148,13 +149,12 @@ def test_thresholds_of_a_scenario_replace_common_ones_by_metric() -> None:
 def test_the_default_holds_if_no_threshold_is_relative_to_the_baseline(
     table: dict[str, str], has: bool
 ) -> None:
-    assert (DEFAULTS[0] in chosen(read(table, None), {})) is has
-    assert (DEFAULTS[0] in chosen({}, read(table, None))) is has
+    assert (DEFAULTS[0] in chosen(read(table, None), Scenario.of(None))) is has
 
 
 def test_a_scenario_that_switches_off_the_common_thresholds_has_the_default() -> None:
     common = read({"election_ms.p99": "<= +5%"}, None)
-    assert chosen(common, read({"election_ms.p99": "off"}, None)) == DEFAULTS
+    assert chosen(common | read({"election_ms.p99": "off"}, None), Scenario.of(None)) == DEFAULTS
 
 
 numbers = st.floats(-1e6, 1e6)

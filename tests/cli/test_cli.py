@@ -84,8 +84,8 @@ def test_the_help_of_every_command_fits_the_terminal(width, monkeypatch) -> None
 
 def test_help_says_how_similar_scenarios_differ() -> None:
     words = " ".join(raftfast("run", "--help").stdout.split())
-    assert "rolling-upgrade Like rolling-restart, but the leader restarts last" in words
-    assert "for a fifth of a timeout. No server crashes." in words
+    assert "10 units apart; the leader hands over and goes last" in words
+    assert "for 0.2 units on average. No server crashes." in words
 
 
 def test_version_is_the_packages() -> None:

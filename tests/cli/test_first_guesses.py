@@ -183,7 +183,6 @@ def test_an_absolute_limit_leaves_the_relative_limit_of_the_file(text, before, a
         assert main([*words, "--threshold", limit]) == code
 
 
-@pytest.mark.filterwarnings("ignore:the faults of")
 @pytest.mark.parametrize("under", builtin.names())
 def test_systems_with_different_timeouts_are_compared_for_the_longest_duration(under, capsys):
     assert main(["compare", "etcd", "consul", "--scenario", under, "-n2", "--json"]) == 0

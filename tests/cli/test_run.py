@@ -47,7 +47,8 @@ def _timeless(summary: dict[str, Any]) -> dict[str, Any]:
 
 @pytest.mark.parametrize("arguments", [(), LOSSY, HOPELESS, ("-n", "1")])
 def test_json_is_the_summary_and_strict(arguments: tuple[str, ...]) -> None:
-    document = _json("-n", "300", "-s", "5", *arguments)
+    trials = () if "-n" in arguments else ("-n", "300")
+    document = _json(*trials, "-s", "5", *arguments)
     overrides = [text for text in arguments if "=" in text]
     preset = Scenario.preset("paper" if "paper" in arguments else "default", overrides)
     scenario = preset if "paper" in arguments else Scenario.from_dict({}, overrides=overrides)

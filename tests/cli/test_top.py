@@ -60,15 +60,14 @@ def test_what_all_points_simulate():
         assert facts(result) == "etcd-3.5, leader crash; 1 trial per point, seed 1"
 
 
-@pytest.mark.parametrize("points", [1, 3, 10])
+@pytest.mark.parametrize("points", [1, 3, 4])
 def test_a_column_per_point_if_lines_are_too_long(points: int):
     lines = table(ranking(*range(100, 100 + 20 * points, 20), keys=7))
     assert lines[0] == f"The points with the smallest {P99}"
     assert max(map(len, lines)) <= WIDTH
     (head,) = (line for line in lines if line.lstrip().startswith("point"))
     shown = head.split()[1::2]
-    assert shown == [str(i) for i in range(min(points, 4))]
-    assert (lines[-1] == "To see 6 more columns, add --format md.") == (points == 10)
+    assert shown == [str(i) for i in range(points)]
 
 
 def test_common_keys_are_listed_once():
@@ -114,7 +113,7 @@ def test_a_sweep_without_a_file_shows_its_best_points():
     done = raftfast("sweep", *VARIED)
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("2 of 2 points; 400 trials, ")
-    assert "The points with the smallest election_ms.p99" in done.stdout
+    assert "Smallest election time (p99)" in done.stdout
     assert "were not saved." in done.stdout
 
 

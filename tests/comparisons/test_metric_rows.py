@@ -300,8 +300,8 @@ def test_deadlines_and_maxima_are_known_only_up_to_the_smaller_limit():
 
 def test_each_side_has_its_own_duration_winners_and_leases():
     short, long = ({"on": "duration", "duration_ms": ms} for ms in (100, 400))
-    first = by_hand(short, unavailable_ms=[0, 50], leader=[2, 2])
-    second = by_hand(long, unavailable_ms=[0, 100], leader=[2, 3], lost_leases=[0, 3])
+    first = by_hand(short, unavailable_ms=[0, 50], last_winner=[2, 2])
+    second = by_hand(long, unavailable_ms=[0, 100], last_winner=[2, 3], lost_leases=[0, 3])
     assert values((first, second), "rate.availability", "rate.won_by_2") == {
         "rate.availability": (0.75, 0.875),
         "rate.won_by_2": (1, 0.5),

@@ -146,6 +146,41 @@ def test_stalls_and_the_files_of_measure_open(here, release):
     assert System.load("system.toml", {"binary": sys.executable}).leads
 
 
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ["sweep half.db"],
+        [f"{record.TIMEOUTS_SWEEP} -o half.db"],
+        [f"{record.TIMEOUTS_SWEEP} -o b.db --shard 2/2 -p time_unit=own", "merge half.db b.db"],
+    ],
+)
+def test_a_sweep_whose_fault_grew_with_the_timeout_ends_as_it_began(here, lines):
+    unpack("cb37d80", "half.db", "timeouts.db")
+    first, *_ = [run(*line.split(), cwd=here) for line in lines]
+    assert "The faults differ" in " ".join(first.stdout.split())
+    assert ("continues as an earlier release began it" in first.stderr) == (len(lines) == 1)
+    with SweepResult.open("half.db") as resumed, SweepResult.open("timeouts.db") as whole:
+        assert [*resumed["digest"]] == [*whole["digest"]]
+        assert np.isnan(whole["won_by_0"]).all()
+
+
+def test_a_baseline_without_a_unit_is_judged_with_its_own_fault(here):
+    unpack("cb37d80", "fault.json")
+    words = [*record.FAULT_CHECK.split(), "--against=fault.json"]
+    assert "nothing changed" in run(*words, cwd=here).stdout
+    done = run(*words, "--allow-changed", "-pelection.low=600", cwd=here)
+    assert (done.returncode, "scenario.event" in done.stdout) == (3, False)
+    assert "faces the fault as raftfast 0.5.0 saved it" in done.stderr
+
+
+@pytest.mark.slow
+def test_a_large_sample_is_drawn_again_and_continues(here):
+    unpack("cb37d80", "large.db")
+    with raftfast.sweep("large.toml", "large.db", shard=(2, 500_000), jobs=1) as result:
+        assert (result.spec.to_dict()["format"], result.status()["done"]) == (2, 6)
+        assert raftfast.run(result.scenario(500_000)).digest == result["digest"][2]
+
+
 def known_rows(result: SweepResult) -> list[dict[str, Any]]:
     """The rows without the metrics that are newer than the releases."""
     return [*result.rows([name for name in result if name.partition(".")[0] not in ON_REQUEST])]

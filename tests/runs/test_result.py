@@ -68,7 +68,7 @@ def test_with_a_fixed_duration_only_the_election_time_is_censored():
 
 def test_every_column_is_a_metric():
     assert list(run(Scenario.from_dict({}), 10).summary()["metrics"]) == [
-        *(name for name in COLUMNS if name not in FLAGS),
+        *(name for name in COLUMNS if name not in (*FLAGS, "last_winner")),
         *FLAGS,
     ]
 

@@ -47,7 +47,7 @@ RULES = [
     (EVENT % "unblock,from=0,to=%s", 1, "leader", "must be ids"),
     (EVENT % "block,from=%s,to=0", 4, 5, "below cluster.nodes"),
     (EVENT % "partition,groups=[[0],[%s]]", 4, 5, "below cluster.nodes"),
-    (EVENT % "partition,groups=[[leader],[%s]]", 1, "random", 'one "leader" or "random"'),
+    (EVENT % "partition,groups=[[leader],[%s]]", 1, "random", 'one "leader", "follower"'),
     (EVENT % "slow,from=0,to=1,%s=5", "add_ms", "for_ms", "needs add_ms"),
     (EVENT % "transfer,to=1" + " cluster.down=[%s]", 0, 1, "1 cannot"),
     (EVENT % "transfer,to=1" + " cluster.witnesses=[%s]", 0, 1, "1 cannot"),

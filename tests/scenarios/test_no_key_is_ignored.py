@@ -290,6 +290,7 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
         ]),
         (event("unblock", earlier("block", ends=LINK), ends=LINK), ["block"]),
     ],
+    "scenario.time_unit_ms": [({"under": "rejoin", "scenario.time_unit_ms": 50}, [100, "own"])],
     "scenario.event.at_ms": [(event("crash", who="leader"), [400, [100, 300], [300, 500]])],
     "scenario.event.every_ms": [(event("crash", who="leader", for_ms=50, every_ms=500), [900])],
     "scenario.event.for_ms": [
@@ -300,18 +301,18 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
         (event("slow", ends=LINK, add_ms=200), BRIEFLY),
     ],
     "scenario.event.who": [
-        (event("crash", who=0), ["leader", "random", 1, [0, 1, 2]]),
-        (event("pause", who=0), ["leader", "random", 1, [0, 1, 2]]),
+        (event("crash", who=0), ["leader", "follower", "random", 1, [0, 1, 2]]),
+        (event("pause", who=0), ["leader", "follower", "random", 1, [0, 1, 2]]),
         (event("restart", earlier("crash", who=[0, 1, 2]), who=0), [1, [0, 1]]),
         (event("resume", earlier("pause", who=[0, 1, 2]), who=0), [1, [0, 1]]),
     ],
     "scenario.event.from": [
-        (event("block", ends=LINK), [4, [0, 4], "leader", "random"]),
+        (event("block", ends=LINK), [4, [0, 4], "leader", "follower", "random"]),
         (event("slow", ends=LINK, add_ms=200), [4, [0, 4]]),
         (event("unblock", earlier("block", ends=([0, 4], [1, 2, 3])), ends=LINK), [4, [0, 4]]),
     ],
     "scenario.event.to": [
-        (event("block", ends=LINK), [[1, 2], "leader", "random"]),
+        (event("block", ends=LINK), [[1, 2], "leader", "follower", "random"]),
         (event("slow", ends=LINK, add_ms=200), [4, [1, 2]]),
         (event("transfer", to=0), [1]),
         (event("unblock", earlier("block", ends=LINK), ends=LINK), [4, [1, 2]]),
@@ -323,6 +324,7 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
     ],
     "scenario.event.groups": [
         (event("partition", groups=GROUPS), [[[0, 1]], [[0], [1]], [["leader"]], [["random"]]]),
+        (event("partition", groups=[["random"]]), [[["follower"]]]),
     ],
     "scenario.event.add_ms": [(event("slow", ends=LINK, add_ms=200), [100, 400])],
     "stop.on": [(LOSSY, ["followed", "stable", "duration"])],
@@ -441,7 +443,7 @@ def digest(tables: Tables, folder: Path) -> str:
 
 def simulated_digest(tables: Tables, folder: Path) -> str:
     keys = {"trials": TRIALS, "seed": SEED, **tables}
-    scenario = Scenario.from_dict({}).layered(keys, source=None, folder=folder)
+    scenario = Scenario.of(keys.pop("under", None)).layered(keys, source=None, folder=folder)
     result = raftfast.run(scenario, jobs=1, engine="compiled")
     # Digests leave out the newer columns.
     return f"{result.digest} {[result.samples[name].sum() for name in NEWER]}"

@@ -251,7 +251,7 @@ BAD = [
     ("scenario.event", '[{ do = "transfer", at_ms = 1, to = [1, 2] }]', "to must be one id"),
     ("scenario.event", '[{ do = "transfer", at_ms = 1, to = 5 }]', "ids must be below"),
     ("scenario.event", '[{ do = "crash", who = 7, at_ms = 100 }]', "below cluster.nodes (5)"),
-    ("scenario.event", '[{ do = "crash", who = "nobody", at_ms = 100 }]', '"leader", "random"'),
+    ("scenario.event", '[{ do = "crash", who = "nobody", at_ms = 100 }]', '"follower"'),
     ("scenario.event", '[{ do = "crash", who = 1 }]', "either at_ms or every_ms"),
     ("scenario.event", '[{ do = "crsh", who = 1, at_ms = 1 }]', 'did you mean "crash"?'),
     ("scenario.event", '[{ do = "heal", who = 1, at_ms = 1 }]', "cannot have who"),

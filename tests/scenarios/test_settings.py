@@ -327,8 +327,8 @@ def test_text_to_paste() -> None:
             texts = settings.text(declared(name), {setting: 987})
             assert texts and all("987" in text for text in texts.values())
     # A maximum follows the minimum.
-    text = settings.text(declared("ratis"), {"raft.server.rpc.timeout.min": 200})
-    assert "timeout.max = 400ms" in text["configuration"]
+    text = settings.text(declared("openraft"), {"election_timeout_min": 200})
+    assert "election_timeout_max: 400" in text["configuration"]
 
 
 def test_names_can_have_dots(tmp_path: Path) -> None:

@@ -100,7 +100,7 @@ def caught_simulated(limits, factor, trials, checks):
             sides.append(run(scenario, trials=trials, seed=2 * seed + i, jobs=1))
         before, after = (Record.of(side, None) for side in sides)
         for metric, text in limits:
-            entry = ChecklistEntry("", scenario, chosen({}, read({metric: text}, None)))
+            entry = ChecklistEntry("", scenario, chosen(read({metric: text}, None), scenario))
             results = [*Evaluation(entry, sides[1], after, before).results()]
             levels = interval_factor(comparisons(results)), rank_level(results)
             failed[metric, text] += any(x.settled(*levels).status == BREACHED for x in results)

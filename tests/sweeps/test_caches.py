@@ -1,5 +1,7 @@
 """A sweep compares a sample of its cached scenarios with scenarios that are built from nothing."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from raftfast import RunError, Scenario, Spec
@@ -27,3 +29,15 @@ def test_each_point_has_the_tables_of_its_own_setting(name):
     for index in range(spec.size):
         cached, built = spec.simulated(index), spec.scenario(index)
         assert (cached.timeouts, cached.protocol) == (built.timeouts, built.protocol)
+
+
+def test_another_thread_cannot_replace_the_scenario_that_is_being_built(monkeypatch):
+    spec = Spec.from_dict({"sweep": {"nodes": [3, 5]}, "adaptive": {"max_trials": 10_000}})
+
+    def interrupt(adaptive, scenario):
+        if scenario.cluster.nodes == 3:
+            with ThreadPoolExecutor() as pool:
+                pool.submit(spec.scenario, 1).result()
+
+    monkeypatch.setattr(type(spec.adaptive), "check_scenario", interrupt)
+    assert spec.scenario(0).cluster.nodes == 3

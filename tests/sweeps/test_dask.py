@@ -180,3 +180,18 @@ def test_a_scheduler_that_does_not_answer(tmp_path, monkeypatch):
         sweep(SPEC, tmp_path / "x.db", executor="dask", scheduler=address)
     with pytest.raises(InputError, match="needs executor='dask'"):
         sweep(SPEC, tmp_path / "y.db", scheduler=address)
+
+
+def test_the_threads_of_a_worker_do_not_mix_their_points():
+    from distributed import LocalCluster
+
+    points = [{"latency": 1 + i / 100} for i in range(300)]
+    spec = {"trials": 20, "point": points, "adaptive": {"precision": 0.5, "max_trials": 20}}
+    local = {"host": "127.0.0.1", "dashboard_address": "127.0.0.1:0"}
+    with LocalCluster(n_workers=1, threads_per_worker=4, **local) as threads:
+        with threads.get_client() as client:
+            client.run(sys.setswitchinterval, 1e-6)
+        with sweep(spec, executor="dask", scheduler=threads.scheduler_address) as result:
+            digests = [*result["digest"]]
+    with sweep(spec, executor="threads", jobs=1) as alone:
+        assert digests == [*alone["digest"]]

@@ -63,9 +63,9 @@ def test_tables_errors_and_configurations_are_those_of_whole_scenarios(seeds):
                 scenario = spec.scenario(point)
             except InputError:
                 with pytest.raises(InputError, match=f"point {point}: "):
-                    spec._scenarios.shared.checked(point)
+                    spec._caches.scenarios.shared.checked(point)
             else:
-                assert spec._scenarios.shared.checked(point) == [
+                assert spec._caches.scenarios.shared.checked(point) == [
                     getattr(scenario, x) for x in TABLES
                 ], tables
                 valid.append((point, scenario))

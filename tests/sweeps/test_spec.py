@@ -222,14 +222,15 @@ def test_a_builtin_scenario_depends_on_the_point() -> None:
             "base": {"under": "slow-disk", "stop": {"on": "followed"}},
             "sweep": {"under": ["slow-disk", "leader-crash"], "cluster.nodes": [3, 5]},
             "zip": [{"timeouts.election_ms": [[150, 300], [300, 600]]}],
-        }
+        },
+        overrides=["time_unit=own"],
     )
     spec.validate()
     for point in spec.points():
         keys = {key: value for key, value in point.values.items() if key != "under"}
         plain = Scenario.from_dict({"stop": {"on": "followed"}}).replace(**keys)
         assert spec.scenario(point.index) == plain.under(
-            point.values["under"], ["stop.on=followed"]
+            point.values["under"], ["stop.on=followed", "time_unit=own"]
         )
     persist_ms = [spec.scenario(i).node.persist_ms for i in (0, 1)]
     assert persist_ms[0] is not None
@@ -381,14 +382,15 @@ def test_points_are_the_combinations_without_the_excluded(data: st.DataObject) -
 
 
 @pytest.mark.parametrize("name", builtin.names())
-def test_a_built_in_scenario_has_the_faults_of_a_run_whatever_changes_the_timeouts(name):
+def test_a_built_in_scenario_has_the_longest_unit_whatever_changes_the_timeouts(name):
     changes = [
         {"timeouts.scale": 4}, {"timeouts.election_ms.high": 2500}, {"election-timeout": 700},
         {"strategy": "slots"}, {"cluster.nodes": 7},
     ]  # fmt: skip
     base = {"preset": "etcd-3.5", "under": name, "node.persist_ms": 1}
     spec = Spec.from_dict({"base": base, "point": changes})
+    unit = ["time_unit=8000"] if builtin.has_times(name) else []
     for index, keys in enumerate(changes):
         point = spec.scenario(index)
-        alone = Scenario.preset("etcd-3.5").replace(**keys).under(name)
+        alone = Scenario.preset("etcd-3.5").replace(**keys).under(name, unit)
         assert (point.scenario, point.stop) == (alone.scenario, alone.stop), keys

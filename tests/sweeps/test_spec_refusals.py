@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from raftfast import Scenario
 from raftfast.errors import InputError
 from raftfast.sweeps.specs.axes import POINTS_MAX, parse_list, parse_range
 from raftfast.sweeps.specs.spec import Spec
@@ -119,8 +120,8 @@ BAD_SPECS = {
     f"trials = 5\n[adaptive]\nmax_trials = 4\n{NODES}": "wan.toml: adaptive.max_trials: value 4: "
     "must be at least trials (5)",
     f"[adaptive]\nmetric = 'rate.availability'\nmax_trials = 20_000\n{NODES}": "wan.toml: "
-    'adaptive.metric: value "rate.availability": needs stop.on = "duration", not '
-    '"leader" (point 0: cluster.nodes = 3)',
+    'adaptive.metric: value "rate.availability": needs stop.on = "duration"; otherwise, use '
+    "unavailable_ms (point 0: cluster.nodes = 3)",
     # Values, and values together.
     "[sweep]\nnetwork.loss = [0, 0.5, 1.5]": "wan.toml: network.loss: value 1.5: must be a number "
     "between 0 and 1 (point 2: network.loss = 1.5)",
@@ -145,7 +146,8 @@ BAD_SPECS = {
     "[base]\nscenario.kind = 'leader-crash'\n[sweep]\ntimeouts.heartbeat_ms = [50, 150]": "wan.toml"
     ": timeouts.heartbeat_ms: value 150: heartbeat_ms (150) must be below the shortest election "
     "timeout (150) if a trial begins with a leader, or followers time out between two heartbeats "
-    "and no leader lasts (point 1: timeouts.heartbeat_ms = 150)",
+    "and no leader lasts; heartbeat=election.low/3 ties the interval to the timeout "
+    "(point 1: timeouts.heartbeat_ms = 150)",
     f"[sweep]\nseed = {{ start = 0, stop = {POINTS_MAX}, step = 1 }}": "wan.toml: sweep.seed: val",
     "[sweep]\nseed = { start = 1, stop = 4000, step = 1 }\nnetwork.loss = { start = 0, stop = 1, "
     "num = 4000 }": "wan.toml: sweep: 4,000 x 4,000 combinations are 16,000,000 points; "
@@ -208,14 +210,10 @@ def test_invalid_options(tmp_path: Path, options: dict[str, Any], message: str) 
     assert refusal(tmp_path, text, **options).startswith(message)
 
 
-def test_a_preset_and_a_file_that_names_one_are_refused(tmp_path: Path) -> None:
-    (tmp_path / "base.toml").write_text("preset = 'paper'")
-    text = "[base]\nfile = 'base.toml'\n[sweep]\npreset = ['etcd-3.4']"
-    message = refusal(tmp_path, text)
-    assert message.startswith(
-        'wan.toml: preset: value "etcd-3.4": "base.toml" already names preset'
-    )
-    assert "(point 0: preset = " in message
+def test_a_preset_replaces_the_preset_that_a_file_names(tmp_path: Path) -> None:
+    (tmp_path / "base.toml").write_text("preset = 'etcd'\nnodes = 3")
+    tables = {"base": {"file": "base.toml"}, "sweep": {"preset": ["paper"]}}
+    assert Spec.from_dict(tables, folder=tmp_path).scenario(0) == Scenario.of("paper", nodes=3)
 
 
 def test_a_spec_must_be_a_table() -> None:

@@ -199,7 +199,7 @@ def test_the_error_suggests_to_exclude_a_combination() -> None:
     clash = {"cluster.nodes": [5, 3], "network.loss": [0, 0.1], "cluster.down": [[0], [4]]}
     assert refusal(sweep=clash).endswith(f"network.loss = 0, cluster.down = [4]){hint}")
     # Excluding a value that is never valid would be the wrong advice.
-    assert hint not in refusal(sweep={"cluster.nodes": [5, 3], "cluster.down": [[0], [5]]})
+    assert hint not in refusal(sweep={"cluster.nodes": [5, 3], "cluster.down": [[0], [-1]]})
     assert hint not in refusal(sweep={"cluster.nodes": [5, 3], "network.loss": [0, 2]})
     assert hint not in refusal(point=[{"cluster.nodes": 3, "cluster.down": [4]}])
 

@@ -15,7 +15,8 @@ class Stop:
     - STOP_ON_FOLLOWED ends a trial when the new leader is followed by every server that it could
       reach.
     - STOP_ON_STABLE ends a trial when a server has remained leader for `stable_ns`.
-    - STOP_ON_DURATION ends a trial after `duration_ns`. The winner is the first leader.
+    - STOP_ON_DURATION ends a trial after `duration_ns`. The winner is the first leader, and
+      `last_winner` is the server that was elected last.
 
     A trial is censored, and has no winner, if it reaches `limit_ns` before it meets its stop rule
     or if it never had a leader.
@@ -49,6 +50,7 @@ class Stop:
         self.leader = NONE
         self.leader_term = NO_TERM
         self.winner = NONE
+        self.last_winner = NONE
         self.election_ns = -1
         self.followed_ns = -1
         self.censored = 0
@@ -69,6 +71,7 @@ class Stop:
         if self.rule == STOP_ON_LEADER:
             self.end(server, at, at)
         elif self.rule == STOP_ON_DURATION:
+            self.last_winner = server
             if self.winner == NONE:
                 self.winner = server
                 self.election_ns = at

@@ -19,6 +19,8 @@ class LaneRoundCounts:
         self.election = election
         self.crash = self.election.servers.crash
         self.results = integers(COLUMNS_SIZE * WIDTH)
+        for lane in range(WIDTH):
+            self.results[COLUMN_LAST_WINNER * WIDTH + lane] = NONE
         self.is_unsure: Mask = every(0) != 0
         self.rounds = every(0)
         self.detect_at = every(0)

@@ -28,9 +28,9 @@ class Faults:
         at_span: The width of the range [at_low, at_low + at_span), from which the time of the fault
             is drawn uniformly.
         every: The distribution of the intervals at which the fault repeats, or NONE.
-        who: A server id, CURRENT_LEADER, or RANDOM_SERVER, which can also select a witness or
-            learner. For a link fault, this is the sender. For a partition, it is a server that is
-            chosen when the partition begins.
+        who: A server id, CURRENT_LEADER, RANDOM_SERVER or RANDOM_FOLLOWER. The last two can also
+            select a witness or learner. For a link fault, this is the sender. For a partition, it
+            is a server that is chosen when the partition begins.
         to: For a link fault, the receiver. For a transfer, the next leader or RANDOM_SERVER. For a
             partition, the group that `who` belongs to. If both ends of a link are random, they are
             RANDOM_SERVER and RANDOM_PEER.
@@ -80,7 +80,9 @@ class Faults:
         # (see `target`).
         ends: dict[int, set[int]] = {}
         for row in rows:
-            ends.setdefault(row[0], set()).update({row[5], row[6]} - {RANDOM_SERVER})
+            ends.setdefault(row[0], set()).update(
+                {row[5], row[6]} - {RANDOM_SERVER, RANDOM_FOLLOWER}
+            )
         self.has_one_end = integers(
             [len(ends[row[0]]) == 1 and RANDOM_PEER not in ends[row[0]] for row in rows]
         )
@@ -146,11 +148,12 @@ class Faults:
         do = self.do[row]
         to = self.to[row]
         is_link = do in (FAULT_BLOCK, FAULT_SLOW)
-        if is_link and to != RANDOM_SERVER:
+        is_to_random = to in (RANDOM_SERVER, RANDOM_FOLLOWER)
+        if is_link and not is_to_random:
             to = self.target(row, to, NONE)
         chooses_other = is_link and self.has_one_end[row]
         server = self.target(row, self.who[row], to if chooses_other else NONE)
-        if is_link and to == RANDOM_SERVER:
+        if is_link and is_to_random:
             to = self.target(row, to, server if chooses_other else NONE)
         if self.has_effect(do, server, to):
             duration = 0
@@ -207,22 +210,24 @@ class Faults:
         targets = 0
         for i in range(self.nodes):
             if i != other:
-                targets += self.is_target(i, self.do[row])
+                targets += self.is_target(i, who, self.do[row])
         left = self.rng.below(key, self.fire_count[row], targets)
         for i in range(self.nodes):
-            if i != other and self.is_target(i, self.do[row]):
+            if i != other and self.is_target(i, who, self.do[row]):
                 if left == 0:
                     return i
                 left -= 1
         return NONE
 
-    def is_target(self, server: int, do: int) -> int:
+    def is_target(self, server: int, who: int, do: int) -> int:
         """Return whether a fault can affect `server` now.
 
         FAULT_RESTART requires a server that is down, and FAULT_RESUME requires a paused server. All
         other faults require a running server. The target of FAULT_TRANSFER must also be able to
         lead.
         """
+        if who == RANDOM_FOLLOWER and self.raft.role[server] == ROLE_LEADER:
+            return 0
         if do == FAULT_RESTART:
             return 1 if self.network.up[server] > self.network.alive[server] else 0
         if do == FAULT_TRANSFER and not self.eligible[server]:

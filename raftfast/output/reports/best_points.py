@@ -22,9 +22,10 @@ from . import importance
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .metrics import listed, value as metric_value
 from .table_width import visible_cells
-from .words import describe
+from .words import describe, fault_lines
 
 if TYPE_CHECKING:
+    from ...scenarios.scenario import Scenario
     from ...sweeps.analysis.importance import Importance
     from ...sweeps.results import SweepResult
     from ...sweeps.specs.spec import Spec
@@ -41,7 +42,6 @@ _UNSURE = "~"
 _UNKNOWN_NOTE = '"-" means unknown, because too many trials reached their limit (stop.limit_ms).'
 _RIVALS, _INTERVAL = "as good", "95 % interval"
 _GAP = 2
-_COLUMNS_MAX = 10  # points side by side
 _EMPTY_SHOWN = 5
 _POINTS_ADVICE = "To see the best single point of each row, add --format md, csv or json."
 
@@ -106,13 +106,20 @@ def facts(result: SweepResult) -> str:
     return ": ".join(filter(None, [spec.name, what]))
 
 
-def _common(spec: Spec) -> list[str]:
-    """Describe what all points simulate, such as the system and the fault."""
+def faults(spec: Spec) -> list[str]:
+    """Describe the built-in faults of a sweep."""
+    return fault_lines(spec.kinds) and fault_lines([*spec.kinds, *_some_scenarios(spec)])
+
+
+def _some_scenarios(spec: Spec) -> list[Scenario]:
     # A key that varies in a grid differs between the first and the last point.
     points = {*range(0, spec.size, math.ceil(spec.size / _DESCRIBED)), spec.size - 1}
-    first, *others = (
-        [scenario.name, *describe(scenario)] for scenario in map(spec.scenario, sorted(points))
-    )
+    return [*map(spec.scenario, sorted(points))]
+
+
+def _common(spec: Spec) -> list[str]:
+    """Describe what all points simulate, such as the system and the fault."""
+    first, *others = ([x.name, *describe(x)] for x in _some_scenarios(spec))
     return [fact for fact in first if fact and all(fact in other for other in others)]
 
 
@@ -130,7 +137,7 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
             f'"{_RIVALS}" is the number of other points that may be as good as the best, because '
             "their intervals overlap. Use -n to see them, or add trials to tell them apart."
         )
-    notes += [] if ranking.worst else _doubts(ranking)
+    notes += [] if ranking.worst else doubts(ranking)
     if ranking.frontier:
         notes.append(
             "The values are estimates, so the order of similar points may be due to chance."
@@ -147,7 +154,7 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
     return notes
 
 
-def _doubts(ranking: BestPoints) -> list[str]:
+def doubts(ranking: BestPoints) -> list[str]:
     """Return the reasons why the first points may not be the best choice."""
     if ranking.largest and Metric.of(ranking.by).is_time:
         return ["With --largest, the longest time counts as the best; --worst finds the worst."]
@@ -276,7 +283,8 @@ class BestPointsReport(Report):
             advice = "Widen the terminal, or choose columns with -c."
             if self.ranking.regions and self.ranking.rows:
                 return Document([*regions(self.ranking), [_POINTS_ADVICE], self.unfinished])
-            return Document([*sections(self.ranking, width, advice), self.unfinished])
+            parts = [*sections(self.ranking, width, advice), self.unfinished]
+            return Document(parts, faults(self.result.spec))
         return self._page()
 
     def headline(self) -> str:
@@ -288,6 +296,7 @@ class BestPointsReport(Report):
         status = self.result.status()
         about = [facts(self.result), f"{status['done']:,} of {status['points']:,} points are done"]
         about += [f"{status['failed']:,} failed"] if status["failed"] else []
+        about += faults(self.result.spec)
         if self.ranking.worst:
             return Document([[Strong(self.headline())], *sections(self.ranking)], about)
         effects = importance.sections(self.importance, None, largest=self.ranking.largest)
@@ -400,13 +409,33 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
     return [[Strong(regions_sentence(ranking))], [table], [*_few_trials(ranking), note]]
 
 
+def every_point(ranking: BestPoints, width: float) -> list[Item]:
+    """Return a table with a row for each point, in sweep order and with the swept keys first."""
+    rows = sorted(ranking.rows, key=lambda row: row["point"])
+    cells = dict(_columns(replace(ranking, groups=[Group({}, rows=rows)])))
+    columns: dict[str, list[str]] = {
+        CodeText(x): [text(row[x]) for row in rows] for x in ranking.keys
+    }
+    metrics = [name for name in cells if name not in ("point", *ranking.keys, *ranking.settings)]
+    columns |= {name: cells[name] for name in metrics}
+    names = [*columns]
+    optional = {_INTERVAL, *(() if ranking.needed else ranking.more)}
+    sizes = {x: max(map(len, (*x.split(".", 1), *columns[x]))) + _GAP for x in names}
+    for name in reversed(metrics):
+        if name in optional and sum(map(sizes.__getitem__, names)) - _GAP > width:
+            names.remove(name)
+    lines = [*zip(*map(columns.__getitem__, names), strict=True)]
+    table = Table(names, lines, (), _GAP, vital=range(len(names)))
+    return [table, *([_UNKNOWN_NOTE] if any(row[ranking.by] is None for row in rows) else [])]
+
+
 def sections(
     ranking: BestPoints, width: float = math.inf, advice: str = ""
 ) -> list[Sequence[Item]]:
     """Return the values that all shown points share, and a table of the points.
 
-    The table is transposed if its rows would not fit. If columns are left out, `advice` is appended
-    to the note that says so.
+    The table is transposed if all points fit only in that way. If columns are left out, `advice` is
+    appended to the note that says so.
     """
     if not ranking.rows:
         return [[_nothing(ranking)]]
@@ -426,11 +455,9 @@ def sections(
     shown = columns[: fitting if fitting >= needed else needed + _FEW]
     vital = (x for x, (name, _) in zip(widths[:needed], columns, strict=False) if name != _INTERVAL)
     is_many = len(ranking.rows) > _FEW + 1 and sum(vital) - _GAP <= width
-    if (
-        fitting >= needed
-        or is_many
-        or (len(ranking.rows) > _COLUMNS_MAX and (ranking.per or ranking.frontier))
-    ):
+    head, *rows = ((name, *texts) for name, texts in shown)
+    table = Table(["", *(f"point {x}" for x in head[1:])], rows)
+    if fitting >= needed or is_many or not {*table.header} <= {*visible_cells(table, width)}:
         shown = columns[: max(fitting, needed)]
         names, cells = zip(*shown, strict=True)
         # The point number comes first, so that a terminal right-aligns every column.
@@ -439,11 +466,9 @@ def sections(
         spare += [i for i, x in enumerate(names) if x in ranking.settings][::-1]
         asked = {ranking.by, ranking.frontier, *ranking.per, *ranking.filtered}
         asked |= {PART_KEYS[key][0] for key in ranking.filtered if key in PART_KEYS}
+        asked |= {*ranking.more, *ranking.settings} if ranking.is_named else set()
         kept = [i for i, x in enumerate(names) if x in asked]
         table = Table(names, [*zip(*cells, strict=True)], words, _GAP, spare=spare, vital=kept)
-    else:
-        head, *rows = ((name, *texts) for name, texts in shown)
-        table = Table(["", *(f"point {x}" for x in head[1:])], rows)
     left_out = ", ".join(name for name, _ in columns[len(shown) :])
     note = [f"These columns are not shown: {left_out}. {advice}"] if advice and left_out else []
     return [title, [table], note, _notes(ranking, visible_cells(table, width))]

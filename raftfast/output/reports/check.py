@@ -15,7 +15,7 @@ from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
 from ...errors import BaselineError
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .failovers import defects
-from .words import WIDTH, shell
+from .words import WIDTH, fault_lines, shell
 
 _CSV_HEADER = (
     "scenario", "metric", "threshold", "status", "reference", "value", "ci95_low", "ci95_high",
@@ -59,7 +59,8 @@ class CheckReport(Report):
                 del words[words.index("--against") : words.index("--against") + 2]
             command = Lines(shell([*words, "--against", self.saved]))
             sections.append([f"{saved}. To check against it:", command] if width else [f"{saved}."])
-        return Document(sections, [self._title()])
+        faults = (line for x in self.report.checked for line in fault_lines([x.entry.scenario]))
+        return Document(sections, [self._title(), *dict.fromkeys(faults)])
 
     def json(self) -> object:
         """Return the values in the format of github-action-benchmark."""
@@ -186,6 +187,8 @@ class CheckReport(Report):
         if statuses != {UNCHECKED}:
             is_whole = UNCHECKED not in statuses or self._is_first_save
             return "all thresholds hold" if is_whole else "the checked thresholds hold"
+        if self.report.baseline is not None:
+            return "nothing else was checked"
         return "relative thresholds will be checked once there is a baseline"
 
     def _title(self) -> str:

@@ -24,7 +24,7 @@ from . import metrics
 from .document import Aside, Document, Figure, Item, Report, Strong, Table, Topic
 from .fairness import warnings_about
 from .rates import crashes_text, often, stalls_text, without_leader
-from .words import describe
+from .words import describe, fault_lines
 
 if TYPE_CHECKING:
     from ...comparisons.prices import Price
@@ -89,7 +89,8 @@ class ComparisonReport(Report):
             text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
             sections.insert(0, [Strong(f"{text} what that fault costs.")])
         sections += [self._left_out(width), [Topic("Notes"), *self._notes(width)], self.repeat()]
-        return Document(sections, [*self.about, self._pairing()])
+        faults = fault_lines(result.scenario for result in self.results.values())
+        return Document(sections, [*self.about, *faults, self._pairing()])
 
     def json(self) -> object:
         """Return the comparison. For a sweep, add the effect of each value, averaged over all

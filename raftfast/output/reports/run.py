@@ -29,7 +29,7 @@ from ...statistics.histograms.on_request import Estimate
 from ...statistics.metric import Metric
 from ...statistics.summary import rate
 from .document import Aside, Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
-from .words import WIDTH, assumptions, describe
+from .words import WIDTH, assumptions, describe, fault_lines
 
 _BARS, _SERVERS_MAX = 10, 9
 _BEYOND_MIN = 10
@@ -110,7 +110,8 @@ class RunReport(Report):
             histogram,
             [*self._long_run(), effort, *self.repeat()],
         ]
-        return Document(sections, about if width else [", ".join(about[:-1]), about[-1]])
+        about = about if width else [", ".join(about[:-1]), about[-1]]
+        return Document(sections, [*about, *fault_lines([scenario])])
 
     def json(self) -> object:
         partly = {} if self.wanted is None else {"interrupted": True, "trials_wanted": self.wanted}

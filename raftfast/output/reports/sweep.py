@@ -17,14 +17,27 @@ from ...errors import InputError
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points, spread
 from ...sweeps.analysis.bins import is_sampled
 from . import importance
-from .best_points import BestPointsReport, regions, regions_sentence, sections, text, values_of
-from .document import Document, Item, Lines, Topic
+from .best_points import (
+    BestPointsReport,
+    doubts,
+    every_point,
+    faults,
+    headline,
+    regions,
+    regions_sentence,
+    sections,
+    text,
+    values_of,
+)
+from .document import Document, Item, Lines, Strong, Topic
 
 if TYPE_CHECKING:
     from ...sweeps.results import SweepResult
     from ..plots.heat_map import Layout
 
 _BEST, _ENVIRONMENTS_MAX = 3, 12
+_LISTED_MAX = 40
+"""The size of the largest sweep whose points are all printed."""
 _ON_PAGE = 100
 """The maximum number of points that an HTML report lists."""
 
@@ -34,11 +47,19 @@ class SweepReport(BestPointsReport):
     """The report of `raftfast sweep`; `path` is the file with the results, if there is one."""
 
     path: str | None = None
+    metrics: Sequence[str] = ()
 
     @classmethod
-    def of(cls, result: SweepResult, path: str | None, layout: Layout | None) -> SweepReport:
-        count = _BEST if layout is None else _ON_PAGE
-        return cls(result, best_points(result, count=count), layout, path=path)
+    def of(
+        cls,
+        result: SweepResult,
+        path: str | None,
+        layout: Layout | None,
+        metrics: Sequence[str] = (),
+    ) -> SweepReport:
+        count = _BEST if layout is None and result.spec.size > _LISTED_MAX else _ON_PAGE
+        ranking = best_points(result, count=count, more=metrics or None)
+        return cls(result, ranking, layout, path=path, metrics=metrics)
 
     def document(self, width: int | None = None) -> Document:
         if width is None:
@@ -51,13 +72,16 @@ class SweepReport(BestPointsReport):
         parts: list[Sequence[Item]] = []
         if self.importance.effects:
             parts += importance.sections(self.importance, width, largest=self.ranking.largest)
-        if self._environments:
-            parts += self._per_environment(width)
-        else:
-            few = best_points(self.result, count=_BEST) if self.layout else self.ranking
-            best = sections(few, width)
-            parts = [*parts, *best] if self._varied else [*best, *parts]
-        return Document([*parts, self._next()], [f"{self.path}: {done}" if self.path else done])
+        parts += self._per_environment(width)
+        if self.result.spec.size <= _LISTED_MAX and self.ranking.rows:
+            best = [] if self._varied else [Strong(headline(self.ranking)), *doubts(self.ranking)]
+            parts = [every_point(self.ranking, width), best, *parts]
+        elif not self._environments:
+            groups = [replace(x, rows=x.rows[:_BEST]) for x in self.ranking.groups]
+            few = sections(replace(self.ranking, groups=groups), width)
+            parts = [*parts, *few] if self._varied else [*few, *parts]
+        about = [f"{self.path}: {done}" if self.path else done, *faults(self.result.spec)]
+        return Document([*parts, self._next()], about)
 
     @cached_property
     def _varied(self) -> list[str]:
@@ -85,7 +109,10 @@ class SweepReport(BestPointsReport):
             return None
         with suppress(InputError):  # There are too many environments.
             ranking = best_points(
-                self.result, per=self._varied[: 1 if has_sample else None], groups_max=most
+                self.result,
+                per=self._varied[: 1 if has_sample else None],
+                groups_max=most,
+                more=self.metrics or None,
             )
             return ranking if ranking.total else None
         return None
@@ -116,7 +143,7 @@ class SweepReport(BestPointsReport):
             for x in ranking.groups
             if x.rows and x.rows[0][ranking.by] is not None
         }
-        if not best:
+        if len(best) < len(ranking.groups):
             return effect
         first, *others = best
         if len({*best.values()}) == 1:
@@ -127,7 +154,14 @@ class SweepReport(BestPointsReport):
         )
 
     def json(self) -> object:
-        return self.result.status()
+        rows = {"rows": [*self.result.rows(self.columns)]} if self.metrics else {}
+        return {**self.result.status(), **rows}
+
+    @property
+    def columns(self) -> list[str]:
+        """The columns to export if metrics were named, and otherwise an empty list."""
+        names = ["point", *self.result.table.named, *self.result.keys_swept, *self.metrics]
+        return names if self.metrics else []
 
     def _next(self) -> list[Item]:
         """Return suggestions for the commands to run next."""

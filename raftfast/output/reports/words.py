@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..._util.limits import ns
 from ..._util.toml import inline
 from ..._util.wording import counted, duration, joined, plural
+from ...scenarios import builtin
 from ...scenarios.caveats import begins_too_late
 
 if TYPE_CHECKING:
     from ...runs.obstacles import Obstacle
     from ...scenarios.distributions import Distribution
+    from ...scenarios.faults import TimedFault
     from ...scenarios.scenario import Scenario
+    from ...scenarios.schema import Cluster
 
 WIDTH = 80
 """The default width of the output, in characters."""
@@ -72,6 +75,35 @@ def describe(scenario: Scenario) -> list[str]:
     if scenario.timeouts.scale not in (None, 1):
         facts.append(f"timeouts multiplied by {scenario.timeouts.scale:g}")
     return facts
+
+
+def fault_lines(scenarios: Iterable[Scenario]) -> list[str]:
+    """Describe each built-in fault that the scenarios face, with its times in seconds."""
+    from ...scenarios.faults import fault_of
+
+    by_name: dict[str, list[tuple[Scenario, TimedFault]]] = {}
+    for scenario in scenarios:
+        if fault := fault_of(scenario):
+            by_name.setdefault(fault.name, []).append((scenario, fault))
+    lines = []
+    for name, sides in by_name.items():
+        least_ms, *others = sorted({fault.unit_ms for _, fault in sides})
+        line = f"{name}: {builtin.describe(name, least_ms)}"
+        if others:
+            line += (
+                f" The faults differ, as some times are {others[-1] / least_ms:.3g} times these."
+            )
+        if changed := dict.fromkeys(key for _, fault in sides for key in fault.overridden):
+            line += f" This is the fault before the change of {joined([*changed])}."
+        if name == "rejoin" and any(_may_last_server_lead(x.cluster) for x, _ in sides):
+            line += " That server may be the leader; to isolate a follower, set leader=0."
+        lines.append(line)
+    return lines
+
+
+def _may_last_server_lead(cluster: Cluster) -> bool:
+    leaders = cluster.possible_leaders if cluster.leader is None else [cluster.leader]
+    return cluster.nodes - 1 in leaders
 
 
 def assumptions(scenario: Scenario) -> str:

@@ -10,6 +10,7 @@ from ..._util.aliases import FilePath
 from ..._util.arguments import naming_arguments
 from ..._util.error_messages import Origin
 from ...scenarios.scenario import Scenario
+from ...scenarios.unused_keys import warn_of_unused_keys
 from ..result import Result, run
 from .trace import Transcript, trace as replay
 
@@ -47,6 +48,8 @@ def trace(
     """
     given = scenario.scenario if isinstance(scenario, Result) else scenario
     loaded = Scenario.of(given, under, **keys)
+    if loaded is not given:
+        warn_of_unused_keys({"": loaded})
     if isinstance(trial, str) and trial == "worst":
         is_run = isinstance(scenario, Result) and loaded is given and seed in (None, loaded.seed)
         result: Any = scenario if is_run else run(loaded, seed=seed)

@@ -25,7 +25,7 @@ from ..columns import COLUMNS, TIMES, weights
 from .batch_summary import BatchSummary
 from .bins import BinnedSeries, LargeValues, bin_centers, merged_bins, series_starts
 from .block import POINT_KEYS, SERIES_COUNT, Collector, HistogramBlock, large_entries
-from .packing import TRIALS_MAX, pack, unpack
+from .packing import TRIALS_MAX, pack, unpack, with_new_columns
 from .rows import METRICS, PERCENTILES, RESTRICTED_MEAN
 
 _CENSORED = COLUMNS.index("censored")
@@ -68,6 +68,10 @@ class Histograms:
     def __post_init__(self) -> None:
         self.keys.setflags(write=False)
         self.counts.setflags(write=False)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        keys, counts = with_new_columns(state["keys"], state["counts"], SERIES_COUNT)
+        vars(self).update(state, keys=keys, counts=counts)
 
     @classmethod
     def from_builder(cls, builder: Any) -> Histograms:

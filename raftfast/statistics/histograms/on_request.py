@@ -41,6 +41,21 @@ def share(hits: int, trials: int, unknown: int = 0) -> Estimate:
     return Estimate(None if unknown else hits / trials, low, high)
 
 
+def _share_of_wins(server: int, histograms: Histograms) -> Estimate:
+    """Return the share of the trials that a server won. The initial leader has won nothing."""
+
+    def trials_with(column: str, value: int) -> int:
+        return int(sum(x.counts[x.bins == value + 1].sum() for x in histograms.both(column)))
+
+    trials = histograms.trials
+    if trials_with("election_ms", 0) < trials:
+        return share(trials_with("leader", server), trials)
+    with_winner = sum(series.size for series in histograms.both("last_winner"))
+    if with_winner + trials_with("leader_changes", 0) < trials:
+        return Estimate(None)  # Releases before 0.6.0 did not record the winners.
+    return share(trials_with("last_winner", server), trials)
+
+
 def estimate(
     metric: Metric,
     histograms: Histograms,
@@ -51,8 +66,7 @@ def estimate(
 ) -> Estimate:
     """Return a metric that `is_computable`. Without `refine`, large values are within 0.05 %."""
     if metric.winner is not None:
-        wins = (x.counts[x.bins == metric.winner + 1].sum() for x in histograms.both("leader"))
-        return share(int(sum(wins)), histograms.trials)
+        return _share_of_wins(metric.winner, histograms)
     name = metric.column
     is_final = name in (FINAL_IF_LASTING if is_lasting else FINAL)
     if is_final and histograms.censored:

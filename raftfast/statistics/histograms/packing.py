@@ -109,7 +109,7 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
     counts = np.array(stored.counts, dtype=np.int64)
     _require(not keys.size or 0 <= keys[-1] < series_count * bins_each, "a bin is out of range")
     keys += keys // bins_each * (constants.HISTOGRAM_BINS - bins_each)
-    keys, counts = _with_new_columns(keys, counts, series_count)
+    keys, counts = with_new_columns(keys, counts, series_count)
     bounds = keys.searchsorted(series_starts(series_count))
     # For each column, count the trials that ended and the censored trials.
     before = running_sum(counts)[bounds]
@@ -128,7 +128,7 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
     return keys, counts, large
 
 
-def _with_new_columns(keys: Ints, counts: Ints, series_count: int) -> tuple[Ints, Ints]:
+def with_new_columns(keys: Ints, counts: Ints, series_count: int) -> tuple[Ints, Ints]:
     """Add the columns that a histogram lacks, with a missing value in every trial."""
     if not keys.size:
         return keys, counts

@@ -11,6 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..._util.error_messages import Origin, hint, refuse_given
+from ...runs.meaning import warn_of_voids
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import key_among
 from ...statistics.intervals import trials_for
@@ -82,7 +83,7 @@ class BestPoints:
         ranges: The range-valued keys that have a swept part, such as the lower end.
         ends: The columns that hold the confidence interval of `by`.
         more: Additional columns, most important first.
-        needed: Whether the user named the additional columns, in which case all must be shown.
+        needed: Whether all additional columns should be shown.
         edges: The timeout keys for which a best point lies at the edge of the sweep. Each key maps
             to "smallest" or "largest".
         has_limits: Whether a condition is about results, and not only about keys.
@@ -111,6 +112,8 @@ class BestPoints:
     """The columns that the conditions name."""
     worst: bool = False
     """Whether the order is reversed, so that the worst point comes first."""
+    is_named: bool = False
+    """Whether the user named the additional columns, for which a table may exceed its width."""
 
     @property
     def binned(self) -> list[str]:
@@ -184,7 +187,7 @@ def best_points(
     and otherwise ten. `more` are further columns to display. With `groups_max`, only the groups
     that `spread` selects get their rows and rivals.
     """
-    lasting = result.spec.scenario(0).stop.lasting_ms is not None
+    lasting = result.main_time == "unavailable_ms"
     by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
     largest = Metric.of(by).is_better_if_larger if largest is None else largest
     if worst:
@@ -193,6 +196,9 @@ def best_points(
     per = [*dict.fromkeys(_swept(result, key) for key in per)]
     frontier = None if frontier is None else _second_column(result, frontier, by)
     compared = [condition.column for condition in result.conditions(where)]
+    named = (by, *filter(None, [frontier]), *compared, *map(result.column, more or ()))
+    warn_of_voids(dict.fromkeys(named), result.spec.kinds)
+    is_named = more is not None
     if more is None and result.table.added:
         more = [*compared, *_MORE_STALLING]
     names = [*compared, *(_MORE_LASTING if lasting else _MORE)] if more is None else more
@@ -246,7 +252,7 @@ def best_points(
     return BestPoints(
         by, largest, where, per, frontier, groups, left_out, keys,
         [key for key in ranges if key not in swept], result.interval_of(by), others,
-        needed=more is not None, has_limits=has_limits,
+        needed=more is not None, has_limits=has_limits, is_named=is_named,
         trials_needed=_trials_needed(result, where), filtered=compared, worst=worst,
         regions=regions if any(group.region for group in groups) else (),
         edges={} if frontier else _edges(result, groups, [x for x in keys if x in timeouts]),

@@ -6,8 +6,9 @@ import math
 from dataclasses import dataclass
 
 from ..._util.error_messages import Origin
+from ...runs.meaning import void_of
 from ...scenarios.schema import checked
-from ...statistics.columns import stop_rule_of
+from ...scenarios.simulated import Simulated
 from ...statistics.metric import full_metric
 
 _METRIC = "election_ms.mean"
@@ -66,11 +67,10 @@ class Adaptive:
             at = Origin("adaptive.max_trials", self.source)
             raise at.wrong(self.max_trials, f"must be at least trials ({trials})")
 
-    def check_stop(self, stop_on: str) -> None:
-        """Raise InputError if the metric has no value in scenarios with this `stop.on`."""
-        if (needed := stop_rule_of(self.metric)) not in (None, stop_on):
-            problem = f'needs stop.on = "{needed}", not "{stop_on}"'
-            raise Origin("adaptive.metric", self.source).wrong(self.metric, problem)
+    def check_scenario(self, scenario: Simulated) -> None:
+        """Raise InputError if the metric has no value in a scenario."""
+        if (void := void_of(self.metric, scenario)) and not void.has_value:
+            raise Origin("adaptive.metric", self.source).wrong(self.metric, void.reason)
 
     @property
     def columns(self) -> tuple[str, str, str]:

@@ -9,7 +9,7 @@ import re
 import warnings
 from array import array
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import cached_property, partial
 from pathlib import Path, PurePath
@@ -75,12 +75,14 @@ class Axis:
         columns: The values of each key. `columns[k][j]` is the value of `keys[k]` at position j.
         source: The file or option that defined the axis, for error messages.
         recipe: The way to draw the values again, if they come from [sample].
+        name: The key as an option or an argument spelt it.
     """
 
     keys: tuple[str, ...]
     columns: AxisValues
     source: str | None
     recipe: Recipe | None = field(default=None, compare=False, repr=False)
+    name: str = field(default="", compare=False, repr=False)
 
     def __len__(self) -> int:
         return len(self.columns[0])
@@ -373,7 +375,8 @@ def parse_range(text: str) -> Axis:
     Raises InputError with the source "-P" if the value is invalid.
     """
     key, numbers, at = _range_numbers(text)
-    return _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
+    axis = _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
+    return replace(axis, name=text.partition("=")[0].strip())
 
 
 def parse_ends(text: str) -> tuple[str, tuple[float, float]]:
@@ -431,7 +434,8 @@ def parse_list(text: str, *, is_axis: bool = True) -> Axis:
     values = [_in_numbers(key, parse_value(part, key, LIST), folder) for part in parts]
     if key == "file":
         values = [str(folder / os.path.expanduser(x)) if isinstance(x, str) else x for x in values]
-    return _axis_of(key, _with_full_presets(values) if key == "preset" else values, at)
+    axis = _axis_of(key, _with_full_presets(values) if key == "preset" else values, at)
+    return replace(axis, name=text.partition("=")[0].strip())
 
 
 def _option(text: str, source: str, example: str) -> tuple[str, str, Origin]:

@@ -1,8 +1,6 @@
 """The [base] table, which holds what all points of a sweep share.
 
-A point's scenario is built from layers, each of which overrides the previous layers. In order, they
-are the preset, the scenario file, the built-in scenario (`under`), the keys of [base], the -p
-options, and the point's own values.
+`Base` reads each preset and file once, and hands them to the `Description` of every point.
 """
 
 from __future__ import annotations
@@ -13,18 +11,14 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePath
 from typing import Any, NamedTuple
 
-from ..._util.error_messages import Origin, show
+from ..._util.error_messages import Origin
 from ...errors import InputError
 from ...scenarios import builtin
+from ...scenarios.description import Description, Layers, preset_layers, preset_of
 from ...scenarios.given import Layer
-from ...scenarios.layers import flatten, from_keys, merge_layers, read_toml, with_derived_keys
-from ...scenarios.preset import full_name
-from ...scenarios.scenario import preset_layers, table_layers
-from ...scenarios.schema import Cluster, Timeouts, checked
+from ...scenarios.layers import flatten, from_keys
+from ...scenarios.preset import full_name, is_preset
 from .axes import BASE_KEYS, ONLY_AT_TOP, TOP_KEYS, Axis
-
-Layers = tuple[Layer, ...]
-"""The layers of a scenario, from lowest to highest."""
 
 _SELF = "."
 """The name used for a scenario file that serves as the sweep file. No real file has this name."""
@@ -57,6 +51,8 @@ class Base:
         presets: The layers of each preset that has been read so far.
         files: The layers of each file that has been read so far. If a file names a preset, the
             preset's layers come below the file's layer.
+        time_unit_ms: The unit of the built-in scenario at all points, if their timeouts differ.
+        keys_win: See `Description`.
     """
 
     sources: BaseSources
@@ -66,6 +62,8 @@ class Base:
     folder: PurePath
     presets: dict[str, Layers] = field(default_factory=dict)
     files: dict[str, Layers] = field(default_factory=dict)
+    time_unit_ms: float | None = None
+    keys_win: bool = True
 
     @classmethod
     def read(cls, table: object, over: Layers, source: str | None, folder: PurePath) -> Base:
@@ -88,17 +86,18 @@ class Base:
 
     @classmethod
     def of_scenario(
-        cls, tables: Mapping[str, Any], over: Layers, source: str | None, folder: PurePath
+        cls, layers: Layers, over: Layers, source: str | None, folder: PurePath
     ) -> Base:
-        """Return the base for a scenario file that is used as a sweep file.
+        """Return the base for the layers of a scenario that is used in place of a sweep file.
 
         Points can replace the file's preset, and a built-in scenario overrides the file's keys, as
-        in `raftfast run`. Raises InputError if the tables are invalid.
+        in `raftfast run`.
         """
         base = cls(BaseSources(None, None, None), Layer(source, folder, {}), over, source, folder)
-        own = {name: value for name, value in tables.items() if name != "preset"}
-        base.files[_SELF] = (Layer(source, folder, flatten(own, source)),)
-        base.sources = base.sources_of({**tables, "file": _SELF})
+        preset = preset_of(layers)
+        base.sources = BaseSources(preset, _SELF, None)
+        base.presets = {preset: layers[:1]} if preset else {}
+        base.files[_SELF] = layers[len(base.presets) :]
         return base
 
     @property
@@ -125,7 +124,8 @@ class Base:
             folder = self._folder_to_read("file", sources.file)
             self.files[sources.file] = self._read_file(folder, sources.file)
         if "under" in values:
-            self._builtin_layer(values["under"], {})  # Raises for an unknown name.
+            with Origin("under", self.source).blamed():
+                builtin.check_name(values["under"])
         return sources
 
     def read_sources(self, axes: Iterable[Axis], points: Iterable[Mapping[str, Any]]) -> None:
@@ -152,7 +152,7 @@ class Base:
     def _read_file(self, folder: Path, name: str) -> Layers:
         path = folder / os.path.expanduser(name)
         try:
-            return table_layers(read_toml(path), str(path), path.parent)
+            return Description.of_file(path).base
         except InputError as error:
             raise Origin("file", self.source).wrong(name, str(error)) from None
 
@@ -169,28 +169,14 @@ class Base:
     def below(self, sources: BaseSources) -> Layers:
         """Return the layers of the preset and the file, both of which must have been read already.
 
-        Raises InputError if a preset is given but the file already names one.
+        The preset replaces any preset that the file names.
         """
         preset, file = self.source_layers(sources)
-        if preset and len(file) > 1:
-            problem = f"{show(sources.file)} already names {file[0].source}; give one of the two"
-            raise Origin("preset", self.source).wrong(sources.preset, problem)
-        return (*preset, *file)
+        return (*preset, *(x for x in file if not (preset and is_preset(x.source))))
 
     def source_layers(self, sources: BaseSources) -> tuple[Layers, Layers]:
         preset = () if sources.preset is None else self.presets[sources.preset]
         return preset, () if sources.file is None else self.files[sources.file]
-
-    def _builtin_layer(self, name: str, values: Mapping[str, Any]) -> Layer:
-        """Return a built-in scenario's layer, which depends on the cluster and its timeouts."""
-        cluster, timeouts = (
-            {key.removeprefix(table): values[key] for key in values if key.startswith(table)}
-            for table in ("cluster.", "timeouts.")
-        )
-        with Origin("under", self.source).blamed():
-            tables = builtin.tables(name, Cluster(**cluster), Timeouts(**timeouts).scaled_ms[1])
-        (layer,) = table_layers(tables, f"scenario {name}", Path())
-        return layer
 
     def layer_of(self, own: Mapping[str, Any]) -> Layer:
         """Return the layer of a point's own values, without the keys in BASE_KEYS."""
@@ -201,19 +187,20 @@ class Base:
         """Return the layers for the keys in [base], the -p options and a point's own values."""
         return (self.own, *self.over, self.layer_of(own))
 
-    def layers(self, own: Mapping[str, Any]) -> Layers:
-        """Return all layers of a point, given its own values. Raises InputError if invalid."""
+    def description(self, own: Mapping[str, Any]) -> Description:
+        """Describe the point with these values."""
         sources = self.sources if own.keys().isdisjoint(BASE_KEYS) else self.sources_of(own)
         below, above = self.below(sources), self.above(own)
-        if sources.under is None:
-            return (*below, *above)
-        merged = with_derived_keys(merge_layers((*below, *above)))
-        values = {
-            key: checked(key, merged.values[key], merged.layer(key).source)
-            for key in builtin.DECIDING_KEYS
-            if key in merged
-        }
-        return (*below, self._builtin_layer(sources.under, values), *above)
+        return Description(below, sources.under, above, {}, self.time_unit_ms, self.keys_win)
+
+    def layers(self, own: Mapping[str, Any]) -> Layers:
+        """Return all layers of a point, given its own values. Raises InputError if invalid."""
+        try:
+            return self.description(own).layers()
+        except InputError as error:
+            if error.key != "scenario" or error.source:
+                raise
+            raise InputError(error.problem, key="under", source=self.source) from None
 
     def all_layers(self) -> Iterator[Layer]:
         """Yield the layers of all presets and files read so far, then the [base] and -p layers."""

@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from msgspec import to_builtins
 
 from ..._util.error_messages import show
+from ...scenarios.description import OWN_UNIT
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.layers import merge_layers
 from ...scenarios.rules import ParsedFiles, names_file
+from ...scenarios.schema import TIME_UNIT
 from ...scenarios.settings import is_setting, keys_behind, without_advice
 from .axes import BASE_KEYS, TOP_KEYS, canonical, scenario_key
 from .base import Base
@@ -26,6 +28,8 @@ _ELSEWHERE = (*TOP_KEYS, SETTINGS)
 _SWEEP = "sweep."
 _BELOW = " (below base.under)"
 _LOSS, _LATENCY = "network.loss", "network.latency_ms"
+
+KEYS_WIN = "explicit keys override the strategy"
 
 Identity = Mapping[str, Any]
 """Everything that determines a sweep's results, under readable names. The mapping represents files
@@ -49,6 +53,11 @@ def identity(spec: SpecParts, grid: Grid) -> Identity:
 
     parts: dict[str, Any] = {"seed": spec.seed, "common_random_numbers": spec.common_random_numbers}
     parts |= _base(spec, grid, varied)
+    stated = [x.values[TIME_UNIT] for x in base.all_layers() if TIME_UNIT in x.values]
+    if base.time_unit_ms is not None:
+        parts[TIME_UNIT] = base.time_unit_ms
+    elif stated == [OWN_UNIT]:  # Such a sweep equals the sweep of a release without this key.
+        parts.pop(f"base.{TIME_UNIT}", None)
     # Add the values of the presets and files that individual points select.
     for name, layers_of in (("preset", base.presets), ("file", base.files)):
         chosen = [point[name] for point in points if name in point]

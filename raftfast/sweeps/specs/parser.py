@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -13,16 +14,21 @@ from msgspec.structs import asdict
 
 from ..._util.arguments import is_command
 from ..._util.error_messages import Origin, show, unknown_key
+from ..._util.plain_data import plain_data
 from ..._util.wording import joined
-from ...errors import InputError
+from ...errors import InputError, Notice
+from ...scenarios.description import Description, Layers, preset_of
 from ...scenarios.given import SETTINGS, Layer
-from ...scenarios.layers import from_overrides, merge_layers
+from ...scenarios.keywords import KEYWORDS
+from ...scenarios.layers import merge_layers, read_toml
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.rules import ParsedFiles
-from ...scenarios.schema import KEYS, TABLES, Stop, Top, checked
+from ...scenarios.scenario import Scenario
+from ...scenarios.schema import KEYS, STRATEGY, TABLES, Stop, Top, checked
 from ...scenarios.settings import is_setting, keys_behind, of_preset, whole_key
 from ...scenarios.value_types import convert
+from ...statistics.columns import COLUMNS
 from . import contents
 from .adaptive import Adaptive
 from .axes import (
@@ -36,7 +42,7 @@ from .axes import (
     scenario_key,
     tables_of,
 )
-from .base import Base, Layers
+from .base import Base
 from .grid import read_excludes
 from .sampling import read_sample
 
@@ -62,6 +68,7 @@ class SpecParts:
         points: The [[point]] tables.
         known: The contents of all data files that values refer to.
         codes: The loaded code of strategies, which is never stored in a results file.
+        homonyms: The names under which keys were swept, if measurements have the same names.
     """
 
     name: str
@@ -76,6 +83,7 @@ class SpecParts:
     sampling: Mapping[str, Any] | None
     known: ParsedFiles
     codes: Mapping[str, Code] = field(default_factory=dict)
+    homonyms: tuple[str, ...] = ()
 
 
 def is_scenario(tables: Mapping[str, Any]) -> bool:
@@ -85,16 +93,33 @@ def is_scenario(tables: Mapping[str, Any]) -> bool:
         or name in ("preset", SETTINGS)
         or whole_key(name) != name
         or is_setting(name)
+        or (layer_key(name) in (*KEYS, *PART_KEYS) and name not in TOP_KEYS)
         for name in tables
     )
+
+
+def with_preset(tables: Mapping[str, Any], preset: str | None) -> Mapping[str, Any]:
+    if preset is not None and tables.keys() & _ONLY_SPEC:
+        problem = "cannot be combined with a sweep file; set preset in its [base]"
+        raise InputError(problem, key="--preset" if is_command() else "preset")
+    return tables if preset is None else {**tables, "preset": preset}
 
 
 class SpecParser:
     """Reads the tables of a sweep file, or of a scenario file that is varied with -P and -L."""
 
-    def __init__(self, tables: Mapping[str, Any], source: str | None, folder: Path) -> None:
+    def __init__(
+        self,
+        tables: Mapping[str, Any],
+        source: str | None,
+        folder: Path,
+        scenario: Description | None = None,
+    ) -> None:
+        """If `scenario` is given, it takes the place of [base]."""
         self.tables = Origin(None, source).table(tables)
-        self.is_scenario = is_scenario(tables)
+        if is_scenario(tables):
+            scenario = Description.of_tables(tables, None, source, folder)
+        self.scenario, self.is_scenario = scenario, is_scenario(tables)
         for name in () if self.is_scenario else tables:
             if name not in _KEYS:
                 problem = unknown_key(name, _KEYS, "a sweep file")
@@ -104,23 +129,50 @@ class SpecParser:
         self.source = source
         self.folder = folder
 
+    @classmethod
+    def of_file(cls, path: str | os.PathLike[str], preset: str | None) -> SpecParser:
+        tables = read_toml(path, what="a scenario or a sweep file")
+        return cls(with_preset(tables, preset), os.fspath(path), Path(os.path.abspath(path)).parent)
+
+    @classmethod
+    def of_tables(cls, tables: Mapping[str, Any], source: str | None, folder: Path) -> SpecParser:
+        """Accept the tables from Python, in which `base` may be a `Scenario`."""
+        tables = dict(Origin(None, source).table(plain_data(tables)))
+        if not isinstance(base := tables.get("base"), Scenario):
+            return cls(tables, source, folder)
+        name = {"name": base.name} if base.is_given("name") else {}
+        return cls({**name, **tables, "base": {}}, source, folder, base.description)
+
+    def _base(self) -> Base:
+        if self.scenario is not None:
+            # The layers of a stored point have folders from which nothing can be read.
+            layers = tuple(replace(x, folder=Path(x.folder)) for x in self.scenario.base)
+            return Base.of_scenario(layers, (), self.source, self.folder)
+        table = self.tables.get("base", {})
+        with of_preset(table.get("preset") if isinstance(table, Mapping) else None):
+            return Base.read(table, (), self.source, self.folder)
+
     def parts(
-        self, overrides: Sequence[str], axes: Sequence[Axis], under: str | None = None
+        self,
+        overrides: Sequence[str],
+        axes: Sequence[Axis],
+        under: str | None = None,
+        keys: Mapping[str, Any] | None = None,
+        strategy: object = None,
     ) -> SpecParts:
-        """Read all parts, or raise InputError. `Spec.from_dict` describes the arguments."""
-        base = self.tables if self.is_scenario else self.tables.get("base")
-        with of_preset(base.get("preset") if isinstance(base, Mapping) else None):
-            return self._parts(overrides, axes, under)
+        """Read all parts, or raise InputError. `Spec.from_dict` and `sweep` describe the
+        arguments."""
+        base = self._base()
+        below = (*base.below(base.sources), base.own)
+        codes = self.scenario.codes if self.scenario and strategy is None else {}
+        typed = Description(below, codes=codes).with_keys(overrides, keys, strategy)
+        base.over = _without_top(typed.keys)
+        with of_preset(preset_of(below)):
+            return replace(self._parts(base, typed.keys, axes, under), codes=typed.codes)
 
     def _parts(
-        self, overrides: Sequence[str], axes: Sequence[Axis], under: str | None
+        self, base: Base, typed: Layers, axes: Sequence[Axis], under: str | None
     ) -> SpecParts:
-        typed = from_overrides(overrides)
-        over = _without_top(typed)
-        if self.is_scenario:
-            base = Base.of_scenario(self.tables, over, self.source, self.folder)
-        else:
-            base = Base.read(self.tables.get("base", {}), over, self.source, self.folder)
         top = self._top(base, typed)
         sample = self.tables.get("sample")
         written = [] if sample is None else [read_sample(sample, self.source)]
@@ -138,7 +190,14 @@ class SpecParser:
             problem = f"nothing varies; add [sweep], [[zip]], [[point]] or [sample], or {how}"
             raise InputError(problem, key="sweep", source=self.source)
         varied = {key for axis in both for key in axis.keys}.union(*(keys for _, keys in points))
-        self._check_over(typed, varied, base)
+        if "file" in varied and self.scenario is not None and not is_command():
+            # Keep the scenario's keys, which the files of the points would otherwise replace.
+            base.over = (*_without_top(base.source_layers(base.sources)[1]), *base.over)
+        for error in self._overruled(typed, varied, base):
+            if error.source != KEYWORDS or error.key == STRATEGY:
+                raise error
+            # Earlier releases accepted such a keyword argument.
+            warnings.warn(f"{error.key} has no effect, because the sweep varies it", Notice, 6)
         if under is not None:
             if "under" in varied:
                 raise varying_key_error("under", under, "--scenario", self.source)
@@ -162,7 +221,14 @@ class SpecParser:
             points=tuple(points),
             sampling=None if sample is None else {k: v for k, v in sample.items() if k != "keys"},
             known=known,
+            homonyms=self._homonyms(axes),
         )
+
+    def _homonyms(self, axes: Sequence[Axis]) -> tuple[str, ...]:
+        tables = [self.tables.get("sweep", {}), self.tables.get("sample", {}).get("keys", {})]
+        tables += [*self.tables.get("zip", []), *self.tables.get("point", [])]
+        names = {axis.name for axis in axes}.union(*tables)
+        return tuple(name for name in COLUMNS if name in names)
 
     def _top(self, base: Base, over: Layers) -> dict[str, Any]:
         """Return the name, the seed and the number of trials.
@@ -220,15 +286,15 @@ class SpecParser:
             points.append((name, values))
         return points
 
-    def _check_over(self, over: Layers, varied: set[str], base: Base) -> None:
-        """Raise InputError if a -p option sets a key that varies, since it would have no effect."""
+    def _overruled(self, over: Layers, varied: set[str], base: Base) -> Iterator[InputError]:
+        """Yield an error for each -p option that has no effect, because its key varies."""
         vary = {*map(layer_key, varied)}
         behind = keys_behind(base.all_layers())
         for layer in over:
             for key, value in layer.values.items():
                 if key in vary:
-                    raise varying_key_error(key, value, layer.source, self.source)
-                if is_parameter(key):
+                    yield varying_key_error(key, value, layer.source, self.source)
+                if key in vary or is_parameter(key):
                     continue
                 whole = scenario_key(key)
                 setting = [name for name in (whole, behind.get(whole, "")) if name in vary]
@@ -238,7 +304,7 @@ class SpecParser:
                     problem = f"value {show(value)}: {what}, which sets this key"
                     if key in PART_KEYS and setting:
                         problem += f"; use -L {key}={value} to apply it to every point"
-                    raise InputError(problem, key=key, source=layer.source)
+                    yield InputError(problem, key=key, source=layer.source)
 
     def _known(self, base: Base, axes: Sequence[Axis], points: Sequence[Explicit]) -> ParsedFiles:
         """Read all files that the sweep names, and return the contents of the latency files."""

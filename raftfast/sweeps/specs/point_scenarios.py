@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from ..._util.error_messages import show
 from ...errors import InputError
 from ...scenarios.consistency import CHECKS
-from ...scenarios.given import Layer
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, checked
 from ...scenarios.simulated import Simulated
-from .axes import scenario_key
+from .axes import Axis, scenario_key
 from .contents import comparable_value, digest
 from .grid import CHECKED_DRAWS, Grid
 from .parser import SpecParts
@@ -47,12 +46,15 @@ class Point:
 
 
 class PointScenarios:
-    """The points of a sweep: first those of its grid, and then each [[point]]."""
+    """The points of a sweep: first those of its grid, and then each [[point]].
 
-    def __init__(self, parts: SpecParts) -> None:
+    The caches of an instance serve a single thread.
+    """
+
+    def __init__(self, parts: SpecParts, grid: Grid) -> None:
         self.parts = parts
         self.source = parts.base.source
-        self.grid = Grid(parts.axes, parts.excludes, self.source)
+        self.grid = grid
         self.size = len(self.grid) + len(parts.points)
         self._has_large_sample = bool(
             parts.sampling and parts.axes and len(parts.axes[0]) > CHECKED_DRAWS
@@ -143,13 +145,13 @@ class PointScenarios:
         """Build a point's scenario, reusing parts of the previous one, which is usually similar."""
         self._last = self.built(values, self._last)
         if self.parts.adaptive is not None:
-            self.parts.adaptive.check_stop(self._last.stop.on)
+            self.parts.adaptive.check_scenario(self._last)
         return self._last
 
     def built(self, values: Mapping[str, Any], like: Scenario | None) -> Scenario:
         *below, own = self.parts.base.layers(values)
         top = {**own.values, "seed": self._seed(values), "trials": self.parts.trials}
-        layers = (*below, Layer(own.source, own.folder, top))
+        layers = (*below, replace(own, values=top))
         return Scenario.from_layers(layers, self.parts.known, like, self.parts.codes)
 
     def _seed(self, values: Mapping[str, Any]) -> int:
@@ -192,22 +194,23 @@ class PointScenarios:
     def is_conflict(self, point: Point) -> bool:
         """Return whether a point is invalid only because of the combination of its values.
 
-        This is the case if at least two axes each offer a fix: changing that axis alone makes the
-        point valid.
+        This is the case if the error depends on at least two axes: changing either axis alone makes
+        the point valid, or changes the error.
         """
 
-        def is_valid(values: Mapping[str, Any]) -> bool:
+        def error_with(values: Mapping[str, Any]) -> str:
             try:
-                return bool(self.scenario_with({**point.values, **values}))
-            except InputError:
-                return False
+                self.scenario_with({**point.values, **values})
+            except InputError as error:
+                return str(error)
+            return ""
 
-        axes = self.grid.axes if point.index < len(self.grid) else ()
-        helpful = (
-            any(is_valid(axis.values(j)) for j in range(0, len(axis), len(axis) // _TRIED_MAX + 1))
-            for axis in axes
-        )
-        return sum(helpful) > 1
+        def matters(axis: Axis) -> bool:
+            tried = range(0, len(axis), len(axis) // _TRIED_MAX + 1)
+            return any(error_with(axis.values(j)) != error for j in tried)
+
+        error = error_with({})
+        return point.index < len(self.grid) and sum(map(matters, self.grid.axes)) > 1
 
 
 def shown_values(point: Point) -> str:

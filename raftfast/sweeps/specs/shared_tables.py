@@ -16,11 +16,12 @@ from typing import Any, NamedTuple
 from ...errors import InputError
 from ...scenarios import builtin
 from ...scenarios.consistency import CHECKS, DIAL_CHECKS
+from ...scenarios.description import TIMEOUT_KEYS
 from ...scenarios.dials import Template, is_dial
 from ...scenarios.given import Given
 from ...scenarios.rules import DEPENDENT
 from ...scenarios.scenario import Scenario
-from ...scenarios.schema import FORMULA, STRATEGY
+from ...scenarios.schema import FORMULA, STRATEGY, TIME_UNIT
 from ...scenarios.settings import is_setting
 from ...scenarios.simulated import Simulated
 from .axes import BASE_KEYS, scenario_key
@@ -59,6 +60,8 @@ class SharedTables:
 
     def __init__(self, grid: Grid, base: Base, build: Callable[[int], Scenario]) -> None:
         self._grid, self._base, self._build = grid, base, lru_cache(maxsize=1)(build)
+        is_stated = TIME_UNIT in {*grid.keys}.union(*(x.values for x in base.all_layers()))
+        self._has_own_units = is_stated or base.time_unit_ms is None
         self._columns = [
             _Column(key, i, values)
             for i, axis in enumerate(grid.axes)
@@ -141,11 +144,10 @@ class SharedTables:
         sets_others = is_setting(whole) or whole in (STRATEGY, FORMULA)
         if sets_others:
             names |= {"timeouts", "protocol", "protocol.priority"}
-        # These keys decide the events of a built-in scenario. Only "leader-crash" has none.
-        decides = sets_others or whole in builtin.DECIDING_KEYS
-        under = self._base.sources.under
-        has_events = under not in (None, "leader-crash") or "under" in self._grid.keys
-        return names | {"under"} if decides and has_events else names
+        sets_unit = self._has_own_units and (sets_others or whole in TIMEOUT_KEYS)
+        has_times = builtin.has_times(self._base.sources.under) or "under" in self._grid.keys
+        decides = whole == TIME_UNIT or (has_times and (sets_unit or whole in builtin.CLUSTER_KEYS))
+        return names | {"under"} if decides else names
 
 
 def _shape(columns: list[_Column], at: Sequence[int]) -> str:

@@ -8,7 +8,7 @@ builds their scenarios, and `validation` checks them. None of these modules simu
 from __future__ import annotations
 
 import os
-import tomllib
+import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -19,10 +19,8 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.aliases import Progress
 from ..._util.deprecation import warn_renamed
-from ..._util.plain_data import plain_data
 from ...errors import InputError
 from ...scenarios.given import Layer
-from ...scenarios.layers import read_toml
 from ...scenarios.preset import is_preset
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import STRATEGY, checked
@@ -32,7 +30,6 @@ from .adaptive import Adaptive
 from .axes import (
     BASE_KEYS,
     POINTS_MAX,
-    TOP_KEYS,
     Axis,
     layer_key,
     parse_list,
@@ -40,14 +37,26 @@ from .axes import (
     parts_of,
     scenario_key,
 )
-from .parser import SpecParser, SpecParts, is_scenario, varying_key_error
+from .grid import Grid
+from .parser import SpecParser, SpecParts, varying_key_error
 from .point_scenarios import Point, PointScenarios
+from .time_unit import with_common_unit
 from .validation import PointChecker
 
 if TYPE_CHECKING:
     from ...scenarios.strategy_code import Code
 
 __all__ = ["Adaptive", "Axis", "Point", "Spec", "parse_list", "parse_range", "template"]
+
+_KIND_KEYS = {*BASE_KEYS, "scenario.kind", "stop.on", "clients.lease"}
+
+
+class _Caches(threading.local):
+    """The mutable state of a `Spec`. Each thread gets its own instance of the attributes."""
+
+    def __init__(self, parts: SpecParts, grid: Grid) -> None:
+        self.scenarios = PointScenarios(parts, grid)
+        self.checker = PointChecker(self.scenarios)
 
 
 class Spec:
@@ -80,9 +89,8 @@ class Spec:
         self.is_scenario = parts.base.is_scenario
         """Whether the sweep came from a scenario file, in which case options define what varies."""
         self._base = parts.base
-        self._scenarios = scenarios = PointScenarios(parts)
-        self._grid = scenarios.grid
-        self._checker = PointChecker(scenarios)
+        self._grid = Grid(parts.axes, parts.excludes, self.source)
+        self._caches = _Caches(parts, self._grid)
         if self.size > POINTS_MAX:
             problem = f"{self.size:,} points including the grid; the limit is {POINTS_MAX:,}"
             raise InputError(problem, key="point", source=self.source)
@@ -122,14 +130,8 @@ class Spec:
         Raises:
             InputError: The file is unreadable or invalid.
         """
-        tables = read_toml(path, what="a scenario or a sweep file")
-        if preset is not None:
-            if not is_scenario(tables):
-                problem = "cannot be combined with a sweep file; set preset in its [base]"
-                raise InputError(problem, key="--preset")
-            tables["preset"] = preset
-        folder = Path(os.path.abspath(path)).parent
-        return cls.from_dict(tables, os.fspath(path), folder, overrides, axes, under)
+        parser = SpecParser.of_file(path, preset)
+        return cls(with_common_unit(parser.parts(overrides, axes, under)))
 
     @classmethod
     def from_dict(
@@ -157,16 +159,8 @@ class Spec:
         Raises:
             InputError: The sweep is invalid, or nothing varies in it.
         """
-        tables, codes = plain_data(tables), {}
-        if isinstance(tables, dict) and isinstance(base := tables.get("base"), Scenario):
-            own = tomllib.loads(base.to_short_toml())
-            tables = {key: own.pop(key) for key in TOP_KEYS if key in own} | tables | {"base": own}
-            if (code := base.timeouts.code) is not None:
-                own["timeouts"].pop("strategy", None)
-                codes = {"strategy": code}
-        parser = SpecParser(tables, source, Path(os.path.abspath(folder)))
-        spec = cls(parser.parts(overrides, axes, under))
-        return spec.with_strategy(codes["strategy"]) if codes else spec
+        parser = SpecParser.of_tables(tables, source, Path(os.path.abspath(folder)))
+        return cls(with_common_unit(parser.parts(overrides, axes, under)))
 
     @classmethod
     def from_resolved(cls, stored: Mapping[str, Any]) -> Spec:
@@ -209,7 +203,8 @@ class Spec:
             raise varying_key_error("strategy", text, None, self.source)
         *below, last = self._base.over or (Layer(None, self._base.folder, {}),)
         over = (*below, replace(last, values={**last.values, STRATEGY: text}))
-        return Spec(replace(self.parts, base=replace(self._base, over=over), codes=codes))
+        parts = replace(self.parts, base=replace(self._base, over=over), codes=codes)
+        return Spec(with_common_unit(parts))
 
     def with_code(self, codes: Mapping[str, Code]) -> Spec:
         """Return the sweep with the code of its strategies attached, which is keyed by
@@ -222,10 +217,37 @@ class Spec:
         presets = {source: layers[source] for source in layers if is_preset(source)}
         return Spec(replace(self.parts, base=self.parts.base.with_layers(presets)))
 
+    def with_rules_of(self, other: Spec) -> Spec:
+        """Return a copy that combines its keys and scales its faults as another sweep does."""
+        then = other.parts.base
+        base = replace(self._base, time_unit_ms=then.time_unit_ms, keys_win=then.keys_win)
+        return Spec(replace(self.parts, base=base))
+
+    def has_points_of(self, other: Spec) -> bool:
+        """Return whether both sweeps have the same points, however their keys are layered."""
+        if (self.keys, self.size) != (other.keys, other.size):
+            return False
+        return all(
+            self.point(i) == other.point(i) and self.simulated(i) == other.simulated(i)
+            for i in range(self.size)
+        )
+
+    @cached_property
+    def kinds(self) -> list[Scenario]:
+        """The scenarios of a few points, which cover the faults and the stop rules."""
+        scenarios = self._caches.scenarios
+        axes = tuple(i for i, axis in enumerate(self.parts.axes) if _KIND_KEYS & {*axis.keys})
+        firsts: dict[str, int] = {}
+        can_differ = axes or self.parts.points
+        for point in scenarios.first_points([axes], scenarios.telling) if can_differ else [0]:
+            values = self.point(point).values
+            firsts.setdefault(repr([values.get(key) for key in _KIND_KEYS]), point)
+        return [*map(self.scenario, firsts.values())]
+
     @property
     def size(self) -> int:
         """The number of points."""
-        return self._scenarios.size
+        return self._caches.scenarios.size
 
     def __len__(self) -> int:
         return self.size
@@ -238,7 +260,7 @@ class Spec:
 
     def point(self, index: int) -> Point:
         """Return the point with this number, from 0. Raises IndexError if there is none."""
-        return self._scenarios.point(index)
+        return self._caches.scenarios.point(index)
 
     def points(self) -> Iterator[Point]:
         """Iterate over all points, in order."""
@@ -290,19 +312,19 @@ class Spec:
             InputError: The scenario is invalid. The message names the sweep file, the key, its
                 value, and the point with its values.
         """
-        return self._scenarios.scenario(index)
+        return self._caches.scenarios.scenario(index)
 
     def simulated(self, index: int) -> Simulated:
-        return self._scenarios.simulated(index)
+        return self._caches.scenarios.simulated(index)
 
     def table(self, name: str, index: int) -> Any:
-        return self._scenarios.table(name, index)
+        return self._caches.scenarios.table(name, index)
 
     def distinct_points(self, table: str) -> list[int]:
-        return self._scenarios.distinct_points(table)
+        return self._caches.scenarios.distinct_points(table)
 
     def strategy_points(self) -> list[int]:
-        return self._scenarios.strategy_points()
+        return self._caches.scenarios.strategy_points()
 
     def swept_values(
         self, points: Sequence[int], convert: Callable[[Any], Any]
@@ -330,11 +352,11 @@ class Spec:
         Raises:
             InputError: A point is invalid. The error describes the first invalid point.
         """
-        self._checker.check_all(progress)
+        self._caches.checker.check_all(progress)
 
     def validate_to_start(self, progress: Progress | None = None) -> None:
         """Do the same as `validate`, but leave most points of a large sweep to the workers."""
-        self._checker.check_to_start(progress)
+        self._caches.checker.check_to_start(progress)
 
     def without_conflicts(self, progress: Progress | None = None) -> tuple[Spec, list[str]]:
         """Return the sweep without points whose values conflict, and a line on each conflict.
@@ -345,10 +367,12 @@ class Spec:
         with suppress(InputError):
             self.validate(progress)
             return self, []
-        conflicts = [*self._checker.conflicts(progress)]
+        conflicts = [*self._caches.checker.conflicts(progress)]
+        if 0 < len(conflicts) == len(self._grid):
+            raise InputError(f"no point is valid; the first: {conflicts[0][1]}", key="sweep")
         excludes = (*self.parts.excludes, *(values for values, _ in conflicts))
-        spec = Spec(replace(self.parts, excludes=excludes))
-        spec._checker.trust_points()
+        spec = Spec(with_common_unit(replace(self.parts, excludes=excludes)))
+        spec._caches.checker.trust_points()
         return spec, [reason for _, reason in conflicts]
 
     def to_dict(self) -> dict[str, Any]:
@@ -368,7 +392,19 @@ class Spec:
 
         Raises InputError if a file that the sweep names is unreadable.
         """
-        return identity.identity(self.parts, self._grid)
+        rule = {identity.KEYS_WIN: True} if self.do_keys_override_strategy() else {}
+        return {**identity.identity(self.parts, self._grid), **rule}
+
+    def do_keys_override_strategy(self) -> bool:
+        """Return whether any point would differ without the rule `keys_win`."""
+        keys = {*map(scenario_key, self.keys)}.union(*(x.values for x in self._base.over))
+        if not self._base.keys_win or STRATEGY not in keys:
+            return False
+        earlier = Spec(replace(self.parts, base=replace(self._base, keys_win=False)))
+        try:
+            return any(self.scenario(i) != earlier.scenario(i) for i in self.strategy_points())
+        except InputError:
+            return True
 
     def fingerprint(self) -> str:
         """Return a hash of everything that determines the results of the trials.

@@ -7,13 +7,14 @@ import math
 from collections.abc import Iterable, Mapping
 from itertools import chain
 from pathlib import PurePath
-from typing import Any
+from typing import Annotated, Any
 
 import msgspec
 from msgspec import Struct
 
 from ..._util.error_messages import Origin
 from ...errors import InputError
+from ...scenarios import builtin
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
@@ -36,7 +37,7 @@ RECIPE_FORMAT = 2
 BYTES_MAX = 1 << 25
 """The maximum size of a definition. Parsing that much JSON takes about 500 MB of memory."""
 
-_SAME = (*TOP_KEYS, "common_random_numbers", "adaptive", "sampling")
+_SAME = (*TOP_KEYS, "common_random_numbers", "adaptive", "sampling", "homonyms")
 """The fields of `SpecParts` that are stored without conversion."""
 
 # Limits for untrusted files.
@@ -52,10 +53,12 @@ _DEPTH_MAX = 60
 mixture distributions need about thirty levels."""
 
 
-class _Layer(Struct):
+class _Layer(Struct, omit_defaults=True):
     source: str | None
     folder: str
     values: dict[str, Any]
+    fault: str | None = None
+    yields_to: int = 0
 
 
 class _Axis(Struct):
@@ -101,6 +104,10 @@ class _StoredSpec(Struct, kw_only=True, omit_defaults=True):
     sampling: dict[str, Any] | None
     contents: list[dict[str, Any]]
     recipe: Recipe | None = None
+    # Files from releases before 0.6.0 lack these fields.
+    time_unit_ms: Annotated[float, msgspec.Meta(gt=0)] | None = None
+    keys_win: bool = False
+    homonyms: tuple[str, ...] = ()
 
 
 def to_stored(parts: SpecParts) -> dict[str, Any]:
@@ -121,6 +128,8 @@ def to_stored(parts: SpecParts) -> dict[str, Any]:
         exclude=[dict(exclude) for exclude in parts.excludes],
         points=[_Point(name, values) for name, values in parts.points],
         contents=contents.store(parts.known),
+        time_unit_ms=base.time_unit_ms,
+        keys_win=base.keys_win,
     )
     axes = parts.axes
     # Store the values if they fit, so that releases before 0.5.0 can read the file. The margin
@@ -165,7 +174,7 @@ def _base(parts: SpecParts) -> dict[str, Any] | None:
 
 
 def _written(layer: Layer) -> _Layer:
-    return _Layer(layer.source, str(layer.folder), dict(layer.values))
+    return _Layer(layer.source, str(layer.folder), dict(layer.values), layer.fault, layer.yields_to)
 
 
 def _read(layer: _Layer) -> Layer:
@@ -176,7 +185,9 @@ def _read(layer: _Layer) -> Layer:
             raise InputError("unknown key", key=key)
     if SETTINGS in values:
         values[SETTINGS] = read(values[SETTINGS], layer.source)
-    return Layer(layer.source, PurePath(layer.folder), values)
+    if layer.fault is not None:
+        builtin.check_name(layer.fault)
+    return Layer(layer.source, PurePath(layer.folder), values, layer.fault, layer.yields_to)
 
 
 def parse(text: str) -> Any:
@@ -231,6 +242,8 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
         PurePath(stored.folder),
         {name: tuple(map(_read, layers)) for name, layers in stored.presets.items()},
         {name: tuple(map(_read, layers)) for name, layers in stored.files.items()},
+        stored.time_unit_ms,
+        stored.keys_win,
     )
     base.read_sources(axes, (point.values for point in stored.points))
     return SpecParts(

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from ..._util.aliases import Progress
 from ...errors import InputError, RunError
 from ...scenarios.consistency import uses_parameter
+from ...scenarios.keywords import KEYWORDS
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.schema import PARAMETERS, Timeouts
 from .shared_tables import TABLES
@@ -80,7 +81,7 @@ class PointChecker:
         """Raise InputError if a parameter varies or is set by -p, but no point uses it."""
         parts = self._scenarios.parts
         explicit = (key for _, values in parts.points for key in values)
-        overridden = (key for layer in parts.base.over for key in layer.values)
+        overridden = (key for x in parts.base.over if x.source != KEYWORDS for key in x.values)
         all_keys = dict.fromkeys((*self._scenarios.grid.keys, *explicit, *overridden))
         for key in filter(is_parameter, all_keys):
             name = key.removeprefix(f"{PARAMETERS}.")

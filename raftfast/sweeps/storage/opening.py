@@ -8,6 +8,7 @@ import time
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import replace
 from operator import itemgetter
 
 from ..._util.aliases import FilePath
@@ -18,6 +19,7 @@ from ...version import VERSION
 from ..results import SweepResult
 from ..specs.identity import differences
 from ..specs.spec import Spec
+from ..specs.time_unit import with_common_unit
 from .database import MEMORY, refuse_special
 from .store import Finished, Store
 
@@ -78,20 +80,24 @@ def open_for(
         if store.meta.definition()["fingerprint"] != meta["fingerprint"]:
             spec = _as_begun(store, spec, place)
             spec_json = json.dumps(spec.to_dict(), allow_nan=False)
+        if not spec.parts.base.keys_win:
+            _warn_of_earlier_rules(spec, store.path)
         # The same sweep may now ask for a different number of trials.
         store.meta.set_spec(spec_json)
     return store, spec
 
 
 def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
-    """Return the sweep with the presets that it had when it began.
+    """Return the sweep with the presets and the rules that it had when it began.
 
     Raises InputError if anything else differs from the stored sweep.
     """
     begun = store.spec()
+    spec = spec.with_rules_of(begun)
     begun_spec = spec.with_presets_of(begun)
-    changes = begun.differences(begun_spec, (f"in {store.path}", place))
-    if changes:
+    if changes := begun.differences(begun_spec, (f"in {store.path}", place)):
+        if _is_layered_otherwise(begun, begun_spec):
+            return Spec(replace(spec.parts, base=begun.parts.base, known=begun.parts.known))
         problem = f"belongs to another sweep ({'; '.join(changes)})"
         option = " with -o" if place == "now" else ""  # `merge` has no such option.
         raise InputError(f"{problem}; give another file{option}", source=store.path)
@@ -101,6 +107,28 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
         remedy = "continuing with the old preset. To use the current one, give a new file with -o"
         warnings.warn(f"{store.path}: {problem}; {reworded(remedy)}", Notice, stacklevel=2)
     return begun_spec
+
+
+def _is_layered_otherwise(first: Spec, second: Spec) -> bool:
+    """Return whether an earlier release stored the same points with its keys in other layers."""
+    if first.parts.base.keys_win and second.parts.base.keys_win:
+        return False
+    with suppress(InputError):
+        return first.with_code(second.parts.codes).has_points_of(second)
+    return False
+
+
+def _warn_of_earlier_rules(spec: Spec, path: str) -> None:
+    today = with_common_unit(replace(spec.parts, base=replace(spec.parts.base, keys_win=True)))
+    flaws = []
+    if today.base.time_unit_ms != spec.parts.base.time_unit_ms:
+        flaws.append("the fault grows with the timeout of each point")
+    if Spec(today).do_keys_override_strategy():
+        flaws.append("the strategy overrides explicit keys")
+    if flaws:
+        problem = f"this sweep continues as an earlier release began it, so {' and '.join(flaws)}"
+        remedy = reworded("to correct that, give a new file with -o")
+        warnings.warn(f"{path}: {problem}; {remedy}", Notice, stacklevel=2)
 
 
 class Lock:
@@ -202,7 +230,8 @@ def merge(out: FilePath, parts: Sequence[FilePath]) -> SweepResult:
         spec = sources[0].spec()
         for source in sources:
             places = (f"in {sources[0].path}", f"in {source.path}")
-            if changes := spec.differences(source.spec(), places):
+            changes = spec.differences(other := source.spec(), places)
+            if changes and not _is_layered_otherwise(spec, other):
                 problem = f"belongs to another sweep than {sources[0].path} "
                 raise InputError(f"{problem}({'; '.join(changes)})", source=source.path)
         with open_locked(spec, out, f"in {sources[0].path}") as (store, _, _):

@@ -11,17 +11,18 @@ from zlib import crc32
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
+from ...statistics.columns import COLUMNS
 from ...statistics.histograms import rows
 from ..part import Part
 
 APPLICATION = 0x52414654
 """The SQLite application_id of a results file: "RAFT" in ASCII."""
 
-_METRICS_OF_3 = 15
+_COLUMNS_OF_3 = 17
 
-FORMAT = 3 + len(rows.METRICS) - _METRICS_OF_3
+FORMAT = 3 + len(COLUMNS) - _COLUMNS_OF_3
 """The format number of results files, stored as SQLite's user_version. Since format 3, each new
-metric raises the number by one."""
+measurement raises the number by one."""
 
 WITH_RECIPE = 10_000
 """This is added to the format number if the file holds a sample's recipe instead of its values."""
@@ -77,7 +78,8 @@ def result_table(header: Sequence[str]) -> str:
 
 def metrics_of(version: int) -> tuple[str, ...]:
     """Return the metrics stored in a given format version. Newer metrics are always appended."""
-    return rows.METRICS[: _METRICS_OF_3 + max(version - 3, 0)]
+    columns = COLUMNS[: _COLUMNS_OF_3 + max(version - 3, 0)]
+    return tuple(name for name in rows.METRICS if name in columns)
 
 
 def objects(header: Sequence[str]) -> set[tuple[Any, ...]]:

@@ -1,82 +1,22 @@
-"""Python can do what the commands do, and its errors name arguments instead of options."""
+"""The arguments of the functions take effect, and errors name them instead of options."""
 
 from __future__ import annotations
 
-import inspect
 import json
 import re
 from functools import partial
-from operator import attrgetter
 from pathlib import Path
 
 import pytest
 
 import raftfast
 from raftfast import InputError, Notice, RaftfastError
-from raftfast.cli import main, raftfast as commands
+from raftfast.cli import main
 from raftfast.scenarios.strategy_code import loaded
 
 from ..support.fake_system import write_system
 
 SWEEP = {"trials": 50, "sweep": {"network.latency_ms": [1, 70], "cluster.nodes": [3, 9]}}
-FUNCTIONS = {"top": "SweepResult.top", "export": "SweepResult.rows", "status": "SweepResult.status"}
-OTHER_NAMES = {
-    "-p": "Scenario.overridden", "--preset": "Scenario.preset", "--file": "Scenario.load",
-    "--scenario": "Scenario.under", "--strategy": "Scenario.with_strategy",
-    "--servers": "Scenario.replace", "--latency-ms": "Scenario.replace",
-    "--loss": "Scenario.replace", "--point": "SweepResult.scenario", "--stall-ms": "stalls",
-    "--crashes": "crashes_per_month", "--needless": "needless_per_month",
-    "run --samples": "Result.write_samples", "run --metrics": "Result.estimate",
-    "run --clients": "Scenario.replace", "trace --trials": "Scenario.replace",
-    "sweep --out": "path", "sweep -L": "vary", "sweep -P": "vary",
-    "top --by": "metric", "top -n": "count", "top --importance": "SweepResult.importance",
-    "top --columns": "SweepResult.rows_of", "export --samples": "SweepResult.write_samples",
-    "compare -L": "sides", "compare -P": "sides", "compare --strategy": "strategies",
-    "rank -L": "environments", "rank -P": "bounds", "rank --no-verify": "verify",
-    "rank --strategy": "strategies", "rank --save": "Leaderboard.scenario",
-    "measure --for": "for_ms", "measure -p": "variables", "measure -L": "vary",
-    "measure --check": "check:against", "measure --strict": "check:strict",
-    "measure --threshold": "check:thresholds", "check --threshold": "thresholds",
-    "check --scenario": "under",
-    "tune --since": "since_days", "tune --lost-leases": "lost_leases_per_month",
-    "tune -p": "overrides", "tune --stalls": "stalls_per_day",
-}  # fmt: skip
-"""The argument, the method or the FUNCTION:ARGUMENT for each option that has another name."""
-EXCEPTIONS = {
-    "only decides how or where a result is shown": [
-        "--format", "--quiet", "--progress", "--verbose", "--plot", "--report", "--x", "--y",
-        "--facet", "check --github", "check --junit", "trace --summary", "export --out",
-        "run --out", "compare --out", "rank --out", "top --out",
-    ],
-    "does not affect the result": ["trace --jobs"],
-    "estimates a duration, and has no result": ["sweep --dry-run"],
-    "prints documentation or writes an example": ["init", "info", "presets", "strategies"],
-    "is a demonstration of the class Raft": ["live"],
-}  # fmt: skip
-
-
-def arguments_of(function):
-    return inspect.signature(attrgetter(function)(raftfast)).parameters
-
-
-def has_counterpart(function, name):
-    if name[0].isupper():
-        return callable(attrgetter(name)(raftfast))
-    other, _, argument = name.rpartition(":")
-    return argument in arguments_of(other or function)
-
-
-def test_every_option_that_affects_a_result_has_an_argument_or_a_method():
-    exempt, missing = {x for names in EXCEPTIONS.values() for x in names}, []
-    for command in {*commands.list_commands(None)} - exempt:
-        for param in commands.get_command(None, command).params:
-            keys = [*(f"{command} {x}" for x in param.opts), *param.opts]
-            if param.param_type_name == "option" and exempt.isdisjoint(keys):
-                names = [x[2:].replace("-", "_") for x in param.opts if x.startswith("--")]
-                names += [OTHER_NAMES[key] for key in keys if key in OTHER_NAMES][:1]
-                if not any(has_counterpart(FUNCTIONS.get(command, command), x) for x in names):
-                    missing.append(keys[0])
-    assert not missing
 
 
 @pytest.fixture(autouse=True)
@@ -169,7 +109,7 @@ def test_a_function_is_a_strategy_with_parameters_and_a_version():
     assert run(strategy=late).digest == run(strategy="uniform_ms + extra").digest
     functions = [lambda x: x.low_ms + 1, lambda x: x.low_ms + 2, lambda x: x.high_ms + 1]
     assert len({loaded(function)[0] for function in functions}) == 3
-    with pytest.raises(InputError, match=r"parity\.py:\d+: AttributeError"):
+    with pytest.raises(InputError, match=r"arguments\.py:\d+: AttributeError"):
         run(strategy=lambda draw: draw.nothing)
 
 

@@ -1,0 +1,89 @@
+"""The kinds of trials in which a metric says nothing, and the metric to use there instead."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple
+
+from ..errors import Notice
+from ..scenarios.simulated import Simulated
+from ..statistics.metric import Metric
+
+
+class Void(NamedTuple):
+    """A kind of trial in which some metrics say nothing.
+
+    Attributes:
+        names: The measurements and the rates.
+        reason: A predicate whose subject is the metric.
+        has_value: True if the metric is a constant, and False if it is not measured at all.
+    """
+
+    names: tuple[str, ...]
+    applies: Callable[[Simulated], bool]
+    reason: str
+    has_value: bool = True
+
+
+_VOIDS = (
+    Void(
+        ("election_ms", "rate.censored"),
+        lambda x: x.scenario.kind == "steady",
+        "is always 0 if trials begin with a leader; use longest_outage_ms",
+    ),
+    Void(
+        ("leader_changes", "needless_campaigns"),
+        lambda x: x.stop.on == "leader",
+        "cannot grow if trials end with the first leader; use terms or campaigns",
+    ),
+    Void(
+        ("lost_leases", "leaseless_ms"),
+        lambda x: x.clients.lease == "none",
+        "needs clients.lease; otherwise, use longest_outage_ms",
+    ),
+    Void(
+        ("followed_ms",),
+        lambda x: x.stop.on != "followed",
+        'needs stop.on = "followed"; otherwise, use longest_outage_ms',
+        has_value=False,
+    ),
+    Void(
+        ("rate.availability",),
+        lambda x: x.stop.on != "duration",
+        'needs stop.on = "duration"; otherwise, use unavailable_ms',
+        has_value=False,
+    ),
+)
+
+
+def void_of(metric: str, scenario: Simulated) -> Void | None:
+    """Return why a metric says nothing about a scenario, or None if it means something."""
+    named, cluster = Metric.of(metric), scenario.cluster
+    unable = (*cluster.down, *cluster.witnesses, *cluster.learners)
+    if named.winner is not None and (named.winner >= cluster.nodes or named.winner in unable):
+        return Void((metric,), bool, f"is always 0, because server {named.winner} cannot lead")
+    if named.over_ms is not None and is_beyond_trial(named.column, named.over_ms, scenario):
+        return Void((metric,), bool, "is always 0, because trials end before that deadline")
+    names = {named.column, f"{named.column}.{named.statistic}"}
+    return next((x for x in _VOIDS if not names.isdisjoint(x.names) and x.applies(scenario)), None)
+
+
+def is_beyond_trial(column: str, time_ms: float, scenario: Simulated) -> bool:
+    """Return whether an outage can never exceed a time, because the trials are not that long."""
+    lasting_ms = scenario.stop.lasting_ms
+    is_outage = column in ("unavailable_ms", "longest_outage_ms")
+    return is_outage and lasting_ms is not None and time_ms >= lasting_ms
+
+
+def main_time(scenarios: Iterable[Simulated]) -> str:
+    """Return the time that reports put first, which means something in all of these scenarios."""
+    times = {scenario.stop.main_time for scenario in scenarios}
+    return times.pop() if len(times) == 1 else "unavailable_ms"
+
+
+def warn_of_voids(metrics: Iterable[str], scenarios: Sequence[Simulated]) -> None:
+    """Warn about each metric that a user has named, but that says nothing about a scenario."""
+    for metric in metrics:
+        for reason in {void.reason: None for x in scenarios if (void := void_of(metric, x))}:
+            warnings.warn(f"{metric} {reason}", Notice, stacklevel=4)

@@ -1,0 +1,215 @@
+"""`Description`: the only place that combines the parts from which a scenario is built.
+
+Each part overrides the parts before it:
+
+1. the preset,
+2. the scenario file,
+3. the built-in scenario, adapted to the cluster that all other parts describe,
+4. the strategy, unless it comes from the scenario file,
+5. the explicit keys: those of [base] or [[scenario]], then -p or keyword arguments, and then the
+   values of a sweep's point.
+
+Nothing is validated until `Scenario.described` has merged all parts.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from functools import cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from .._util.arguments import is_command, warn_unused
+from .._util.error_messages import Origin
+from .._util.plain_data import plain_data
+from ..errors import InputError
+from . import builtin, preset as presets, settings
+from .given import Given, Layer
+from .keywords import KEYWORDS, keyword_keys, with_parameters
+from .layers import (
+    OVERRIDE,
+    flatten,
+    from_keys,
+    from_overrides,
+    merge_layers,
+    read_toml,
+    with_derived_keys,
+)
+from .schema import FORMULA, STRATEGY, TIME_UNIT, Cluster, Timeouts, checked
+
+if TYPE_CHECKING:
+    from .strategy_code import Code
+
+Layers = tuple[Layer, ...]
+"""The layers of a scenario, from lowest to highest."""
+
+TIMEOUT_KEYS = ("timeouts.election_ms", "timeouts.scale")
+"""The keys that determine the longest election timeout."""
+
+OWN_UNIT = "own"
+_FORMULA_KEYS = ("strategy", "formula", STRATEGY, FORMULA)
+
+
+@dataclass(frozen=True)
+class Description:
+    """The parts of a scenario, which may still contradict each other.
+
+    Attributes:
+        base: The layers of the preset and the file, or of a finished scenario.
+        fault: The name of the built-in scenario.
+        keys: The layers of the explicit keys. The strategy is one of these keys.
+        codes: The loaded code of strategies, by reference.
+        time_unit_ms: The unit of the built-in scenario, unless a key sets it. None stands for the
+            scenario's own longest timeout.
+        keys_win: False if a strategy overrides the keys in lower layers, as it did in the sweeps of
+            releases before 0.6.0.
+    """
+
+    base: Layers = ()
+    fault: str | None = None
+    keys: Layers = ()
+    codes: Mapping[str, Code] = field(default_factory=dict)
+    time_unit_ms: float | None = None
+    keys_win: bool = True
+
+    @classmethod
+    def of_file(cls, path: str | os.PathLike[str], preset: str | None = None) -> Description:
+        source = os.fspath(path)
+        if presets.is_preset(source):  # Add "./", so that the file is not taken for a preset.
+            source = f"./{source}"
+        return cls.of_tables(read_toml(source), preset, source, Path(source).parent)
+
+    @classmethod
+    def of_tables(
+        cls,
+        tables: Mapping[str, Any],
+        preset: str | None = None,
+        source: str | None = None,
+        folder: str | os.PathLike[str] = ".",
+    ) -> Description:
+        """Start from the tables of a scenario file. `preset` replaces the preset that they name."""
+        own = dict(Origin(None, source).table(plain_data(tables)))
+        if preset is not None:
+            base = preset_layers(preset)
+        elif "preset" in own:
+            base = preset_layers(own["preset"], source)
+        else:
+            base = ()
+        own.pop("preset", None)
+        with settings.of_preset(preset_of(base)):
+            return cls((*base, Layer(source, Path(os.path.abspath(folder)), flatten(own, source))))
+
+    def under(self, fault: str | None) -> Description:
+        return self if fault is None else replace(self, fault=fault)
+
+    def with_layer(self, layer: Layer) -> Description:
+        return replace(self, keys=(*self.keys, layer)) if layer.values else self
+
+    def with_keys(
+        self,
+        overrides: Sequence[str] = (),
+        keys: Mapping[str, Any] | None = None,
+        strategy: object = None,
+    ) -> Description:
+        """Add a layer with -p options, keyword arguments and a strategy.
+
+        Only `strategy` can load code.
+        """
+        if isinstance(overrides, str):
+            raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
+        keys = keys or {}
+        tables = (keys, *(layer.values for layer in (*self.base, *self.keys)))
+        formulas = [strategy, *(table.get(key) for table in tables for key in _FORMULA_KEYS)]
+        source = OVERRIDE if overrides or (is_command() and not keys) else KEYWORDS
+        with settings.of_preset(preset_of(self.base)):
+            options = from_overrides(with_parameters(overrides, formulas))
+            arguments = plain_data(keyword_keys(keys, formulas))
+            layer = from_keys(arguments, source=source, folder=Path.cwd())
+        values = {key: x for given in (*options, layer) for key, x in given.values.items()}
+        codes: Mapping[str, Code] = {}
+        if strategy is not None:
+            from .strategy_code import loaded
+
+            warn_unused("is replaced by strategy", **{STRATEGY: values.get(STRATEGY)})
+            values[STRATEGY], codes = loaded(strategy)
+        described = replace(self, codes={**self.codes, **codes})
+        return described.with_layer(replace(layer, values=values))
+
+    @property
+    def has_strategy(self) -> bool:
+        return any(map(merge_layers((*self.base, *self.keys)).values.get, (STRATEGY, FORMULA)))
+
+    def layers(self) -> Layers:
+        """Return the layers of all parts, in the order in which they are merged."""
+        below, fault, above = self.base, self.fault, (*self._explicit(),)
+        if fault is None and (self.time_unit_ms or stated_unit(above)):
+            # Apply the new unit to the built-in scenario that a finished scenario already has.
+            for place in [i for i, layer in enumerate(below) if layer.fault][-1:]:
+                fault = below[place].fault
+                below, above = below[:place], (*below[place + 1 :], *above)
+        if fault is None:
+            return (*below, *above)
+        return (*below, self._fault_layer(fault, (*below, *above)), *above)
+
+    def _explicit(self) -> Iterator[Layer]:
+        for place, layer in enumerate(self.keys):
+            has_rivals = STRATEGY in layer.values and any(x.values for x in self.keys[:place])
+            yield replace(layer, yields_to=place) if has_rivals and self.keys_win else layer
+
+    def _fault_layer(self, fault: str, others: Layers) -> Layer:
+        merged = with_derived_keys(merge_layers(others))
+        unit_ms: Any = stated_unit(others) or self.time_unit_ms
+        if unit_ms in (None, OWN_UNIT):
+            unit_ms = Timeouts(**_fields(merged, TIMEOUT_KEYS)).scaled_ms[1]
+        tables = builtin.tables(fault, Cluster(**_fields(merged, builtin.CLUSTER_KEYS)), unit_ms)
+        source = f"scenario {fault}"
+        return Layer(source, Path(), flatten(tables, source), fault)
+
+
+def _fields(merged: Given, keys: Iterable[str]) -> dict[str, Any]:
+    return {
+        key.partition(".")[2]: checked(key, merged.values[key], merged.layer(key).source)
+        for key in keys
+        if key in merged
+    }
+
+
+def stated_unit(layers: Sequence[Layer]) -> float | str | None:
+    """Return the value that the user gave to scenario.time_unit_ms, if any."""
+    setting = (x for x in reversed(layers) if TIME_UNIT in x.values and not x.fault)
+    return next((checked(TIME_UNIT, x.values[TIME_UNIT], x.source) for x in setting), None)
+
+
+@contextmanager
+def blaming(strategy: object) -> Iterator[None]:
+    """Attribute an error in the key `strategy` to the option or argument, if that was given."""
+    try:
+        yield
+    except InputError as error:
+        if strategy is None or error.key != STRATEGY:
+            raise
+        raise InputError(error.problem, key="--strategy" if is_command() else "strategy") from None
+
+
+def preset_layers(name: object, source: str | None = None) -> Layers:
+    """Return a preset's layer. Raises InputError, citing `source`, if the name is unknown."""
+    at = Origin("preset", source)
+    if not isinstance(name, str):
+        raise at.mismatch(name, "the name of a preset, a string")
+    with at.blamed():
+        return _preset_layers(presets.full_name(name))
+
+
+@cache  # Parsing the file accounts for most of the time needed to create a scenario.
+def _preset_layers(name: str) -> Layers:
+    source = f"{presets.SOURCE_PREFIX}{name}"
+    return (Layer(source, Path(), flatten(presets.load(name), source)),)
+
+
+def preset_of(layers: Iterable[Layer]) -> str | None:
+    """Return the name of the preset among the layers, or None if there is no preset."""
+    sources = filter(presets.is_preset, (layer.source or "" for layer in layers))
+    return next((source.removeprefix(presets.SOURCE_PREFIX) for source in sources), None)

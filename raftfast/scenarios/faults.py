@@ -1,0 +1,60 @@
+"""Gives all sides of a question the same built-in fault, and reports which fault they face."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple, cast
+
+from .description import stated_unit
+from .scenario import Scenario
+from .schema import TIME_UNIT
+
+DURATION = "stop.duration_ms"
+
+
+class TimedFault(NamedTuple):
+    """A built-in scenario whose times depend on the unit.
+
+    Attributes:
+        is_stated: Whether the user chose the unit.
+        overridden: The keys of the built-in scenario that explicit keys have changed.
+    """
+
+    name: str
+    unit_ms: float
+    is_stated: bool
+    overridden: tuple[str, ...]
+
+
+def fault_of(scenario: Scenario) -> TimedFault | None:
+    given = scenario._resolved.given
+    for layer in reversed(given.layers):
+        if layer.fault and TIME_UNIT in layer.values:
+            own = dict(layer.values)
+            unit_ms = cast(float, own.pop(TIME_UNIT))
+            changed = tuple(key for key, value in own.items() if given.values.get(key) != value)
+            return TimedFault(layer.fault, unit_ms, bool(stated_unit(given.layers)), changed)
+    return None
+
+
+def with_time_unit(scenario: Scenario, unit_ms: float) -> Scenario:
+    """Return the scenario with another unit for its fault, unless the user chose the unit."""
+    fault = fault_of(scenario)
+    if fault is None or fault.is_stated or fault.unit_ms == unit_ms:
+        return scenario
+    return Scenario.described(replace(scenario.description, time_unit_ms=unit_ms), scenario)
+
+
+def with_same_fault(scenarios: Sequence[Scenario]) -> list[Scenario]:
+    """Give the built-in faults of all scenarios the longest of their units and durations."""
+    unit_ms = max((fault.unit_ms for fault in map(fault_of, scenarios) if fault), default=0.0)
+    alike = [with_time_unit(scenario, unit_ms) for scenario in scenarios]
+    # The duration also depends on the fault and on the number of servers.
+    duration_ms = max((x.stop.lasting_ms or 0.0 for x in alike), default=0.0)
+    return [
+        x.replace(**{DURATION: duration_ms})
+        if x._resolved.given.layer(DURATION).fault and x.stop.lasting_ms not in (None, duration_ms)
+        else x
+        for x in alike
+    ]

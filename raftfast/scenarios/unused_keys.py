@@ -1,0 +1,45 @@
+"""Warns about the keys that a user has set, but that have no effect."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterable, Mapping
+
+from .._util.wording import joined
+from ..errors import InputError, Notice
+from .keywords import KEYWORDS
+from .named_strategies import is_parameter
+from .scenario import Scenario
+
+_NAMED_MAX = 3
+
+
+def warn_of_unused_keys(sides: Mapping[str, Scenario]) -> None:
+    """Warn about each key without effect, and name its sides unless these are all the sides.
+
+    Such a key is no error, because scripts may pass the same keys for every system. A parameter
+    needs to serve only one of the strategies.
+    """
+    unused: dict[tuple[str, str], list[str]] = {}
+    for name, scenario in sides.items():
+        for error in scenario.without_effect():
+            text = str(error).removeprefix(f"{KEYWORDS}: ")
+            unused.setdefault((error.key or "", text), []).append(name)
+    for (key, text), names in unused.items():
+        if len(names) == len(sides):
+            warnings.warn(text, Notice, stacklevel=4)
+        elif not is_parameter(key):
+            some = joined(names) if len(names) <= _NAMED_MAX else f"{len(names)} of the scenarios"
+            warnings.warn(f"in {some} only: {text}", Notice, stacklevel=4)
+
+
+def warn_if_never_used(points: Iterable[Scenario]) -> None:
+    """Warn about each key that has no effect at any point. Usually, only one point is built."""
+    unused: dict[str | None, InputError] | None = None
+    for scenario in points:
+        errors = {error.key: error for error in scenario.without_effect()}
+        unused = errors if unused is None else {x: unused[x] for x in unused if x in errors}
+        if not unused:
+            return
+    for error in (unused or {}).values():
+        warnings.warn(str(error).removeprefix(f"{KEYWORDS}: "), Notice, stacklevel=5)

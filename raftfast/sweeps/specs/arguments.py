@@ -1,0 +1,101 @@
+"""Builds a sweep from the arguments of `raftfast.sweep`, or from the options of the command."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from ..._util.plain_data import plain_data
+from ...errors import InputError
+from ...scenarios import builtin, preset as presets
+from ...scenarios.keywords import as_parameter, keyword_keys, keyword_value
+from ...scenarios.named_strategies import CODE_FILE
+from ...scenarios.notation import is_one_value
+from ...scenarios.scenario import Scenario
+from ...scenarios.schema import STRATEGY
+from ...scenarios.settings import of_preset, whole_key
+from .axes import Axis, read_axes
+from .parser import SpecParser, with_preset
+from .spec import Spec
+from .time_unit import with_common_unit
+
+_NAMED_MAX = 10
+
+
+def spec_of(
+    given: Any,
+    axes: Sequence[Axis],
+    preset: str | None,
+    under: str | None,
+    strategy: object,
+    overrides: Sequence[str] = (),
+    keys: Mapping[str, Any] | None = None,
+) -> Spec:
+    """Return a new sweep. `given` is the path or the tables of a file, a `Scenario` or None."""
+    if isinstance(given, str | os.PathLike):
+        parser = SpecParser.of_file(given, preset)
+    else:
+        if given is None:
+            tables: Any = {"base": with_preset({}, preset)}
+        else:
+            tables = with_preset({"base": given} if isinstance(given, Scenario) else given, preset)
+        parser = SpecParser.of_tables(tables, None, Path.cwd())
+    codes: dict[str, Any] = {}
+    parts = parser.parts(overrides, [_loaded(axis, codes) for axis in axes], under, keys, strategy)
+    return Spec(with_common_unit(replace(parts, codes={**parts.codes, **codes})))
+
+
+def names_code(axis: Axis) -> bool:
+    is_strategy = whole_key(axis.keys[0]) == STRATEGY
+    return is_strategy and any(CODE_FILE.fullmatch(str(value)) for value in axis.columns[0])
+
+
+def _loaded(axis: Axis, codes: dict[str, Any]) -> Axis:
+    """Replace each FILE.py:Class of an axis with its reference, and add its code to `codes`."""
+    if not names_code(axis):
+        return axis
+    from ...scenarios.strategy_code import loaded
+
+    references = []
+    for reference, code in (loaded(str(value)) for value in axis.columns[0]):
+        references.append(reference)
+        codes.update(code)
+    return replace(axis, columns=(references,))
+
+
+def sorted_keywords(
+    given: Any, vary: Mapping[str, Any], under: str | None, strategy: object, keys: Any
+) -> dict[str, Any]:
+    """Convert the arguments of `sweep` to the arguments of `spec_of`."""
+    keys = plain_data(keyword_keys(keys, [strategy]))
+    lists = {x: keys.pop(x) for x in [*keys] if not is_one_value(x, keys[x])}
+    preset = keys.pop("preset", None)
+    if under is None and builtin.is_name(given):
+        given, under = None, given
+    elif isinstance(given, str) and (vary or lists or keys) and not presets.is_file(given):
+        given, preset = None, preset or given
+    given = keys.pop("file", None) if given is None else given
+    if not vary and not lists and isinstance(given, Scenario | None):
+        Scenario.of(None, **keys)  # A mistyped argument gets its own error.
+        raise InputError("is missing; pass a scenario and vary={'nodes': [3, 5]}", key="vary")
+    with of_preset(preset):
+        axes = [
+            replace(axis, source="vary", name=name)
+            for name, values in (*plain_data(vary).items(), *lists.items())
+            for axis in read_axes({as_parameter(name, [strategy]): _values(name, values)}, [], None)
+        ]
+    return {"given": given, "axes": axes, "preset": preset, "under": under, "keys": keys}
+
+
+def _values(key: str, values: object) -> object:
+    return [keyword_value(key, x) for x in values] if isinstance(values, list | tuple) else values
+
+
+def left_out(reasons: Sequence[str], size: int) -> list[str]:
+    """Return the lines that name the points that `Spec.without_conflicts` has left out."""
+    more = [f"and {len(reasons) - _NAMED_MAX:,} more"] if reasons[_NAMED_MAX:] else []
+    lines = (f"  {line}" for line in (*reasons[:_NAMED_MAX], *more))
+    return [f"left out {len(reasons):,} of {size:,} points:", *lines]

@@ -1,0 +1,115 @@
+"""A metric is judged only where it means something."""
+
+from functools import partial
+
+import numpy as np
+import pytest
+
+import raftfast
+from raftfast import Notice, Scenario
+from raftfast.comparisons.metrics import names
+from raftfast.runs.meaning import void_of
+from raftfast.scenarios import builtin
+
+from ..support.checks import shorten_turns
+from ..support.command import raftfast as command
+
+METRICS = [x for x in names() if x.endswith(".mean") or x.startswith("rate.")]
+REGRESSIONS = [
+    {"election": [110, 140], "latency": "20..70", "loss": 0.3},
+    {"election": [110, 140], "latency": "20..70", "loss": 0.3, "pre_vote": "on"},
+    {"election": [2000, 2010], "latency": 40},
+    {"election": [30, 60], "heartbeat": 25, "loss": 0.3},
+    {"loss": 1},
+]
+
+
+@pytest.fixture(autouse=True)
+def _here(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    shorten_turns(monkeypatch)
+
+
+@pytest.mark.parametrize("under", builtin.names())
+def test_every_threshold_can_be_breached_or_is_unchecked(under):
+    scenario = Scenario.of("paper", under)
+    keys = {"duration": 20_000} if under in ("member-down", "slow-member") else {}
+    check = partial(raftfast.check, "paper", under=under, n=100, **keys)
+    check(save="b.json")
+    measured = [x for x in METRICS if not (void := void_of(x, scenario)) or void.has_value]
+    for metric in {*METRICS} - {*measured}:
+        with pytest.raises(raftfast.InputError, match=r"needs stop\.on .* use "):
+            check(against="b.json", thresholds={metric: "<= +0"})
+    limits = {x: "+-0" if x.startswith(("detect", "rate.avail")) else "<= +0" for x in measured}
+    statuses = {metric: set() for metric in limits}
+    for changes in REGRESSIONS:
+        for x in check(against="b.json", thresholds=limits, allow_changed=True, **changes).results:
+            statuses.get(x.metric, set()).add(x.status)
+    for metric, seen in statuses.items():
+        assert seen == {"unchecked"} or ("breached" in seen and not void_of(metric, scenario)), (
+            metric
+        )
+    assert "breached" in statuses["unavailable_ms.mean"] & statuses["rate.split_first_term"]
+
+
+@pytest.mark.parametrize(
+    "limit",
+    [
+        "election_ms.p99<=+5%", "election_ms.over_3s<=+0", "censored<=+0", "lost_leases.mean<=+5%",
+        "won_by_7<=+0", "unavailable_ms.max<=1h", "longest_outage_ms.over_1h<=+0",
+    ],
+)  # fmt: skip
+def test_an_idle_threshold_is_a_gap_and_leaves_the_defaults_in_force(limit):
+    check = partial(raftfast.check, "etcd", under="site-loss", n=50, thresholds=limit)
+    check(save="b.json")
+    assert [check(against="b.json", strict=x).exit_code for x in (False, True)] == [0, 4]
+    assert check(against="b.json", election_timeout=5000, allow_changed=True).exit_code == 3
+
+
+def test_a_constant_beyond_its_limit_is_a_breach():
+    assert raftfast.check("etcd", n=50, thresholds="leader_changes.max<=0").exit_code == 3
+
+
+@pytest.mark.parametrize(
+    ("limit", "few", "enough"),
+    [("p99.9<=9s", 100, 5000), ("over_9s<=0.1%", 100, 5000), ("won_by_0>=15%", 5, 2000)],
+)
+def test_a_sample_that_is_too_small_for_an_absolute_limit_is_a_gap(limit, few, enough):
+    check = partial(raftfast.check, "etcd", thresholds=[limit, "censored<=0"])
+    codes = [check(n=n, strict=x).exit_code for n, x in ((few, True), (few, False), (enough, True))]
+    assert codes == [4, 0, 0]
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["run rejoin", "compare paper --scenario rejoin -Lnodes=3,5", "sweep rejoin -Lnodes=3,5 -j1"],
+)
+def test_each_command_names_the_metric_to_use(line):
+    for metric, warns in {"election_ms.p99": True, "p99": False}.items():
+        done = command(*line.split(), "-n5", "--metrics", metric)
+        assert (done.returncode, "use longest_outage_ms" in done.stderr) == (0, warns)
+
+
+@pytest.mark.parametrize("faults", [["leader-crash", "rejoin"], ["site-loss", "slow-disk"]])
+def test_a_sweep_over_faults_has_a_result_for_each(faults):
+    vary = {"scenario": faults, "election-timeout": [500, 1000]}
+    with raftfast.sweep("etcd", vary=vary, n=50, executor="threads") as points:
+        best = points.top(per="scenario")
+        assert [(row["under"], row["mean"] > 0) for row in best] == [(x, True) for x in faults]
+        with pytest.warns(Notice, match="always 0"):
+            points.top("election.p99")
+
+
+def test_the_initial_leader_has_won_nothing():
+    quiet = Scenario.of("paper", nodes=3, leader=0, kind="steady", duration=6000)
+    returns = quiet.replace(event=[{"do": "isolate", "who": 2, "at_ms": 1000, "for_ms": 2000}])
+    result = raftfast.run(returns, 40)
+    for trial in range(5):
+        winner = int(result.samples["last_winner"][trial])
+        assert f"S{winner} leads" in [*raftfast.trace(returns, trial).lines()][-1]
+    assert result["won_by_2"] == np.mean(result.samples["last_winner"] == 2) > 0.8
+    assert raftfast.run(quiet, 40)["won_by_0"] == 0
+    (row,) = raftfast.compare(quiet, returns, n=40, metrics="won_by_2").rows()
+    assert (row["reference"], row["value"]) == (0, result["won_by_2"])
+    with raftfast.sweep(returns, loss=[0], n=40, executor="threads") as points:
+        assert points["won_by_2"][0] == result["won_by_2"]

@@ -9,6 +9,7 @@ never too narrow.
 
 from __future__ import annotations
 
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -19,6 +20,8 @@ import numpy as np
 
 from ..comparisons.elections import (
     CENSORED,
+    CHANGES,
+    OF_INCIDENTS,
     Elections,
     election_difference,
     election_estimate,
@@ -61,6 +64,9 @@ _Change = Difference | Comparison
 
 _BIN = 1e-3
 """The largest relative error of a quantile that is read from a histogram."""
+
+_FAILURES = {CENSORED, CHANGES, *OF_INCIDENTS} - {"rate.reclaims"}
+"""The rates that are never 100 % in a healthy system. Reclaims can be a mere habit of the log."""
 
 _FEW = 20
 """A sample of fewer times also gets the rank test, because one outlier ruins its intervals."""
@@ -271,11 +277,22 @@ class Evaluation(_Evaluation):
         self.reference = reference
         same = reference is not None and record.repeats(reference)
         is_compared = reference is not None
-        self._rates = reference.rates if reference else None
-        # Choose again, because the baseline can show that a limit on a rate is idle.
+        self._before = {x.metric: self._earlier(x.metric) for x in entry.thresholds}
+        # Choose again, because the baseline can show that a limit is idle.
         own = {**dict.fromkeys(entry.off, ()), "": entry.thresholds}
-        thresholds = chosen(own, entry.scenario, self._rates)
+        thresholds = chosen(own, entry.scenario, self._before)
         super().__init__(entry.name, thresholds, result.trials, is_compared, same, entry.off)
+
+    def _earlier(self, metric: str) -> float | None:
+        if self.reference is None:
+            return None
+        named = Metric.of(metric)
+        if named.winner is not None and not self.record.repeats(self.reference):
+            difference = self._find(metric)
+            return difference.reference if difference else math.nan
+        if named.column == "rate":
+            return self.reference.rates.get(named.statistic, {}).get("value")
+        return self.reference.metrics.get(named.column, {}).get(named.statistic)
 
     def _samples(self, metric: str) -> list[Sample]:
         return [self._sides.column(i, Metric.of(metric).column).sample for i in range(2)]
@@ -286,7 +303,7 @@ class Evaluation(_Evaluation):
     def _of_thresholds(self) -> Iterator[CheckResult]:
         for result in super()._of_thresholds():
             reason = result.threshold and why_idle(
-                result.threshold, self.entry.scenario, self._rates
+                result.threshold, self.entry.scenario, self._before
             )
             # A constant can still lie beyond its limit, and the check must then fail.
             if reason and result.settled(1.0).status != BREACHED:
@@ -365,7 +382,7 @@ class MeasuredEvaluation(_Evaluation):
         super().__init__(name, known, measured.sample.size, reference is not None, off=off)
 
     def results(self) -> Iterator[CheckResult]:
-        results = [*super().results()]
+        results = [*map(self._unless_saturated, super().results())]
         if not self._sides[-1].sample.seen and CENSORED not in self.off:
             results = [x for x in results if x.metric != CENSORED]
             threshold = next(x for x in self.thresholds if x.metric == CENSORED)
@@ -377,6 +394,15 @@ class MeasuredEvaluation(_Evaluation):
             if column := further_column(threshold.metric):
                 words = f"one side lacks {column}, or defines it differently; measure both again"
             yield self._pending(threshold, status=UNCHECKED, words=words)
+
+    def _unless_saturated(self, result: CheckResult) -> CheckResult:
+        """Mark a limit on the rise of a rate as unchecked if the baseline's rate is 100 %."""
+        limit = result.threshold
+        can_only_rise = limit and limit.low is None and (limit.high or 0) >= 0
+        if can_only_rise and result.metric in _FAILURES and result.reference == 1:
+            words = "the baseline is already at 100 %, so no rate can be worse"
+            return self._pending(limit, status=UNCHECKED, words=words)
+        return result
 
     def _samples(self, metric: str) -> list[Sample]:
         return [side.sample_of(metric) for side in self._sides]

@@ -14,7 +14,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 from statistics import NormalDist
-from typing import Any
 
 from .._util.error_messages import Origin, hint
 from .._util.units import COUNTS as COUNT_UNITS, SHARES, TIMES_MS, parse
@@ -33,7 +32,7 @@ from ..comparisons.metrics import AGAINST, COUNTS, is_rate
 from ..comparisons.verdicts import further_trials
 from ..errors import InputError
 from ..readers.method import LATER_TIMES
-from ..runs.meaning import is_beyond_trial, void_of
+from ..runs.meaning import void_of, watched_ms
 from ..scenarios.simulated import Simulated
 from ..statistics.columns import TIMES
 from ..statistics.differences import Ends
@@ -138,8 +137,8 @@ _DEFAULT_TAIL = Threshold("election_ms.p95", "<= +0%", "ratio", None, 0.0)
 ByMetric = Mapping[str, tuple[Threshold, ...]]
 """The thresholds of a table. A metric that is set to "off" has an empty tuple."""
 
-Rates = Mapping[str, Mapping[str, Any]]
-"""The rates of a scenario in the baseline, as in its summary."""
+BaselineValues = Mapping[str, float | None]
+"""The baseline's value of each metric, or nan if the baseline is too old to have one."""
 
 
 def read_measured(table: object, source: str | None) -> ByMetric:
@@ -338,7 +337,7 @@ def overridden(own: ByMetric, given: ByMetric) -> dict[str, tuple[Threshold, ...
 
 
 def chosen(
-    own: ByMetric, scenario: Simulated, before: Rates | None = None
+    own: ByMetric, scenario: Simulated, before: BaselineValues | None = None
 ) -> tuple[Threshold, ...]:
     """Return a scenario's thresholds.
 
@@ -353,17 +352,21 @@ def chosen(
     return thresholds if has_relative or ALL in own else (*thresholds, *DEFAULTS)
 
 
-def why_idle(threshold: Threshold, scenario: Simulated, before: Rates | None) -> str:
+def why_idle(threshold: Threshold, scenario: Simulated, before: BaselineValues | None) -> str:
     """Return why no regression in a scenario can breach a threshold, or an empty string."""
     if void := void_of(threshold.metric, scenario):
         return f"this metric {void.reason}"
-    named, high = Metric.of(threshold.metric), threshold.high
-    is_time_limit = named.is_time and threshold.of != "ratio" and threshold.low is None
-    if is_time_limit and high and is_beyond_trial(named.column, high, scenario):
-        return "the limit is no shorter than a whole trial"
-    rate = (before or {}).get(named.name.removeprefix("rate."), {}).get("value")
-    is_rise_limit = threshold.is_relative and threshold.low is None
-    if rate and is_rise_limit and rate + (threshold.bounds(rate)[1] or 0.0) >= 1:
+    named, reference = Metric.of(threshold.metric), (before or {}).get(threshold.metric) or 0.0
+    if math.isnan(reference) and threshold.is_relative:
+        return "the baseline has no value; save it again"
+    if threshold.low is not None or (most := threshold.bounds(reference)[1]) is None:
+        return ""
+    most += reference if threshold.is_relative else 0.0
+    is_outage = named.column in ("unavailable_ms", "longest_outage_ms")
+    longest_ms = watched_ms(scenario) if is_outage else scenario.stop.lasting_ms or math.inf
+    if named.is_time and (is_outage or named.column == "detect_ms") and most >= longest_ms:
+        return "trials end before this time can pass the limit; raise stop.duration_ms"
+    if named.column == "rate" and threshold.is_relative and most >= 1:
         return "the limit allows this rate to be 100 %; use a count, such as terms.mean"
     return ""
 

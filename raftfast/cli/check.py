@@ -13,7 +13,7 @@ import click
 from .._util.arguments import refuse_unused
 from .._util.files import whole_file
 from ..errors import InputError, RaftfastError
-from .invocation import asked, is_given
+from .invocation import asked, every_value, is_given
 from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
 from .options import (
@@ -25,7 +25,6 @@ from .options import (
     run_options,
 )
 from .output import picture_options, show
-from .repetitions import every_value
 from .scenario_options import (
     builtin_option,
     keys_option,

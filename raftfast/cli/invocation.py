@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from copy import copy
 from typing import Any
 
 import click
@@ -14,6 +16,8 @@ _WITHOUT_EFFECT = (
     "mode",
 )  # fmt: skip
 """The parameters that `repeat` skips, because they do not affect the result."""
+CHECKED_EACH = ("column", "per")
+"""The options that take one value elsewhere, but of which `check` reads `every_value`."""
 TYPED = "raftfast.typed"
 """The key in click's context that holds the arguments exactly as the user typed them."""
 
@@ -31,7 +35,8 @@ def repeat(trials: int | None = None, seed: int | None = None) -> list[str]:
         name = param.name or ""
         if name in _WITHOUT_EFFECT or not is_given(name) or used.get(name) is not None:
             continue
-        value = typed[name]
+        is_each = ctx.command.name == "check" and name in CHECKED_EACH
+        value = every_value(name) if is_each else typed[name]
         for text in [value] if isinstance(value, str | bool) else value:
             if isinstance(text, bool):
                 words.append((param.opts if text else param.secondary_opts)[0])
@@ -41,6 +46,21 @@ def repeat(trials: int | None = None, seed: int | None = None) -> list[str]:
                 words += [param.opts[0], without_login(text)]
     words += [] if trials is None else ["-n", str(trials)]
     return words + ([] if seed is None else ["-s", str(seed)])
+
+
+def every_value(name: str) -> list[str]:
+    ctx = click.get_current_context()
+    return values_of(ctx.command, ctx.meta[TYPED]).get(name, [])
+
+
+def values_of(command: click.Command, words: Sequence[str]) -> dict[str, list[str]]:
+    """Return the distinct values of each option, by parsing the words as if all were repeatable."""
+    options = [copy(param) for param in command.params if isinstance(param, click.Option)]
+    for option in options:
+        option.multiple = True
+    twin = click.Command(command.name, params=[*options])
+    parsed = twin.make_parser(click.Context(twin, resilient_parsing=True)).parse_args([*words])[0]
+    return {name: [*dict.fromkeys(x)] for name, x in parsed.items() if isinstance(x, list)}
 
 
 def keep(ctx: click.Context, param: click.Parameter, value: Any) -> None:

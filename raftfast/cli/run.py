@@ -144,9 +144,10 @@ def report_violations(result: Result, source: ScenarioSource, name: str | None =
     from ..scenarios.schema import TIME_UNIT
 
     words = ["raftfast", "trace", *source.words()]
-    if name is not None and fault_of(result.scenario):  # The other sides may have stretched it.
-        keys = [TIME_UNIT, DURATION] if result.scenario.stop.lasting_ms else [TIME_UNIT]
-        words += (x for key in keys for x in ("-p", f"{key}={result.scenario.value(key)}"))
+    if name is not None and (fault := fault_of(result.scenario)):
+        # The other sides may have stretched the fault.
+        times_ms = {TIME_UNIT: fault.unit_ms, DURATION: result.scenario.stop.lasting_ms}
+        words += (x for key, ms in times_ms.items() if ms for x in ("-p", f"{key}={ms}"))
     words += ["--trial", str(result.first_violation), "--seed", str(result.seed)]
     broken = ", ".join(result.broken) or "an invariant"
     where = "" if name is None else f"{name}: "

@@ -298,12 +298,20 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
     unjudged: list[Unjudged] = []
     for name, pairs in by_name.items():
         trials = min(pair.trials for pair in pairs)
-        means = tuple(_means([row for pair in pairs for row in pair.rows]))
+        means = tuple(_means(pairs))
         unjudged.append((name, {}, Differences(trials, all(pair.paired for pair in pairs), means)))
     return judged(unjudged, compared.band, compared.correction)
 
 
-def _means(rows: Sequence[Comparison]) -> Iterator[tuple[str, Difference]]:
+def _means(pairs: Sequence[PairwiseResult]) -> Iterator[tuple[str, Difference]]:
+    rows = [row for pair in pairs for row in pair.rows]
+    lacking = [x for x in pairs if not any(row.metric.startswith("unavail") for row in x.rows)]
+    if len(lacking) < len(pairs):  # A pair omits unavailable_ms if it equals election_ms.
+        named = {known.plain(row.metric) for row in rows}
+        for row in (row for pair in lacking for row in pair.rows):
+            metric = row.metric.replace("election_ms", "unavailable_ms")
+            if metric != row.metric and known.plain(metric) in named:
+                rows.append(replace(row, metric=metric))
     by_metric: dict[str, list[Comparison]] = {}
     for row in rows:
         # The restricted mean replaces the mean only in groups with a censored trial.

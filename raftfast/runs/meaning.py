@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import warnings
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
@@ -63,17 +64,25 @@ def void_of(metric: str, scenario: Simulated) -> Void | None:
     unable = (*cluster.down, *cluster.witnesses, *cluster.learners)
     if named.winner is not None and (named.winner >= cluster.nodes or named.winner in unable):
         return Void((metric,), bool, f"is always 0, because server {named.winner} cannot lead")
-    if named.over_ms is not None and is_beyond_trial(named.column, named.over_ms, scenario):
+    if named.over_ms is not None and _is_beyond_trial(named.column, named.over_ms, scenario):
         return Void((metric,), bool, "is always 0, because trials end before that deadline")
     names = {named.column, f"{named.column}.{named.statistic}"}
     return next((x for x in _VOIDS if not names.isdisjoint(x.names) and x.applies(scenario)), None)
 
 
-def is_beyond_trial(column: str, time_ms: float, scenario: Simulated) -> bool:
+def _is_beyond_trial(column: str, time_ms: float, scenario: Simulated) -> bool:
     """Return whether an outage can never exceed a time, because the trials are not that long."""
     lasting_ms = scenario.stop.lasting_ms
     is_outage = column in ("unavailable_ms", "longest_outage_ms")
     return is_outage and lasting_ms is not None and time_ms >= lasting_ms
+
+
+def watched_ms(scenario: Simulated) -> float:
+    """Return the longest outage that a trial of fixed duration can show after its first fault."""
+    begins_ms = [event.at_ms[0] if event.at_ms else 0.0 for event in scenario.scenario.event]
+    calm_ms = min(begins_ms, default=0.0) if scenario.scenario.kind == "steady" else 0.0
+    lasting_ms = scenario.stop.lasting_ms or math.inf
+    return lasting_ms - calm_ms if calm_ms < lasting_ms else lasting_ms
 
 
 def main_time(scenarios: Iterable[Simulated]) -> str:

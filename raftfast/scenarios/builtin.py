@@ -74,9 +74,7 @@ def tables(name: str, cluster: Cluster, unit_ms: float) -> Tables:
         raise Origin("scenario").wrong(
             name, f"needs cluster.nodes of 3 or more, not {cluster.nodes}"
         )
-    unit_ms = min(unit_ms, MS_MAX / 1000.0)
-    unit = {"scenario.time_unit_ms": unit_ms} if has_times(name) else {}
-    return {**_BUILTIN[name](cluster, unit_ms), **unit}
+    return _BUILTIN[name](cluster, min(unit_ms, MS_MAX / 1000.0))
 
 
 def unit_behind(name: str, values: Tables, likely_ms: float) -> float:

@@ -383,7 +383,7 @@ def without_effect(merged: Given, structs: Mapping[str, Any]) -> Iterator[InputE
             needed = " or ".join(show(needed) for needed in values)
             problem = f"has no effect with {other} = {show(value)}; it needs {needed}"
             yield merged.error(problem, key)
-    has_times = any(layer.fault and TIME_UNIT in layer.values for layer in merged.layers)
+    has_times = any(layer.unit_ms for layer in merged.layers)
     start_rank = max(merged.rank.get(key, 0) for key in ("scenario.kind", EVENTS))
     if not has_times and merged.rank.get(TIME_UNIT, 0) > start_rank:
         yield merged.error("has no effect without a built-in scenario that has times", TIME_UNIT)

@@ -166,7 +166,12 @@ class Description:
             unit_ms = Timeouts(**_fields(merged, TIMEOUT_KEYS)).scaled_ms[1]
         tables = builtin.tables(fault, Cluster(**_fields(merged, builtin.CLUSTER_KEYS)), unit_ms)
         source = f"scenario {fault}"
-        return Layer(source, Path(), flatten(tables, source), fault)
+        values = flatten(tables, source)
+        if not builtin.has_times(fault):
+            return Layer(source, Path(), values, fault)
+        # A scenario's own unit stays implicit, so that a saved copy can face other faults.
+        common = {TIME_UNIT: unit_ms} if self.time_unit_ms else {}
+        return Layer(source, Path(), {**values, **common}, fault, unit_ms)
 
 
 def _fields(merged: Given, keys: Iterable[str]) -> dict[str, Any]:

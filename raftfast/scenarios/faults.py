@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 from .description import stated_unit
 from .scenario import Scenario
@@ -30,11 +30,10 @@ class TimedFault(NamedTuple):
 def fault_of(scenario: Scenario) -> TimedFault | None:
     given = scenario._resolved.given
     for layer in reversed(given.layers):
-        if layer.fault and TIME_UNIT in layer.values:
-            own = dict(layer.values)
-            unit_ms = cast(float, own.pop(TIME_UNIT))
-            changed = tuple(key for key, value in own.items() if given.values.get(key) != value)
-            return TimedFault(layer.fault, unit_ms, bool(stated_unit(given.layers)), changed)
+        if layer.fault and layer.unit_ms:
+            own = (key for key in layer.values if key not in (TIME_UNIT, DURATION))
+            changed = tuple(key for key in own if given.values.get(key) != layer.values[key])
+            return TimedFault(layer.fault, layer.unit_ms, bool(stated_unit(given.layers)), changed)
     return None
 
 

@@ -26,6 +26,7 @@ class Layer:
         values: The unvalidated values, by dotted key. The key "settings" holds the declarations of
             a system's settings.
         fault: The name of the built-in scenario whose values the layer holds, if any.
+        unit_ms: The unit of time of that scenario, or 0 if it has no times.
         yields_to: The number of layers directly below whose keys override this layer's strategy.
     """
 
@@ -33,6 +34,7 @@ class Layer:
     folder: PurePath
     values: Mapping[str, object]
     fault: str | None = None
+    unit_ms: float = 0.0
     yields_to: int = 0
 
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from .._util.toml import inline
+from ..errors import Notice
 from . import settings
 from .given import SETTINGS
 from .layers import plain
@@ -19,6 +21,10 @@ KEYWORDS = "replace"
 
 def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[str, Any]:
     """Expand the parameters of the formulas, and apply `keyword_value`."""
+    last = {settings.whole_key(key): key for key in keys}
+    for key in keys:
+        if (later := last[settings.whole_key(key)]) != key:
+            warnings.warn(f"{key} has no effect: {later} sets the same key", Notice, stacklevel=5)
     return {as_parameter(key, formulas): keyword_value(key, value) for key, value in keys.items()}
 
 

@@ -433,8 +433,8 @@ class Scenario(Simulated):
 
 def description_of(given: Any, preset: str | None = None, under: str | None = None) -> Description:
     """Describe anything that `Scenario.of` accepts. `preset` replaces the preset of a file."""
-    if under is None and builtin.is_name(given):
-        given, under = None, given
+    if builtin.is_name(given):
+        given, under = (None, given) if under is None else (Scenario.of(given), under)
     if isinstance(given, os.PathLike) or (isinstance(given, str) and is_file(given)):
         start = Description.of_file(given, preset)
     elif not isinstance(given, Scenario | str):

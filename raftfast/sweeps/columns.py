@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from .._util.arguments import is_command
 from .._util.error_messages import Origin, hint, missing_item
 from ..runs.meaning import main_time
-from ..scenarios.range_parts import PART_KEYS
+from ..scenarios.range_parts import PART_KEYS, RANGES
 from ..scenarios.schema import KEYS
 from ..scenarios.short_keys import key_among
 from ..statistics.histograms.rows import COUNTS, METRICS, statistics
@@ -166,7 +166,7 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
             InputError: The column is unknown, or a condition is malformed or does not suit its
                 column.
         """
-        by = self.column(metric)
+        by = self.sort_column(metric)
         with self.unchanging():
             meets, (_, values) = self.table.meet(self.conditions(where), [by], self.interval_of(by))
             points, numbers = self["point"].astype(np.int64), self.table.numbers(by)
@@ -208,6 +208,12 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
     def conditions(self, where: str | Sequence[str]) -> list[Condition]:
         """Parse conditions as for `ranked`. Raises InputError if one is invalid."""
         return parse_conditions(where, self.column, {*self.spec.keys, *DERIVED}) if where else []
+
+    def sort_column(self, name: str) -> str:
+        """Return the column by which to rank. A range has no order, so "election" is the time."""
+        column = self.column(name)
+        is_time = column in RANGES and (metric := full_metric(name, self.main_time)) in METRICS
+        return f"{metric}.mean" if is_time else column
 
     def column(self, name: str) -> str:
         """Return the full name of a column, such as "messages.mean" for "messages"."""

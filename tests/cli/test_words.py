@@ -11,7 +11,8 @@ import pytest
 import raftfast
 from raftfast import InputError, Notice, Scenario, Spec
 from raftfast.cli import raftfast as commands, repetitions
-from raftfast.scenarios import preset
+from raftfast.scenarios import preset, settings
+from raftfast.sweeps.specs.axes import read_axes
 
 from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
@@ -54,6 +55,7 @@ def test_a_swept_name_means_its_key(name, values, key, second):
 def test_a_measurement_keeps_its_full_name_unless_that_name_was_swept():
     with sweep(vary={"election": ["150..300", "300..600"]}) as points:
         assert points.column("election_ms") == "election_ms.mean"
+        assert points.sort_column("election") == "election_ms.mean"
         with pytest.raises(InputError, match=r"election_ms\.low.*election_ms\.mean"):
             points.top(where="election>=300")
 
@@ -74,6 +76,10 @@ def test_every_repeated_option_counts_twice_or_is_reported(name):
 
 
 def test_a_repeated_key_is_reported():
+    with pytest.warns(Notice, match="nodes has no effect"):
+        raftfast.run(n=1, nodes=3, servers=5)
+    with pytest.warns(Notice, match="'etcd' has no effect"):
+        raftfast.sweep("etcd", preset="paper", loss=[0], n=1, executor="threads").close()
     assert "last -p cluster.nodes counts" in shell("run -n1 -p nodes=3 -p servers=5").stderr
 
 
@@ -89,6 +95,18 @@ def test_in_a_gate_both_values_count(start, option, bad, good):
     for values, code in {(bad, good): 3, (good, bad): 3, (good, good): 0}.items():
         done = shell(f"check {start} {option} {values[0]} {option} {values[1]}")
         assert (done.returncode, "only the last" in done.stderr) == (code, False)
+
+
+@pytest.mark.parametrize("words", ["--column slow_ms", "--per host --per zone"])
+def test_the_next_command_keeps_every_value(words):
+    saved = shell(f"check --measured after.csv {words} --column same_ms --save b.json").stdout
+    line = saved.replace("\\\n", "").rpartition("raftfast ")[2].partition("\n")[0]
+    assert ("--against" in line, shell(line).returncode) == (True, 0)
+
+
+def test_every_setting_can_be_swept_under_its_own_name():
+    for name in settings.known():
+        assert read_axes({name: [1, 2]}, [], None)
 
 
 def test_a_gate_groups_by_each_column_of_per():

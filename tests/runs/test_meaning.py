@@ -8,6 +8,7 @@ import pytest
 import raftfast
 from raftfast import Notice, Scenario
 from raftfast.comparisons.metrics import names
+from raftfast.comparisons.sweep_points import averages
 from raftfast.runs.meaning import void_of
 from raftfast.scenarios import builtin
 
@@ -57,6 +58,7 @@ def test_every_threshold_can_be_breached_or_is_unchecked(under):
     [
         "election_ms.p99<=+5%", "election_ms.over_3s<=+0", "censored<=+0", "lost_leases.mean<=+5%",
         "won_by_7<=+0", "unavailable_ms.max<=1h", "longest_outage_ms.over_1h<=+0",
+        "unavailable_ms.mean<=+70s", "unavailable_ms.mean<=+9000%", "detect_ms.p50<=+100s",
     ],
 )  # fmt: skip
 def test_an_idle_threshold_is_a_gap_and_leaves_the_defaults_in_force(limit):
@@ -98,6 +100,9 @@ def test_a_sweep_over_faults_has_a_result_for_each(faults):
         assert [(row["under"], row["mean"] > 0) for row in best] == [(x, True) for x in faults]
         with pytest.warns(Notice, match="always 0"):
             points.top("election.p99")
+        (average,) = averages(raftfast.compare(points, by="election-timeout"))
+        row = next(row for row in average.rows if row.metric == "unavailable_ms.mean")
+        assert row.reference == pytest.approx(points["unavailable_ms.mean"][::2].mean(), rel=0.01)
 
 
 def test_the_initial_leader_has_won_nothing():

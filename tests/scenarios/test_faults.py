@@ -151,3 +151,9 @@ def test_events_that_cannot_happen_name_the_cause():
     ):
         with pytest.raises(InputError, match=cause):
             Scenario.of(None, event=[{**event, "at_ms": 1}])
+
+
+@pytest.mark.parametrize("under", TIMED)
+def test_a_saved_scenario_does_not_state_its_own_unit(under):
+    assert "time_unit" not in Scenario.of("etcd", under).to_toml()
+    assert Scenario.of(under, "deaf") == Scenario.of(under).under("deaf")

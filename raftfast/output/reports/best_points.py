@@ -91,7 +91,7 @@ def _nothing(ranking: BestPoints) -> str:
         election = " an election and" if ranking.without_election else ""
         return f"No finished point has{election} {' and '.join(ranking.where)}."
     if ranking.without_election:
-        return "No finished point has an election; try --by unavailable_ms.mean."
+        return "All points begin with a leader; try --by longest_outage_ms or unavailable_ms."
     return "No point is finished."
 
 

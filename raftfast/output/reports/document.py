@@ -107,7 +107,8 @@ class Document(NamedTuple):
             for item in part
             if not isinstance(item, Topic) or (has_topics and len(part) > 1)
         )
-        return headline, f"{'; '.join(self.about)}." if self.about else "", items
+        about = "; ".join(line.removesuffix(".") for line in self.about)
+        return headline, about and f"{about}.", items
 
 
 class Report:

@@ -188,7 +188,7 @@ def best_points(
     that `spread` selects get their rows and rivals.
     """
     lasting = result.main_time == "unavailable_ms"
-    by = result.column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
+    by = result.sort_column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
     largest = Metric.of(by).is_better_if_larger if largest is None else largest
     if worst:
         refuse_given("applies only to the best points", frontier=frontier)
@@ -298,7 +298,7 @@ def _swept(result: SweepColumns, key: str) -> str:
 
 def _second_column(result: SweepColumns, name: str, by: str) -> str:
     with Origin("frontier").blamed():
-        column = result.column(name)
+        column = result.sort_column(name)
     if column == by:
         raise Origin("frontier").wrong(name, "must differ from the column to sort by")
     return column

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from ..._util.arguments import warn_unused
 from ..._util.plain_data import plain_data
 from ...errors import InputError
 from ...scenarios import builtin, preset as presets
@@ -76,6 +77,8 @@ def sorted_keywords(
     if under is None and builtin.is_name(given):
         given, under = None, given
     elif isinstance(given, str) and (vary or lists or keys) and not presets.is_file(given):
+        if preset not in (None, given):
+            warn_unused("is replaced by preset", **{repr(given): given})
         given, preset = None, preset or given
     given = keys.pop("file", None) if given is None else given
     if not vary and not lists and isinstance(given, Scenario | None):

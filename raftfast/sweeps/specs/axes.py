@@ -192,9 +192,9 @@ def check_key(key: str, at: Origin) -> None:
     if key and key in TABLES:
         inside = next(known for known in KEYS if known.startswith(f"{key}."))
         raise at.error(f"is a table; name a key of it, such as {inside}")
-    with at.blamed():
-        flatten(nested({key: None}), at.source)
     whole = scenario_key(key)
+    with at.blamed():  # The dots in the name of a setting do not separate tables.
+        flatten({key: None} if key in settings.known() else nested({key: None}), at.source)
     if whole not in DISTRIBUTIONS and not settings.is_setting(whole):
         raise at.error(f"unknown key; {whole} has no parts")
 

@@ -14,6 +14,7 @@ from operator import itemgetter
 from ..._util.aliases import FilePath
 from ..._util.arguments import naming_arguments, reworded
 from ...errors import InputError, Notice, RunError
+from ...scenarios.schema import TIME_UNIT
 from ...statistics.histograms import rows
 from ...version import VERSION
 from ..results import SweepResult
@@ -127,7 +128,7 @@ def _warn_of_earlier_rules(spec: Spec, path: str) -> None:
         flaws.append("the strategy overrides explicit keys")
     if flaws:
         problem = f"this sweep continues as an earlier release began it, so {' and '.join(flaws)}"
-        remedy = reworded("to correct that, give a new file with -o")
+        remedy = "to correct that, repeat the sweep with a new file"
         warnings.warn(f"{path}: {problem}; {remedy}", Notice, stacklevel=2)
 
 
@@ -233,7 +234,10 @@ def merge(out: FilePath, parts: Sequence[FilePath]) -> SweepResult:
             changes = spec.differences(other := source.spec(), places)
             if changes and not _is_layered_otherwise(spec, other):
                 problem = f"belongs to another sweep than {sources[0].path} "
-                raise InputError(f"{problem}({'; '.join(changes)})", source=source.path)
+                problem += f"({'; '.join(changes)})"
+                if len(changes) == 1 and changes[0].startswith(f"{TIME_UNIT}:"):
+                    problem += "; to match raftfast 0.5, repeat the new shard with time_unit=own"
+                raise InputError(problem, source=source.path)
         with open_locked(spec, out, f"in {sources[0].path}") as (store, _, _):
             for source in sources:
                 _copy(source, store)

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
         RunError as RunError,
     )
     from .harness.api import MeasurementInterrupted as MeasurementInterrupted, measure as measure
+    from .harness.verdicts import FaultResult as FaultResult, SuiteResult as SuiteResult
     from .ranking.api import RankingInterrupted as RankingInterrupted, rank as rank
     from .ranking.result import Leaderboard as Leaderboard, Standing as Standing
     from .runs.live.machine import Raft as Raft, Ready as Ready, Role as Role
@@ -92,6 +93,7 @@ _NAMES = {
     "comparisons.api": "ComparisonInterrupted compare",
     "comparisons.failovers": "Failovers",
     "harness.api": "MeasurementInterrupted measure",
+    "harness.verdicts": "FaultResult SuiteResult",
     "ranking.api": "RankingInterrupted rank",
     "ranking.result": "Leaderboard Standing",
     "comparisons.metric_rows": "Comparison",
@@ -131,8 +133,8 @@ _NAMES = {
 SUPPORTED = (
     "run", "sweep", "merge", "compare", "rank", "measure", "check", "history", "trace", "tune",
     "Scenario", "Spec", "Draw", "Raft",
-    "Result", "SweepResult", "Compared", "Leaderboard", "Failovers", "Verdict", "History",
-    "Transcript", "Recommendation",
+    "Result", "SweepResult", "Compared", "Leaderboard", "Failovers", "SuiteResult", "Verdict",
+    "History", "Transcript", "Recommendation",
     "RaftfastError", "InputError", "RunError", "BaselineError", "Interrupted", "Notice",
 )  # fmt: skip
 """The supported API: the functions, and their inputs, results and errors. Only these names are in

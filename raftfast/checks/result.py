@@ -103,8 +103,8 @@ class CheckResult:
         if estimate is None or low is None or self.reference is None or self.trials < 2:
             return False
         reach = factor * (estimate - low)
-        if is_rate(self.metric):  # A rate of 0 cannot double, so ask for half of all rows.
-            return reach < (self.reference or 0.5)
+        if is_rate(self.metric):  # Twice a small rate is still small, so ask for half of all rows.
+            return reach < min(0.5, 1 - self.reference)
         if not self.reference or not self.value:
             return True
         margin = (self.evidence.high or 0.0) / self.reference
@@ -122,6 +122,8 @@ class CheckResult:
         if (least := detectable(estimate, (end, None), factor)) is None:
             return f"these {self.counted} are too few to show a {way}" if end is None else ""
         if is_rate(self.metric):
+            if bound + least > (1 - self.reference if way == "rise" else self.reference):
+                return f"these {self.counted} are too few to show a {way}"
             size = f"{number(100 * (bound + least), 2)} points"
         elif self.reference:
             size = f"{number(100 * (bound + least) / abs(self.reference), 2)} %"

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -16,13 +17,20 @@ from .options import band_option, examples, format_option, progress_option, quie
 from .output import picture_options, show
 from .usage import MEASURE_THEN_CHECK
 
-_BREACHED = 3
+if TYPE_CHECKING:
+    from ..comparisons.failovers import Failovers
+    from ..harness.verdicts import SuiteResult
+
+_FAULTS = (
+    "kill", "freeze", "pause", "start", "restart", "overlap", "restart-all", "isolate", "cut",
+    "rejoin", "outage",
+)  # fmt: skip
 
 
-def _duration_ms(text: str) -> float:
-    if (length_ms := quantity(text, TIMES_MS, bare=None)) and length_ms > 0:
-        return length_ms
-    raise click.BadParameter(f"{text!r} must be a time with a unit, such as 8s or 500ms")
+def _duration_ms(text: str) -> float | tuple[float, float]:
+    if (length_ms := quantity(text.rpartition("..")[2], TIMES_MS, bare=None)) and length_ms > 0:
+        return lengths_ms(text) if ".." in text else length_ms
+    raise click.BadParameter(f"{text!r} must be a time with a unit, such as 8s, 500ms or 5s..15s")
 
 
 def _latency_ms(text: str) -> float | tuple[float, float]:
@@ -42,26 +50,31 @@ def _loss(text: str) -> float:
         "raftfast measure etcd -n 200 --clusters 4 -o times.csv",
         "raftfast measure etcd -p election-timeout=500 --stall-ms 200..2000",
         "raftfast init --measure",
-        "raftfast measure system.toml -L binary=./old,./new --check",
+        "raftfast measure system.toml -L binary=./old,./new --suite --check",
         "raftfast measure etcd -L pre-vote=true,false --fault rejoin -n 12",
     ),
 )
 @click.argument("systems", nargs=-1, required=True, metavar="SYSTEM ...")
 @click.option(
     "-n", "--trials", "failovers", type=whole(1, 10**6), metavar="N",
-    help="Number of failovers of each variant.  [default: 50, or 20 at first with --until]",
+    help="Number of failovers of each variant, or of each round of --suite.  [default: 50, or 20 "
+    "at first with --until]",
 )  # fmt: skip
 @click.option(
     "--servers", type=whole(1, 99), default=3, show_default=True, metavar="N",
     help="Number of servers in a cluster.",
 )  # fmt: skip
 @click.option(
-    "--clusters", type=whole(1, 100), default=1, show_default=True, metavar="N",
-    help="Number of clusters of each variant that run side by side.",
+    "--clusters", type=whole(1, 100), metavar="N",
+    help="Number of clusters of each variant that run side by side.  [default: 1, or 8 with "
+    "--suite]",
 )  # fmt: skip
 @click.option(
-    "--fault", metavar="FAULT",
-    type=click.Choice(("kill", "freeze", "pause", "start", "isolate", "cut", "rejoin", "outage")),
+    "--suite", is_flag=True,
+    help="Run kill, restart-all, overlap, restart, isolate and rejoin, and give one verdict.",
+)  # fmt: skip
+@click.option(
+    "--fault", metavar="FAULT", type=click.Choice(_FAULTS),
     help="One of the faults above.  [default: kill]",
 )  # fmt: skip
 @click.option(
@@ -70,8 +83,8 @@ def _loss(text: str) -> float:
 )  # fmt: skip
 @click.option(
     "--for", "for_ms", type=_duration_ms, metavar="TIME",
-    help="Length of the fault. A leader stays away at least until it is replaced.  [default: 10s "
-    "for the other faults]",
+    help="Length of the fault, or a range LOW..HIGH. A leader stays away at least until it is "
+    "replaced.  [default: 0 for overlap and restart-all, and 10s for the other faults]",
 )  # fmt: skip
 @click.option(
     "--latency-ms", type=_latency_ms, default="0", metavar="MS",
@@ -104,7 +117,8 @@ def _loss(text: str) -> float:
 @band_option
 @click.option(
     "--check", "is_gate", is_flag=True,
-    help="Exit with 3 if a later variant is clearly worse than the first, as `check` decides.",
+    help="Exit with 3 if a later variant is clearly worse than the first, as `check` decides. A "
+    "certain breach ends the measurement.",
 )  # fmt: skip
 @click.option(
     "--threshold", "limits", metavar="'METRIC LIMIT'", multiple=True,
@@ -146,30 +160,27 @@ def command(
     and are compared with the first. No server is left running, even if raftfast is killed.
 
     \b
-    kill     kill the leader, and restart it later
-    freeze   stop the leader, and restart it later
-    pause    stop the leader, and resume it later
-    start    start all servers with empty folders
-    isolate  cut off the leader
-    outage   cut all links, and time the election after the repair
-    cut      cut the link between the leader and a follower
-    rejoin   cut off a follower, and let it return
+    kill         kill the leader, and restart it later
+    freeze       stop the leader, and restart it later
+    pause        stop the leader, and resume it later
+    start        start all servers with empty folders
+    restart      restart a follower; only its links get the latency
+    overlap      kill the next leader before the last one is back
+    restart-all  restart all servers with their data
+    isolate      cut off the leader
+    outage       cut all links, and time the election after the repair
+    cut          cut the link between the leader and a follower
+    rejoin       cut off a follower, and let it return
 
-    For cut, rejoin and --who follower, the result is whether the leader changed. Latency, loss and
-    cut links need Linux with user namespaces, but no root.
+    For restart, cut, rejoin and --who follower, the result is whether the leader changed. Latency,
+    loss and cut links need Linux with user namespaces, but no root.
     """
-    from ..checks.api import check
-    from ..checks.thresholds import table_of
-    from ..comparisons.api import compare
     from ..harness.api import MeasurementInterrupted, measure
-    from ..harness.session import WorseVariantError
-    from ..output.reports.elections import VariantsReport
-    from ..output.reports.failovers import FailoversReport
+    from ..harness.verdicts import SuiteResult
     from .progress import reporting
 
-    if (is_gate or is_given("band")) and len(systems) == 1 and not vary:
-        key = "--check" if is_gate else "--band"
-        raise InputError("needs two variants: add another system, or -L NAME=A,B", key=key)
+    if is_given("band") and len(systems) == 1 and not vary:
+        raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--band")
     if (limits or strict) and not is_gate:
         raise InputError(
             f"needs --check and two variants; otherwise, {MEASURE_THEN_CHECK}",
@@ -177,32 +188,59 @@ def command(
         )
     if (options["output"] or "").lower().endswith((".json", ".md", ".db")):
         advise(f"{options['output']} will be a CSV file; --format sets the format of the summary")
-    rules: dict[str, Any] = {"thresholds": table_of(limits), "strict": strict}
     lists = {name: values.split(",") for name, values in _pairs(vary, "-L").items()}
     options |= {"variables": _pairs(variables, "-p"), "vary": lists, "band": band / 100}
+    options |= {"check": is_gate, "thresholds": limits, "strict": strict and options["suite"]}
     is_partial = False
     with reporting(0, "stalls" if options["stall_ms"] else "faults") as progress:
         try:
             measured = measure(*systems, trials=failovers, progress=progress, **options)
         except MeasurementInterrupted as interrupt:
             measured, is_partial = interrupt.measured, True
-        except WorseVariantError as error:
-            if is_gate:
-                error.exit_code = _BREACHED
-            raise
-    variants = measured if isinstance(measured, tuple) else (measured,)
-    if len(variants) == 1:
-        show(FailoversReport(variants[0], is_partial))
+    if isinstance(measured, SuiteResult):
+        _show_suite(measured, is_gate)
     else:
-        is_gate &= not is_partial
-        verdict = check(measured=variants[1:], against=variants[0], **rules) if is_gate else None
-        show(VariantsReport(compare(*variants, band=band / 100), variants, is_partial, verdict))
-        if verdict is not None and not verdict.passed:
-            breached = ", ".join(dict.fromkeys(x.metric for x in verdict.breaches))
-            tell(f"breached: {breached}" if breached else "--strict: the check is incomplete")
-            raise click.exceptions.Exit(verdict.exit_code)
+        variants = measured if isinstance(measured, tuple) else (measured,)
+        rules = {"thresholds": limits, "strict": strict} if is_gate and not is_partial else None
+        _show_fault(variants, band / 100, is_partial, rules)
     if is_partial:
         raise KeyboardInterrupt
+
+
+def _show_suite(result: SuiteResult, is_gate: bool) -> None:
+    from ..output.reports.fault_suite import FaultSuiteReport
+
+    show(FaultSuiteReport(result))
+    if result.is_interrupted:
+        return
+    if is_gate:
+        _end_gate(result.exit_code, result.breached)
+    elif errors := [fault.error for fault in result.faults.values() if fault.error]:
+        raise errors[0]
+
+
+def _show_fault(
+    variants: Sequence[Failovers], band: float, is_partial: bool, rules: dict[str, Any] | None
+) -> None:
+    from ..checks.api import check
+    from ..comparisons.api import compare
+    from ..output.reports.elections import VariantsReport
+    from ..output.reports.failovers import FailoversReport
+
+    if len(variants) == 1:
+        show(FailoversReport(variants[0], is_partial))
+        return
+    verdict = check(measured=variants[1:], against=variants[0], **rules) if rules else None
+    show(VariantsReport(compare(*variants, band=band), variants, is_partial, verdict))
+    if verdict is not None:
+        _end_gate(verdict.exit_code, [result.metric for result in verdict.breaches])
+
+
+def _end_gate(exit_code: int, breached: Sequence[str]) -> None:
+    if exit_code:
+        names = ", ".join(dict.fromkeys(breached))
+        tell(f"breached: {names}" if names else "the check is incomplete")
+        raise click.exceptions.Exit(exit_code)
 
 
 def _pairs(texts: tuple[str, ...], option: str) -> dict[str, str]:

@@ -54,6 +54,7 @@ class Reporter:
         self.started_at = self.line_at = self.clock()
         self.first: tuple[float, float] | None = None
         self.bar: Progress | None = None
+        self.done = self.total
 
     def __call__(self, done: int, total: int) -> None:
         if (unit := getattr(done, "unit", self.unit)) != self.unit:  # see `comparisons.misfit`
@@ -62,7 +63,7 @@ class Reporter:
             self.restart(unit)
         if not self.first:
             advise_readings()
-        self.total = total
+        self.done, self.total = done, total
         now = self.clock()
         exact = getattr(done, "exact", done)  # see `runs.batch.TrialsDone`
         self.first = self.first or (exact, now)
@@ -127,8 +128,8 @@ class Reporter:
             self.bar.stop()
         elif finished and self.short and not self.is_bar:
             elapsed_s = self.clock() - self.started_at
-            rate = f", {amount(self.total / elapsed_s)}/s" if elapsed_s > 0 else ""
-            text = f"raftfast: {self.total:,} {self.unit} in {duration(elapsed_s)}{rate}"
+            rate = f", {amount(self.done / elapsed_s)}/s" if elapsed_s > 0 else ""
+            text = f"raftfast: {self.done:,} {self.unit} in {duration(elapsed_s)}{rate}"
             click.echo(text, err=True)
 
 

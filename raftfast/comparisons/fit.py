@@ -13,7 +13,7 @@ import numpy as np
 from .._util.array_types import Floats
 from ..errors import InputError
 from ..readers.elections import ElectionTimes, default_name
-from ..readers.method import UNSTATED, Method
+from ..readers.method import RESTARTS, UNSTATED, Method
 from ..runs.result import Result
 from ..statistics.differences import Difference, Ends
 from ..statistics.intervals import PERCENTILES
@@ -97,6 +97,10 @@ def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) 
 
 def experiment_keys(method: Method) -> dict[str, Any]:
     """Return the scenario keys that repeat the network and the fault of a measurement."""
+    if method.fault in RESTARTS or (method.is_timed_from_repair and method.for_range_ms):
+        which = "an outage of varying length" if method.fault == "outage" else method.fault
+        problem = f"the simulator cannot repeat the fault of these times ({which})"
+        raise InputError(f"{problem}; compare them with other measured times", key="compare")
     keys: dict[str, Any] = {"network.loss": method.loss} if method.loss else {}
     if method.latency_ms:
         keys |= {"network.latency_ms": _uniform(*method.latency_ms), "network.ordered": True}
@@ -111,7 +115,7 @@ def experiment_keys(method: Method) -> dict[str, Any]:
     event: dict[str, Any] = {"do": action, "who": everyone if method.fault == "outage" else victim}
     if method.fault == "cut":
         event = {"do": "block", "from": 0, "to": victim}
-    lengths_ms = method.stall_ms or (method.for_ms, method.for_ms)
+    lengths_ms = method.lengths_ms
     if method.fault != "isolate":
         event["for_ms"] = _uniform(*lengths_ms)
     return keys | {

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 import errno
-import itertools
-import math
 import os
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
-from dataclasses import replace
 from pathlib import Path
 from typing import Any, Literal, overload
 
@@ -16,35 +12,34 @@ import msgspec
 
 from .._util.aliases import FilePath, Progress
 from .._util.arguments import naming_arguments
-from .._util.error_messages import Origin
+from .._util.error_messages import refuse_given
 from .._util.outputs import declared_output
-from .._util.units import MS_MAX
-from ..comparisons.api import looks
+from .._util.printable import as_argument
+from ..checks.thresholds import read_measured, table_of
 from ..comparisons.elections import compare_benchmarks, is_clear
 from ..comparisons.failovers import Failovers
 from ..comparisons.metric_rows import BAND
 from ..comparisons.result import check_options
 from ..errors import InputError, Interrupted, RunError
-from ..readers.method import CUTS, FAULTS, Method
-from .network import SERVERS_MAX
-from .session import Session
-from .system import System
+from .arguments import PROCESSES_MAX, method_of, sizes_of, variants_of, whole, with_network
+from .cluster import SafetyError
+from .session import Session, WorseVariantError, unmeasured
+from .suite import CLUSTERS, SuiteRun
 from .times_file import writing
-
-TRIALS, FIRST_LOOK, MAX_TRIALS = 50, 20, 1000
-_PROCESSES_MAX = 300
-_FOR_MS = 10_000.0
-"""The default length of a fault that no election ends. It exceeds most election timeouts."""
+from .verdicts import EXIT_BREACHED, GateRules, SuiteResult
 
 
 class MeasurementInterrupted(Interrupted):
-    """The exception that `measure` raises on Ctrl-C. `measured` holds the rows of each variant."""
+    """The exception that `measure` raises on Ctrl-C. `measured` holds the rows of each variant, or
+    the result of the suite so far."""
 
-    def __init__(self, measured: tuple[Failovers, ...]) -> None:
+    def __init__(self, measured: tuple[Failovers, ...] | SuiteResult) -> None:
         super().__init__()
         self.measured = measured
 
 
+@overload
+def measure(*systems: FilePath, suite: Literal[True], **options: Any) -> SuiteResult: ...
 @overload
 def measure(system: FilePath, /, *, vary: None = None, **options: Any) -> Failovers: ...
 @overload
@@ -54,10 +49,10 @@ def measure(
     *systems: FilePath,
     trials: int | None = None,
     servers: int = 3,
-    clusters: int = 1,
+    clusters: int | None = None,
     fault: str | None = None,
     who: Literal["leader", "follower"] | None = None,
-    for_ms: float | None = None,
+    for_ms: float | tuple[float, float] | None = None,
     latency_ms: float | tuple[float, float] = 0.0,
     loss: float = 0.0,
     stall_ms: tuple[float, float] | None = None,
@@ -66,10 +61,14 @@ def measure(
     until: Literal["decided"] | None = None,
     max_trials: int | None = None,
     band: float = BAND,
+    suite: bool = False,
+    check: bool = False,
+    thresholds: Mapping[str, Any] | str | Sequence[str] | None = None,
+    strict: bool = False,
     output: FilePath | None = None,
     logs: FilePath | None = None,
     progress: Progress | None = None,
-) -> Failovers | tuple[Failovers, ...]:
+) -> Failovers | tuple[Failovers, ...] | SuiteResult:
     """Start real clusters on loopback, remove their leaders repeatedly, and time the failovers.
 
     This function runs the commands in the system files, so pass only files that you trust. No
@@ -79,20 +78,25 @@ def measure(
         *systems: Paths of system files, or "etcd", "nats" or "pysyncobj". Several systems are
             measured at the same time, each in clusters of its own.
         trials: The number of failovers of each variant. The default is 50, or 20 for the first
-            round of `until`.
+            round of `until`. With `suite`, it is the size of each fault's rounds.
         servers: The number of servers in a cluster.
-        clusters: The number of clusters of each variant that run side by side.
+        clusters: The number of clusters of each variant that run side by side. The default is 1, or
+            8 with `suite`.
         fault: "kill" (the default) kills the leader. "freeze" stops it, and restarts it once there
             is a new leader. "pause" stops it, and resumes it then. "start" measures cold starts.
             "isolate" cuts off the leader. "outage" cuts all links, and times the election after the
-            repair. "cut" drops the link between the leader and a follower, and "rejoin" cuts off a
-            follower; their result is whether the leader changed.
+            repair. "overlap" kills the next leader before the last one is back. "restart-all"
+            restarts all servers with their data. "cut" drops the link between the leader and a
+            follower, "rejoin" cuts off a follower, and "restart" restarts a follower behind slow
+            links; their result is whether the leader changed.
         who: If "follower", then "kill", "freeze" and "pause" hit a follower, and the result is
             whether the leader changed.
-        for_ms: How long the fault lasts. A leader stays away at least until it is replaced. For the
-            other faults, the default is 10 s.
-        latency_ms: The one-way delay between the servers, or its range. Latency, loss and cut links
-            need Linux with user namespaces.
+        for_ms: How long the fault lasts, or a range from which each fault draws its length. A
+            leader stays away at least until it is replaced. The default is 0 for "overlap" and
+            "restart-all", and 10 s for the other faults.
+        latency_ms: The one-way delay between the servers, or its range. For "restart", each fault
+            draws one delay for the links of its follower. Latency, loss and cut links need Linux
+            with user namespaces.
         loss: The fraction of the packets between the servers that is dropped.
         stall_ms: The shortest and the longest time for which to pause the leader. The result then
             shows which pauses cost it the leadership.
@@ -105,15 +109,23 @@ def measure(
         max_trials: The largest number of failovers of each variant with `until`. The default is
             1,000.
         band: The largest difference that counts as no difference for `until`, as a fraction.
+        suite: Whether to run the fixed set of faults in place of one fault, and judge each variant
+            against the first. The chance of a false alarm is at most 5 % for the whole set.
+        check: Whether to stop as soon as a later variant is certain to fail the function `check`,
+            or has breached a fault of the suite.
+        thresholds: The thresholds of that check or of the suite, as for the function `check`.
+        strict: Whether the suite fails, with exit code 4, if it left anything unchecked.
         output: The path of a CSV file, to which each row is written as it arrives. An existing
-            file is replaced only when the first row arrives.
+            file is replaced only when the first row arrives. The suite writes a file for each
+            fault, such as times-kill.csv for times.csv.
         logs: A folder in which to keep the servers' logs and the history of each cluster.
         progress: A function that is called periodically with the number of finished failovers and
             their total number.
 
     Returns:
         The failovers of one system, or a tuple with the failovers of each variant if there are
-        several systems or `vary` is given. `compare` and `check` accept them.
+        several systems or `vary` is given. `compare` and `check` accept them. With `suite`, the
+        result is a `SuiteResult`.
 
     Raises:
         InputError: An argument or a system file is invalid, or a program is not installed.
@@ -131,142 +143,120 @@ def measure(
         raise InputError("needs Linux or macOS; Windows is not supported", key="measure")
     check_options(band, "holm", until)
     with declared_output("--output", output):
-        named = _variants(systems, variables or {}, vary or {})
-    sizes = _sizes(trials, until, max_trials, len(named))
-    hold_ms, *other_holds = {system.hold_ms for system in named.values()}
-    if other_holds:
-        raise InputError("must be the same for all variants", key="hold_ms")
-    method = _with_network(_method(servers, fault, who, for_ms, stall_ms), latency_ms, loss)
+        named = variants_of(systems, variables or {}, vary or {})
+    rules = _rules(len(named), suite, check, thresholds, strict)
+    if suite:
+        options = {
+            "--fault": fault, "--who": who, "--for": for_ms, "--latency-ms": latency_ms or None,
+            "--loss": loss or None, "--stall-ms": stall_ms, "--until": until,
+            "--max-trials": max_trials, "--band": None if band == BAND else band,
+        }  # fmt: skip
+        refuse_given("does not apply to --suite, which has its own faults and rounds", **options)
+    sizes = sizes_of(trials, until, max_trials, len(named))
+    method = with_network(method_of(servers, fault, who, for_ms, stall_ms), latency_ms, loss)
+    hold_ms = next(iter(named.values())).hold_ms
     method = msgspec.structs.replace(method, looks=len(sizes), hold_ms=hold_ms)
-    clusters = min(_whole(clusters, "--clusters", 1), sizes[-1])
-    if (count := servers * clusters * len(named)) > _PROCESSES_MAX:
-        problem = f"would start {count:,} servers; must be at most {_PROCESSES_MAX}"
+    if clusters is None:
+        clusters = max(1, min(CLUSTERS, PROCESSES_MAX // (servers * len(named)))) if suite else 1
+    clusters = min(whole(clusters, "--clusters", 1), sizes[-1])
+    if (count := servers * clusters * len(named)) > PROCESSES_MAX:
+        problem = f"would start {count:,} servers; must be at most {PROCESSES_MAX}"
         raise InputError(problem, key="--clusters")
-    if logs is not None:
-        os.makedirs(logs, exist_ok=True)
-
-    variants: list[Failovers] = []
-    session = Session(named, clusters)
-
-    def so_far() -> tuple[Failovers, ...]:
-        each = (sorted(itertools.chain(*rows), key=lambda x: x.at_s) for rows in session.rows)
-        return tuple(replace(x, failovers=(*rows,)) for x, rows in zip(variants, each, strict=True))
-
+    folder = None if logs is None else Path(logs).absolute()
     try:
-        with ExitStack() as files, session:  # The file outlasts the threads that write to it.
-            for name, system in named.items():
-                title = f"{system.name} {session.version(system)}".strip()
-                probe_ms = system.probe_ms if system.probe else None
-                variants.append(Failovers(name, title, method, system.limit_s, probe_ms))
-            record = files.enter_context(writing(output, variants))
-            session.start(method, record, None if logs is None else Path(logs).absolute())
-            for size in sizes:
-                session.collect(size, progress)
-                if size < sizes[-1] and is_decided(so_far(), band):
-                    break
-    except KeyboardInterrupt:
-        if not all(any(clusters) for clusters in session.rows):
-            raise
-        raise MeasurementInterrupted(so_far()) from None
+        variants = unmeasured(named, method)
+        if suite:
+            words = _command(systems, variables or {}, vary or {}, servers, clusters)
+            result = SuiteResult(variants, rules, words)
+            return _run_suite(SuiteRun(result, named, clusters, trials, output, folder, progress))
+        session = Session(named, variants, clusters)
+        _run_fault(session, sizes, band, rules, output, folder, progress)
     except OSError as error:
         if error.errno != errno.EMFILE:
             raise
         remedy = "raise the limit with `ulimit -n`, or use fewer --clusters"
         raise RunError(f"{count:,} servers need too many open files; {remedy}") from None
-    return so_far() if vary or len(systems) > 1 else so_far()[0]
+    return session.measured if vary or len(systems) > 1 else session.measured[0]
+
+
+def _rules(variants: int, suite: bool, check: bool, thresholds: Any, strict: bool) -> GateRules:
+    if (check or thresholds) and variants < 2:
+        raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--check")
+    if thresholds and not (check or suite):
+        raise InputError("needs check=True or suite=True", key="thresholds")
+    if strict and not suite:
+        raise InputError("needs suite=True; otherwise, pass it to raftfast.check", key="strict")
+    if not isinstance(thresholds, Mapping):
+        thresholds = table_of([thresholds] if isinstance(thresholds, str) else thresholds or ())
+    return GateRules(read_measured(thresholds, None), check, strict)
+
+
+def _command(
+    systems: Sequence[FilePath],
+    variables: Mapping[str, object],
+    vary: Mapping[str, Sequence[object]],
+    servers: int,
+    clusters: int,
+) -> list[str]:
+    """Return the command that measures the same clusters, without the options of a fault."""
+
+    def text(value: object) -> str:
+        if isinstance(value, tuple | list):
+            return "..".join(map(str, value))
+        return str(value).lower() if isinstance(value, bool) else str(value)
+
+    words = ["raftfast", "measure", *(as_argument(os.fspath(system)) for system in systems)]
+    for name, value in variables.items():
+        words += ["-p", f"{name}={text(value)}"]
+    for name, values in vary.items():
+        words += ["-L", f"{name}={','.join(map(text, values))}"]
+    if servers != 3:
+        words += ["--servers", str(servers)]
+    return [*words, "--clusters", str(clusters)]
+
+
+def _run_suite(run: SuiteRun) -> SuiteResult:
+    try:
+        run.finish()
+    except KeyboardInterrupt:
+        if not run.result.faults:
+            raise
+        run.result.is_interrupted = True
+        raise MeasurementInterrupted(run.result) from None
+    return run.result
+
+
+def _run_fault(
+    session: Session,
+    sizes: Sequence[int],
+    band: float,
+    rules: GateRules,
+    output: FilePath | None,
+    logs: Path | None,
+    progress: Progress | None,
+) -> None:
+    try:
+        # The file outlasts the threads that write to it.
+        with writing(output, session.measured) as record, session:
+            session.start(record, logs)
+            for size in sizes:
+                if not session.collect(size, progress, rules.is_lost if rules.stops else None):
+                    break
+                if size < sizes[-1] and is_decided(session.measured, band):
+                    break
+    except KeyboardInterrupt:
+        if not all(session.measured):
+            raise
+        raise MeasurementInterrupted(session.measured) from None
+    except WorseVariantError as error:
+        # A safety violation has an exit code of its own, unless it is what the fault looks for.
+        is_sought = session.measured[0].method.fault == "restart-all"
+        if rules.stops and (is_sought or not isinstance(error.cause, SafetyError)):
+            error.exit_code = EXIT_BREACHED
+        raise
 
 
 def is_decided(variants: Sequence[Failovers], band: float) -> bool:
     """Return whether the verdict on each variant, compared with the first, is clear."""
     sides = {variant.name: variant.elections for variant in variants}
     return is_clear(compare_benchmarks([sides], [variants[0].name], band)[0])
-
-
-def _variants(
-    systems: Sequence[FilePath], variables: Mapping[str, object], vary: Mapping[str, Any]
-) -> dict[str, System]:
-    if not systems:
-        raise InputError("needs a system file, or the name of a built-in system", key="measure")
-    for name, values in vary.items():
-        if name in variables:
-            raise InputError("is both set and varied; remove one of the two", key=name)
-        if isinstance(values, str) or not hasattr(values, "__len__") or len(values) < 2:
-            raise InputError("must have at least two values, such as A,B", key=name)
-    if math.prod(map(len, vary.values())) > _PROCESSES_MAX:
-        raise InputError("gives too many variants to run them at the same time", key="-L")
-    names, loaded = [], []
-    for system, *values in itertools.product(systems, *vary.values()):
-        own = dict(zip(vary, values, strict=True))
-        parts = [os.fspath(system)] if len(systems) > 1 or not own else []
-        names.append(" ".join([*parts, *(f"{name}={value}" for name, value in own.items())]))
-        loaded.append(System.load(system, {**variables, **own}))
-    if len({*names}) < len(names):
-        names = [f"{name} ({number})" for number, name in enumerate(names, 1)]
-    return dict(zip(names, loaded, strict=True))
-
-
-def _sizes(trials: int | None, until: str | None, most: int | None, variants: int) -> list[int]:
-    if until is None:
-        if most is not None:
-            raise InputError("needs --until decided", key="--max-trials")
-        return [_whole(TRIALS if trials is None else trials, "--trials", 1)]
-    if variants < 2:
-        raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--until")
-    if trials is None:
-        trials = FIRST_LOOK if most is None else min(FIRST_LOOK, most)
-    first = _whole(trials, "--trials", 1)
-    return looks(first, max(MAX_TRIALS, first) if most is None else most)
-
-
-def _method(
-    servers: int, fault: str | None, who: str | None, for_ms: float | None, stall_ms: Any
-) -> Method:
-    fault = fault or ("kill" if stall_ms is None else "pause")
-    if fault not in FAULTS:
-        raise Origin("--fault").mismatch(fault, " or ".join(FAULTS), FAULTS)
-    if who not in (None, "leader", "follower"):
-        raise Origin("--who").mismatch(who, "leader or follower")
-    if who and fault in (*CUTS, "start"):
-        raise InputError(f"needs --fault kill, freeze or pause, not {fault}", key="--who")
-    if for_ms is not None and (fault == "start" or stall_ms is not None):
-        raise InputError("cannot be combined with --fault start or --stall-ms", key="--for")
-    for_ms = 0.0 if for_ms is None else _range_ms((for_ms, for_ms), "--for")[0]
-    if stall_ms is not None:
-        if fault != "pause":
-            raise InputError(f"needs --fault pause, not {fault}", key="--stall-ms")
-        stall_ms = _range_ms(stall_ms, "stall_ms")
-    elif who == "follower" or fault in ("cut", "rejoin"):
-        for_ms = for_ms or _FOR_MS
-        stall_ms = for_ms, for_ms
-    elif fault == "outage":
-        for_ms = for_ms or _FOR_MS
-    # Two servers have no majority after a crash.
-    servers = _whole(servers, "--servers", 1 if fault == "start" else 3)
-    return Method(
-        servers=servers, fault=fault, who=who or "leader", for_ms=for_ms, stall_ms=stall_ms
-    )
-
-
-def _with_network(method: Method, latency_ms: object, loss: object) -> Method:
-    if not isinstance(loss, int | float) or not 0 <= loss < 1:
-        raise Origin("--loss").wrong(loss, "must be a fraction from 0 to below 1, such as 0.01")
-    ends_ms = _range_ms(latency_ms, "--latency-ms") if latency_ms else None
-    method = msgspec.structs.replace(method, latency_ms=ends_ms, loss=float(loss))
-    if method.needs_switch and not 1 < (method.servers or 0) <= SERVERS_MAX:
-        problem = f"must be from 2 to {SERVERS_MAX} with latency, loss or cut links"
-        raise Origin("--servers").wrong(method.servers, problem)
-    return method
-
-
-def _range_ms(value: Any, key: str) -> tuple[float, float]:
-    ends = value if isinstance(value, tuple | list) else (value, value)
-    is_pair = len(ends) == 2 and all(hasattr(end, "__float__") for end in ends)
-    if not is_pair or not 0 <= ends[0] <= ends[1] <= MS_MAX or not ends[1]:
-        raise Origin(key).wrong(value, "must be above 0 ms, with the shortest time first")
-    return float(ends[0]), float(ends[1])
-
-
-def _whole(value: Any, key: str, least: int) -> int:
-    if not hasattr(value, "__index__") or value < least:
-        raise Origin(key).wrong(value, f"must be a whole number, at least {least}")
-    return int(value)

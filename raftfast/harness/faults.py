@@ -29,15 +29,20 @@ class Injector:
         self.cluster, self.history = cluster, cluster.history
         self.method, self.system = cluster.method, cluster.system
         self._random = random.Random()
+        self._schedule = random.Random()
+        """Draws what all variants must share: the length, the victim and the latency of a fault."""
+        self._length_s = 0.0
         self._failovers_s: list[float] = []
         self._boot_s = 0.0
         # After a cut, TCP's backoff can keep a link silent for as long again.
         self._backoff_s = self.method.for_ms / 1000 if self.method.fault in CUTS else 0.0
         self._rows = self._rows_followed = 0
 
-    def trial(self) -> Failover:
+    def trial(self, seed: int | None = None) -> Failover:
         """Wait until the cluster is calm, inject the fault, repair it, and return the row."""
         method, cluster = self.method, self.cluster
+        self._schedule = random.Random(seed)
+        self._length_s = self._schedule.uniform(*method.lengths_ms) / 1000
         cluster.record("row")
         if method.stalls_leader and not self._rows:
             self._settle()
@@ -46,10 +51,12 @@ class Injector:
         at_s = time.time()
         if method.fault == "start":
             self._cold_start()
-        elif method.fault == "outage":
+        elif method.fault == "overlap":
+            self._overlap()
+        elif method.is_timed_from_repair:
             self._outage()
         elif method.stall_ms is not None:
-            self._disturb(self._random.uniform(*method.stall_ms) / 1000)
+            self._disturb()
         else:
             self._replace_leader("fault")
         if cluster.servers:
@@ -72,10 +79,30 @@ class Injector:
             self.cluster.record("calm")
 
     def _outage(self) -> None:
+        """Cut off or kill all servers, and wait for the election after the repair."""
         self._inject("fault", 0)
-        self.cluster.sleep(self.method.for_ms / 1000)
+        self.cluster.sleep(self._length_s)
         earlier = len(self.history.episodes[-1].claims)
-        self._await_election(self._repair(0), earlier)
+        if self._await_election(self._repair(0), earlier) and self.method.fault not in CUTS:
+            self.cluster.await_all()
+
+    def _overlap(self) -> None:
+        """Kill two leaders in a row, and bring back the first one, which has missed a term."""
+        cluster, first = self.cluster, self.cluster.leader
+        if not self._await_election(self._inject("force", first)):
+            cluster.close()
+            return
+        cluster.kill(first)
+        cluster.sleep(self._random.uniform(0, self._spread_s()))
+        second = cluster.leader
+        began_s = self._inject("fault", second)
+        cluster.kill(second)
+        cluster.sleep(self._length_s)
+        repaired_s = cluster.record("repair", first)
+        cluster.start(first)
+        if self._await_election(repaired_s if self.method.is_timed_from_repair else began_s):
+            cluster.start(second)
+            cluster.await_all()
 
     def _check_outage_was_long_enough(self) -> None:
         """Raise RunError if no election followed an outage because the old leader still leads.
@@ -91,7 +118,7 @@ class Injector:
         if cluster.wait(lambda: cluster.leader != old.server, max(self._patience_s(), limit_s / 4)):
             raise RunError(
                 f"--for: the leader of {self.system.source} seems to have outlasted an outage of "
-                f"{self.method.for_ms / 1000:g} s, which leaves no election to time; make the "
+                f"{self._length_s:g} s, which leaves no election to time; make the "
                 "outage longer, or use --fault isolate"
             )
 
@@ -101,28 +128,34 @@ class Injector:
         if not self._await_election(began_s):
             cluster.close()
             return
-        cluster.sleep(began_s + self.method.for_ms / 1000 - time.monotonic())
+        if kind == "fault":
+            cluster.sleep(began_s + self._length_s - time.monotonic())
         watched_s = _WATCHED_HOLDS * self.history.hold_s - self.system.settle_s[0]
         cluster.sleep(cluster.elected_s + watched_s - time.monotonic())
         self.history.joined.discard(old)
         self._watch_return(self._repair(old) - began_s)
         self._has_change(0.0)  # An election that has already begun belongs to this row.
 
-    def _disturb(self, length_s: float) -> None:
+    def _disturb(self) -> None:
         """Inject a fault that the leader may survive."""
         cluster, history, old = self.cluster, self.history, self.history.leader
         assert old is not None
         followers = [number for number in cluster.numbers if number != old.server]
-        victim = old.server if self.method.stalls_leader else self._random.choice(followers)
+        victim = old.server if self.method.stalls_leader else self._schedule.choice(followers)
         self._inject("fault", victim)
-        cluster.sleep(length_s)
+        own_latency_ms = self.method.latency_ms if self.method.fault == "restart" else None
+        if own_latency_ms:
+            cluster.slow(victim, self._schedule.uniform(*own_latency_ms))
+        cluster.sleep(self._length_s)
         self._repair(victim)
         if history.leader is old or self.method.fault not in CUTS:
-            self._watch_return(length_s)
+            self._watch_return(self._length_s)
         # An election that began in the last moment of a stall may need a second round.
         watch_s = 2 * self._usual_s() if self.method.stalls_leader else self._patience_s()
         if history.leader is old:
             self._has_change(watch_s)
+        if own_latency_ms:
+            cluster.slow(victim, 0.0)
         if history.given_up_s(old) < math.inf and not self.method.stalls_leader:
             cluster.wait(lambda: history.leader is not old, self.system.limit_s)
         if history.leader is not old:
@@ -135,26 +168,35 @@ class Injector:
             self._replace_leader("force")
 
     def _inject(self, kind: str, victim: int) -> float:
+        """Begin the fault, and return its time. The victim 0 stands for all servers."""
         cluster, fault = self.cluster, self.method.fault
         began_s = cluster.record(kind, victim)
         if fault in CUTS:
             cluster.cut(cut_links(fault, cluster.numbers, cluster.leader, victim))
+        elif fault == "restart-all":
+            for number in cluster.numbers:
+                cluster.kill(number)
         else:
-            cluster.signal(victim, signal.SIGKILL if fault == "kill" else signal.SIGSTOP)
+            is_stopped = fault in ("freeze", "pause")
+            cluster.signal(victim, signal.SIGSTOP if is_stopped else signal.SIGKILL)
         return began_s
 
     def _repair(self, victim: int) -> float:
-        cluster = self.cluster
-        if self.method.fault in CUTS:
-            cluster.cut([])
-        elif self.method.fault == "pause":
-            cluster.signal(victim, signal.SIGCONT)
-        else:
+        cluster, fault = self.cluster, self.method.fault
+        if fault in ("kill", "freeze", "restart"):
             cluster.kill(victim)
             if self.method.stall_ms is None:  # Vary the phase of the restarted server's ticks.
                 cluster.sleep(self._random.uniform(0, min(1.0, self._spread_s())))
-            cluster.start(victim)
-        return cluster.record("repair", victim)
+        # Take the time first, because the servers can react before the act returns.
+        repaired_s = cluster.record("repair", victim)
+        if fault in CUTS:
+            cluster.cut([])
+        elif fault == "pause":
+            cluster.signal(victim, signal.SIGCONT)
+        else:
+            for number in [victim] if victim else cluster.numbers:
+                cluster.start(number)
+        return repaired_s
 
     def _watch_return(self, away_s: float) -> None:
         if self.method.fault in CUTS:  # TCP's backoff can keep a link silent for as long again.

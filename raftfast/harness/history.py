@@ -41,6 +41,7 @@ class Claim:
     Attributes:
         follows_s: The times at which the same server has since reported another role.
         is_hit: Whether a fault has since given the server a reason to be silent.
+        repeated_s: When the server last repeated the claim.
     """
 
     server: int
@@ -49,6 +50,7 @@ class Claim:
     line: str
     follows_s: list[float] = field(default_factory=list)
     is_hit: bool = False
+    repeated_s: float = -math.inf
 
     def __str__(self) -> str:
         return f"server {self.server}: {self.line.strip()[:200] or 'its probe matched `leads`'}"
@@ -63,7 +65,9 @@ class Episode:
     claims: list[Claim] = field(default_factory=list)
     followings: list[HistoryEntry] = field(default_factory=list)
     repaired_s: float = math.inf
+    started: set[int] = field(default_factory=set)
     restarts: int = 0
+    reclaims: int = 0
     rivals: tuple[Claim, ...] = ()
 
 
@@ -75,6 +79,7 @@ class ClusterHistory:
         claims: The latest claim of each server.
         leader: The latest claim of all.
         twins: Two claims of one term, which violate Raft's safety.
+        relapse: The claims before and after a restart of all servers, if the term did not rise.
     """
 
     def __init__(self, hold_s: float, is_probed: bool = False) -> None:
@@ -84,6 +89,7 @@ class ClusterHistory:
         self.leader: Claim | None = None
         self.joined: set[int] = set()
         self.twins: tuple[Claim, ...] = ()
+        self.relapse: tuple[Claim, ...] = ()
         self._by_term: dict[int, Claim] = {}
         self._repeats_leads = is_probed
         self._repeats_both = False
@@ -105,6 +111,7 @@ class ClusterHistory:
             case "wavers" if own and own.is_hit:
                 own.follows_s.append(entry.at_s)
             case "start":
+                episode.started.add(entry.server)
                 self.joined.discard(entry.server)
                 self.claims.pop(entry.server, None)
             case "restart":
@@ -181,6 +188,10 @@ class ClusterHistory:
             may_be_new = age_s > self.hold_s and (has_gap or is_irregular or own.is_hit)
             self._unconfirmed = entry if may_be_new and not self._repeats_leads else None
             self._repeats_both |= bool(later_s)
+            self.episodes[-1].reclaims += any(
+                own.repeated_s + AT_ONCE_S < at_s < entry.at_s - AT_ONCE_S for at_s in later_s
+            )
+            own.repeated_s = entry.at_s
         self._repeats_leads = True
 
     def _confirm(self) -> None:
@@ -194,14 +205,18 @@ class ClusterHistory:
     def _elect(self, entry: HistoryEntry) -> None:
         self._unconfirmed = None
         claim = Claim(entry.server, entry.at_s, entry.term, entry.line)
+        episode = self.episodes[-1]
         if claim.term is not None:
+            hit_all = episode.act.kind == "fault" and not episode.act.server
+            old = episode.old if hit_all and claim.server in episode.started else None
+            if old and old.term is not None and claim.term <= old.term:
+                self.relapse = old, claim
             if (first := self._by_term.setdefault(claim.term, claim)).server != claim.server:
                 self.twins = first, claim
             if self.leader and claim.term < (self.leader.term or 0):
                 return
         self.leader = self.claims[entry.server] = claim
         self.joined.add(entry.server)
-        episode = self.episodes[-1]
         if episode.act.kind in ("fault", "force") and not episode.claims:
             self._longest_failover_s = max(self._longest_failover_s, claim.at_s - episode.act.at_s)
         episode.claims.append(claim)
@@ -239,13 +254,14 @@ class ClusterHistory:
 
 def judge(history: ClusterHistory, method: Method) -> Failover:
     """Return the current row of a history."""
-    row, unplanned = Failover(math.inf), 0
+    row, unplanned = Failover(math.inf, failover_ms=math.inf), 0
     for episode in history.episodes:
         claims, began_s = episode.claims, episode.act.at_s
         is_timed = episode.act.kind == ("boot" if method.fault == "start" else "fault")
-        if is_timed and method.fault == "outage":
+        if is_timed and method.is_timed_from_repair:
             began_s = episode.repaired_s
-            claims = [claim for claim in claims if claim.at_s >= began_s]
+            # A server's own timestamp may be rounded down to a time before the repair.
+            claims = [claim for claim in claims if claim.at_s >= began_s - AT_ONCE_S]
         if is_timed:
             row = _outcome(history, method, episode, claims, began_s)
         unplanned += len(episode.claims)
@@ -254,6 +270,7 @@ def judge(history: ClusterHistory, method: Method) -> Failover:
     return row._replace(
         unplanned=unplanned,
         restarts=sum(x.restarts for x in history.episodes),
+        reclaims=sum(x.reclaims for x in history.episodes),
         forced_timeouts=sum(x.act.kind == "force" and not x.claims for x in history.episodes),
         rivals=next((tuple(map(str, x.rivals)) for x in history.episodes if x.rivals), ()),
     )

@@ -77,13 +77,16 @@ class SwitchedNetwork:
         if not sys.platform.startswith("linux"):
             raise RunError(f"{_NEEDS} the network namespaces of Linux; use a virtual machine")
         unshare, self._nsenter, _ = map(_program, ("unshare", "nsenter", "ip"))
+        # In a user namespace, root would lose its access to the files of other users.
+        self._is_root = os.geteuid() == 0 and _may_configure_networks()
+        spaces = ["--net"] if self._is_root else ["--map-current-user", "--keep-caps"]
         self._names: dict[str, int] = {}
         self._lock = threading.Lock()
         self._control, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with theirs:
             self.process = subprocess.Popen(
-                [unshare, "--map-current-user", "--keep-caps", sys.executable, "-I", "-S",
-                 switch.__file__, json.dumps([size, latency_ms or (0, 0), loss])],
+                [unshare, *spaces, sys.executable, "-I", "-S", switch.__file__,
+                 json.dumps([size, latency_ms or (0, 0), loss])],
                 stdin=theirs.fileno(), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
                 env={**os.environ, "PATH": search_path()}, start_new_session=True,
             )  # fmt: skip
@@ -92,6 +95,8 @@ class SwitchedNetwork:
         except ConnectionError:
             self._control.close()
             reason = self.process.communicate()[1].decode(errors="replace").partition("\n")[0]
+            if "--map-current-user" in reason:
+                raise RunError(f"{_NEEDS} util-linux 2.35 or later, or root ({reason})") from None
             raise RunError(
                 f"{_NEEDS} network namespaces, which this system refused ({reason}); on Ubuntu, "
                 "run `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`, and start a "
@@ -104,8 +109,8 @@ class SwitchedNetwork:
 
     def prefix(self, number: int) -> list[str]:
         at = f"/proc/{self.process.pid}"
-        spaces = [f"--user={at}/ns/user", f"--net={at}/fd/{self._namespaces[number - 1]}"]
-        return [self._nsenter, "--preserve-credentials", *spaces]
+        user = [] if self._is_root else ["--preserve-credentials", f"--user={at}/ns/user"]
+        return [self._nsenter, *user, f"--net={at}/fd/{self._namespaces[number - 1]}"]
 
     def open_socket(self, number: int) -> socket.socket:
         """Return a new TCP socket in a server's network."""
@@ -120,6 +125,10 @@ class SwitchedNetwork:
     def cut(self, links: Iterable[tuple[int, int]]) -> None:
         """Drop the packets between these pairs of servers, and repair all other links."""
         self._ask(cut=[*links])
+
+    def slow(self, number: int, latency_ms: float) -> None:
+        """Give the links of one server their own latency, and all other links the usual latency."""
+        self._ask(slow=(number, latency_ms))
 
     def packets(self) -> int:
         """Return the number of packets that the servers have sent to each other."""
@@ -138,6 +147,12 @@ class SwitchedNetwork:
         if not text:
             raise ConnectionError("the switch between the servers has ended")
         return json.loads(text), descriptors
+
+
+def _may_configure_networks() -> bool:
+    """Return whether no user namespace is needed. Root lacks that right in most containers."""
+    words = [_program("unshare"), "--net", _program("ip"), "link", "set", "lo", "up"]
+    return subprocess.run(words, capture_output=True, check=False).returncode == 0
 
 
 def _program(name: str) -> str:

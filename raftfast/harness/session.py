@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 import threading
+import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
+from .._util.aliases import Progress
 from .._util.interrupts import POLL_S, Background
-from ..comparisons.failovers import Failover
+from ..comparisons.failovers import Failover, Failovers
 from ..errors import RunError
 from ..readers.method import Method
 from .cluster import RealCluster, ServerError
@@ -18,23 +23,59 @@ from .processes import ProcessGroups, StoppedError
 from .server import environment_of, last_lines
 from .system import System
 
+_FURTHER_ROWS = 4
+"""Each cluster of the first variant gets this many rows in which to share another's breakdown."""
+_JUDGED_ROWS_PER_S = 200
+"""Judging the rows holds the GIL, and would delay the servers' lines if it happened more often."""
+
+Variants = tuple[Failovers, ...]
+RowWriter = Callable[[int, Failover], None]
+
 
 class WorseVariantError(RunError):
-    """The error for a variant whose servers broke down in a row that the first variant finished."""
+    """The error for a variant whose servers broke down, while those of the first variant lasted."""
+
+    def __init__(self, name: str, cause: ServerError) -> None:
+        super().__init__(f"{name} broke down: {cause}")
+        self.name, self.cause = name, cause
+        self.__notes__ = getattr(cause, "__notes__", [])
+
+
+def unmeasured(systems: Mapping[str, System], method: Method) -> Variants:
+    """Return the variants without rows. Raises InputError if a system is not installed."""
+    variants = []
+    for name, system in systems.items():
+        title = f"{system.name} {_version(system)}" if system.version else system.name
+        probe_ms = system.probe_ms if system.probe else None
+        variants.append(Failovers(name, title.strip(), method, system.limit_s, probe_ms))
+    return (*variants,)
+
+
+def _version(system: System) -> str:
+    def any_value(name: str) -> object:
+        return processes.folder if name == "dir" else 1
+
+    with closing(ProcessGroups()) as processes:
+        words, environment = system.words("version", any_value), environment_of(system, any_value)
+        succeeded, output = processes.run(words, processes.folder, environment, system.limit_s)
+    if not succeeded:
+        error = system.missing("version", "the command failed")
+        error.add_note("\n".join(last_lines("its output", output)))
+        raise error
+    match = re.search(r"\d+(?:\.\d+)+[\w.+-]*", output)
+    return match[0] if match else output.strip().partition("\n")[0][:40]
 
 
 class Session:
-    """A context manager for one measurement. No process of a system is left when it exits.
+    """A context manager that adds rows to some variants. No server is left when it exits."""
 
-    Attributes:
-        rows: For each system, the rows of each of its clusters.
-    """
-
-    def __init__(self, systems: Mapping[str, System], clusters: int) -> None:
-        self.rows: list[list[list[Failover]]] = [[[] for _ in range(clusters)] for _ in systems]
-        self._names, self._systems, self._clusters = [*systems], [*systems.values()], clusters
+    def __init__(self, systems: Mapping[str, System], variants: Variants, clusters: int) -> None:
+        self._rows: list[list[list[Failover]]] = [[[] for _ in range(clusters)] for _ in variants]
+        self._systems = [systems[variant.name] for variant in variants]
+        self._variants, self._clusters = variants, clusters
         self._changed = threading.Condition()
         self._threads: list[Background[None]] = []
+        self._breakdown: WorseVariantError | None = None
         self._size = 0
         # Waiting for each other would hide the effect of a different `settle_s`.
         self._is_in_step = len({system.settle_s for system in self._systems}) == 1
@@ -49,83 +90,81 @@ class Session:
             thread.join()
         self._processes.close()  # A thread may have made a folder in the meantime.
 
-    def version(self, system: System) -> str:
-        """Return the version of a system, or "". Raises InputError if it is not installed."""
-        if not system.version:
-            return ""
+    @property
+    def measured(self) -> Variants:
+        """The variants with all their rows so far."""
+        with self._changed:
+            added = [sorted(itertools.chain(*rows), key=lambda x: x.at_s) for rows in self._rows]
+        pairs = zip(self._variants, added, strict=True)
+        return tuple(replace(x, failovers=(*x.failovers, *rows)) for x, rows in pairs)
 
-        def any_value(name: str) -> object:
-            return self._processes.folder if name == "dir" else 1
+    def start(self, record: RowWriter, logs: Path | None) -> None:
+        """Start the clusters. `record` gets the index of the variant and each row as it arrives."""
+        if logs is not None:
+            logs.mkdir(parents=True, exist_ok=True)
+        for index, variant in itertools.product(range(self._clusters), range(len(self._systems))):
+            thread = Background(partial(self._run, variant, index, record, logs))
+            thread.start()
+            self._threads.append(thread)
 
-        words, environment = system.words("version", any_value), environment_of(system, any_value)
-        folder = self._processes.folder
-        succeeded, output = self._processes.run(words, folder, environment, system.limit_s)
-        if not succeeded:
-            error = system.missing("version", "the command failed")
-            error.add_note("\n".join(last_lines("its output", output)))
-            raise error
-        match = re.search(r"\d+(?:\.\d+)+[\w.+-]*", output)
-        return match[0] if match else output.strip().partition("\n")[0][:40]
+    def collect(
+        self,
+        size: int,
+        progress: Progress | None,
+        is_enough: Callable[[Variants], bool] | None = None,
+    ) -> bool:
+        """Wait until each variant has `size` new rows. Return False if fewer were enough.
 
-    def start(
-        self, method: Method, record: Callable[[int, Failover], None], logs: Path | None
-    ) -> None:
-        """Start the clusters. `record` gets the index of the system and each row as it arrives."""
-
-        def run(variant: int, index: int) -> None:
-            name = f"cluster{index + 1}"
-            if len(self._systems) > 1:
-                name = f"variant{variant + 1}-{name}"
-            cluster = RealCluster(self._systems[variant], method, self._processes, name, logs)
-            injector = Injector(cluster)
-            try:
-                with suppress(StoppedError):
-                    while True:
-                        self._await_turn(variant, index)
-                        row = injector.trial()._replace(cluster=index + 1)
-                        with self._changed:
-                            record(variant, row)
-                            self.rows[variant][index].append(row)
-                            self._changed.notify_all()
-            except ServerError as error:
-                if variant and cluster.faults:
-                    raise self._worse(variant, index, error) from None
-                raise
-            finally:
-                cluster.close()
-
-        for variant in range(len(self._systems)):
-            for index in range(self._clusters):
-                thread = Background(lambda v=variant, i=index: run(v, i))  # type: ignore[misc]
-                thread.start()
-                self._threads.append(thread)
-
-    def collect(self, size: int, progress: Callable[[int, int], None] | None) -> None:
-        """Wait until each system has `size` rows. Raises the first error of a cluster."""
-        total = size * len(self._systems)
+        Raises the first error of a cluster.
+        """
+        total, judged, next_s = size * len(self._systems), 0, 0.0
         self._size = size
         while True:
             with self._changed:
                 self._changed.notify_all()
                 self._changed.wait(POLL_S)
-                done = sum(len(rows) for clusters in self.rows for rows in clusters)
+                counts = [sum(map(len, clusters)) for clusters in self._rows]
             for thread in self._threads:
                 if thread.error is not None:
                     raise thread.error
+            if self._breakdown and counts[0] >= self._size:
+                raise self._breakdown
+            done = sum(counts)
             if progress is not None:
                 progress(done, total)
             if done == total:
-                return
+                return True
+            is_due = all(counts) and done > judged and time.monotonic() >= next_s
+            if is_enough and is_due and not self._breakdown:
+                if is_enough(self.measured):
+                    return False
+                judged, next_s = done, time.monotonic() + done / _JUDGED_ROWS_PER_S
 
-    def _worse(self, variant: int, index: int, cause: ServerError) -> WorseVariantError:
-        """Wait for the same row of the first variant, whose own error would take precedence."""
-        done = len(self.rows[variant][index])
-        with self._changed:
-            while len(self.rows[0][index]) <= done and not self._processes.is_closed:
-                self._changed.wait(POLL_S)
-        error = WorseVariantError(f"{self._names[variant]} broke down: {cause}")
-        error.__notes__ = getattr(cause, "__notes__", [])
-        return error
+    def _run(self, variant: int, index: int, record: RowWriter, logs: Path | None) -> None:
+        is_compared, method = len(self._systems) > 1, self._variants[0].method
+        name = f"variant{variant + 1}-cluster{index + 1}" if is_compared else f"cluster{index + 1}"
+        cluster = RealCluster(self._systems[variant], method, self._processes, name, logs)
+        injector, rows = Injector(cluster), self._rows[variant][index]
+        try:
+            with suppress(StoppedError):
+                for number in itertools.count(len(self._variants[0]) + index, self._clusters):
+                    self._await_turn(variant, index)
+                    # A single variant has no seed, so that its files can be pooled.
+                    row = injector.trial(number if is_compared else None)
+                    row = row._replace(cluster=index + 1)
+                    with self._changed:
+                        record(variant, row)
+                        rows.append(row)
+                        self._changed.notify_all()
+        except ServerError as error:
+            if not variant:
+                raise
+            with self._changed:
+                worse = WorseVariantError(self._variants[variant].name, error)
+                self._breakdown, self._is_in_step = self._breakdown or worse, False
+                self._size = min(self._size, (len(rows) + _FURTHER_ROWS) * self._clusters)
+        finally:
+            cluster.close()
 
     def _await_turn(self, variant: int, index: int) -> None:
         """Wait until a cluster may begin its next row.
@@ -134,11 +173,10 @@ class Session:
         failovers. It also keeps in step with its counterparts in the other variants, so that a
         change in the machine's load affects equally many rows of each variant.
         """
-        done = len(self.rows[variant][index])
-        partners = [clusters[index] for clusters in self.rows] if self._is_in_step else []
+        done = len(self._rows[variant][index])
         with self._changed:
-            while done * self._clusters + index >= self._size or any(
-                len(rows) < done for rows in partners
+            while done * self._clusters + index >= self._size or (
+                self._is_in_step and any(len(clusters[index]) < done for clusters in self._rows)
             ):
                 if self._processes.is_closed:
                     raise StoppedError

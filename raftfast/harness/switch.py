@@ -4,8 +4,8 @@ Every server keeps the address 127.0.0.1, and owns a block of ports, from which 
 connections also take their ports. A packet for another server's block leaves through a veth device,
 where this program reads it. The namespaces have no other route, and end with their last process.
 
-The program runs in a new user namespace, and imports nothing from raftfast. Its input is a socket,
-on which each JSON request gets one response. It ends when that socket closes.
+The program runs as root or in a new user namespace, and imports nothing from raftfast. Its input is
+a socket, on which each JSON request gets one response. It ends when that socket closes.
 """
 
 import contextlib
@@ -27,6 +27,7 @@ _ETH_P_IP = 0x0800
 _IP = 10 + 14
 """The IP header follows the offload header, which carries unfinished checksums, and Ethernet's."""
 _SETUP = """link set lo up
+address add 127.0.0.2/8 dev lo
 link add name wire type veth peer name plug
 link set wire address 02:00:00:00:00:01 arp off mtu 65535 up
 link set plug arp off mtu 65535 up
@@ -36,6 +37,7 @@ rule add pref 2 iif lo dport {first}-{last} lookup 100
 rule add pref 3 lookup local
 rule del pref 0
 """
+"""Without a second address, getaddrinfo with AI_ADDRCONFIG would conclude that there is no IPv4."""
 
 
 def _call(name: str, *arguments: int) -> None:
@@ -71,6 +73,7 @@ class PacketSwitch:
         self.latency_ms, self.loss = latency_ms, loss
         self.hosts = {number: _make_host(number, size) for number in range(1, size + 1)}
         self.cut: set[frozenset[int]] = set()
+        self.slow_server, self.slow_ms = 0, 0.0
         self.flying: list[tuple[float, int, int, bytes]] = []
         self.last_due_s: dict[tuple[int, int], float] = {}
         self.packets = 0
@@ -104,7 +107,8 @@ class PacketSwitch:
         # The delay counts from the kernel's timestamp, so a late read adds nothing.
         seconds, nanoseconds = struct.unpack("ll", notes[0][2])
         sent_s = time.monotonic() - max(0.0, time.time() - seconds - nanoseconds / 1e9)
-        due_s = sent_s + random.uniform(*self.latency_ms) / 1000
+        delay_ms = self.slow_ms if self.slow_server in link else random.uniform(*self.latency_ms)
+        due_s = sent_s + delay_ms / 1000
         # Keep the packets of a link in order, because TCP takes disorder for loss.
         due_s = self.last_due_s[link] = max(due_s, self.last_due_s.get(link, 0.0))
         heapq.heappush(self.flying, (due_s, self.packets, link[1], frame))
@@ -113,6 +117,8 @@ class PacketSwitch:
         request, opened = json.loads(text), []
         if "cut" in request:
             self.cut = {*map(frozenset, request["cut"])}
+        if "slow" in request:
+            self.slow_server, self.slow_ms = request["slow"]
         if "socket" in request:
             _call("setns", self.hosts[request["socket"]][0], _CLONE_NEWNET)
             opened.append(socket.socket())

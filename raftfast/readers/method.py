@@ -12,11 +12,12 @@ from .._util.printable import in_line
 from ..version import VERSION
 
 CUTS = ("isolate", "cut", "rejoin", "outage")
-FAULTS = ("kill", "freeze", "pause", "start", *CUTS)
+RESTARTS = ("restart", "overlap", "restart-all")
+FAULTS = ("kill", "freeze", "pause", "start", *RESTARTS, *CUTS)
 VARIANT, STALL_MS, LEADER_CHANGED = "variant", "stall_ms", "leader_changed"
 """Headings in the file of `raftfast measure`."""
 LATER_TIMES = ("failover_ms", "followed_ms")
-INCIDENTS = ("rivals", "forced_timeouts", "restarts", "unplanned")
+INCIDENTS = ("rivals", "forced_timeouts", "restarts", "unplanned", "reclaims")
 """The further columns that are compared. The incidents are counts, and the worst comes first."""
 STALLS = "stalls"
 """The name of the benchmark in a file of stalls."""
@@ -25,7 +26,7 @@ UNSTATED = (0.0, 0.0)
 """The range of the stalls in a file that does not state it."""
 
 _SIGNATURE = "raftfast measure"
-EXPERIMENT = ("who", "for_ms", "latency_ms", "loss")
+EXPERIMENT = ("who", "for_ms", "for_range_ms", "latency_ms", "loss")
 """The facts that a file of `raftfast measure` states only if they differ from their defaults."""
 _FACT = re.compile(r"[#\s]*(\w+): *([\w.+-]+)[\s,;]*")
 _NUMBER = re.compile(r"\d{1,12}(?:\.\d+)?(?:e-\d+)?")
@@ -49,8 +50,10 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             fault that the leader may survive counts as a stall.
         looks: The number of times that a growing sample could be tested, for `--until decided`.
         who: Whether "kill", "freeze" or "pause" hit the "leader" or a "follower".
-        for_ms: The length of the fault, or 0.
-        latency_ms: The range of the added one-way delay, if there was any.
+        for_ms: The length of the fault, or 0. If the length varies, this is the longest length.
+        for_range_ms: The shortest and the longest length, if they differ.
+        latency_ms: The range of the added one-way delay, if there was any. For "restart", each
+            fault draws one delay, which applies only to the restarted server.
         loss: The fraction of packets that were dropped.
         hold_ms: The time within which a claim can become void. It is part of the definition of
             LATER_TIMES and INCIDENTS, and is 0 in files of raftfast 0.4.
@@ -67,6 +70,7 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     looks: int = 1
     who: str = "leader"
     for_ms: float = 0.0
+    for_range_ms: tuple[float, float] | None = None
     latency_ms: tuple[float, float] | None = None
     loss: float = 0.0
     hold_ms: float = 0.0
@@ -74,6 +78,17 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def needs_switch(self) -> bool:
         return bool(self.latency_ms or self.loss or self.fault in CUTS)
+
+    @property
+    def lengths_ms(self) -> tuple[float, float]:
+        return self.stall_ms or self.for_range_ms or (self.for_ms, self.for_ms)
+
+    @property
+    def is_timed_from_repair(self) -> bool:
+        """Whether the fault leaves no majority, so that no election can end before its repair."""
+        if self.fault == "overlap":
+            return (self.servers or 0) < 5
+        return self.fault in ("outage", "restart-all")
 
     @property
     def stalls_leader(self) -> bool:
@@ -161,6 +176,7 @@ def _method(facts: dict[str, str]) -> Method:
         stall_ms=ends("stall_ms"),
         who=facts.get("who", "leader"),
         for_ms=number("for_ms"),
+        for_range_ms=ends("for_range_ms"),
         latency_ms=ends("latency_ms"),
         loss=number("loss"),
         hold_ms=number("hold_ms"),

@@ -11,11 +11,12 @@ from types import SimpleNamespace
 import pytest
 
 from raftfast import RunError
-from raftfast.harness.api import _method
+from raftfast.harness.arguments import method_of
 from raftfast.harness.cluster import RealCluster
 from raftfast.harness.faults import Injector
 from raftfast.harness.server import Sighting
 from raftfast.harness.system import System
+from raftfast.readers.method import FAULTS
 
 from ..support.fake_system import write_system
 
@@ -36,7 +37,9 @@ class Script:
         keys = {"settle_s": [1, 4], "limit_s": 5, "hold_ms": 250, **keys}
         system = System.load(write_system(self.folder, **keys), {})
         processes = SimpleNamespace(folder=self.folder, is_closed=False)
-        self.cluster = RealCluster(system, _method(3, fault, who, for_ms, stall_ms), processes, "c")
+        self.cluster = RealCluster(
+            system, method_of(3, fault, who, for_ms, stall_ms), processes, "c"
+        )
         self.cluster._sightings = SimpleNamespace(get=self.get, put=None)
         self.cluster.cut = lambda links: self.act(f"cut {links}" if links else "heal")
         self.cluster._check_switch = object
@@ -86,7 +89,7 @@ def script(tmp_path, monkeypatch):
         "cluster.SwitchedNetwork": lambda *_: SimpleNamespace(close=object),
     }.items():  # fmt: skip
         monkeypatch.setattr(f"raftfast.harness.{name}", value)
-    middle.Random = lambda: middle
+    middle.Random = lambda *_: middle
     return script
 
 
@@ -222,6 +225,28 @@ def test_a_deposed_leader_gets_time_to_hear_of_its_successor(script, fault, act,
     said = [(3, "leads", 0.3), (1, "leads", 0.4), (2, "follows", 0.4)]
     script.instead[act] = said + [(3, "follows", late_s)] * gives_way
     assert bool(script.prepare(fault)().rivals) != gives_way
+
+
+@pytest.mark.parametrize("fault", [x for x in FAULTS if x != "start"])
+def test_a_repair_is_recorded_before_the_servers_can_react(script, fault):
+    trial, act, seen = script.prepare(fault), script.act, []
+
+    def watched(name, *usual):
+        episode = script.cluster.history.episodes[-1]
+        if episode.act.kind == "fault" and name.startswith(("start", "heal", "SIGCONT")):
+            seen.append(episode.repaired_s < math.inf)
+        act(name, *usual)
+
+    script.act = watched
+    script.instead |= {x: [(2, "leads", 1)] for x in ("heal", "cut [(1, 2), (1, 3)]")}
+    trial()
+    assert {*seen} == {True}
+
+
+def test_the_second_leader_is_killed_before_the_first_one_is_back(script):
+    row = script.prepare("overlap", for_ms=100)()
+    assert script.acts[3:] == ["SIGKILL 1", "SIGKILL 2", "start 1", "start 2"]
+    assert (row[:3], row.unplanned) == ((300, 2, 3), 0)
 
 
 def test_a_leader_that_outlasts_an_outage_is_not_called_missing(script):

@@ -12,10 +12,12 @@ import numpy as np
 import pytest
 
 import raftfast
+from raftfast.checks.thresholds import read_measured
 from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.harness.api import is_decided
 from raftfast.harness.times_file import writing
-from raftfast.readers.method import Method
+from raftfast.harness.verdicts import GateRules
+from raftfast.readers.method import RESTARTS, Method
 
 from ..support.command import raftfast as command
 
@@ -50,6 +52,7 @@ def said(*words):
     ("cells", "metric", "words"),
     [({"unplanned": 2}, "rate.unplanned", "unplanned elections"),
      ({"restarts": 1}, "rate.restarts", "forced restarts"),
+     ({"reclaims": 3}, "rate.reclaims", "and then `leads` again"),
      ({"rivals": ("a", "b")}, "rate.rivals", "two leaders"),
      ({"failover_ms": 1200}, "failover_ms.p50", "leader that lasts"),
      ({"followed_ms": 1200}, "followed_ms.p50", "follow a new leader too late")],
@@ -105,6 +108,7 @@ def test_a_column_with_another_definition_is_not_compared():
 @pytest.mark.parametrize(
     "fact",
     [{"latency_ms": (2.0, 3.5)}, {"loss": 1e-5}, {"for_ms": 8000.0}, {"who": "follower"},
+     {"for_range_ms": (1.5, 8000.0)},
      {"fault": "rejoin", "for_ms": 8000.0, "stall_ms": (8000, 8000)}],
 )  # fmt: skip
 def test_a_check_notices_another_experiment(fact):
@@ -206,3 +210,37 @@ def test_the_gate_of_measure_takes_thresholds_and_can_be_strict(monkeypatch):
     assert (code, "than old, but 1 of 21" in text) == (0, True)
     for limit, code in ("rate.censored <= 0", 3), ("rate.leader_changed<=0", 4), ("nothing", 2):
         assert said(*gate, "--threshold", limit)[0] == code
+
+
+def changes(name, lost, size):
+    method = {"fault": "rejoin", "for_ms": 8000.0, "stall_ms": (8000, 8000)}
+    rows = [Failover(9.0, leader_changed=True)] * lost + [Failover(None)] * (size - lost)
+    return replace(variant(name, method=method), failovers=(*rows,))
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "size", "code", "words"),
+    [(0, 0, 60, 0, "a rise of 9 points"), (1, 0, 12, 0, "a rise of"), (2, 2, 60, 0, "a rise of"),
+     (10, 11, 12, 4, "too few"), (12, 12, 12, 4, "every time"), (0, 0, 2, 4, "")],
+)  # fmt: skip
+def test_a_rate_is_tested_if_it_has_room_to_rise(before, after, size, code, words):
+    old, new = changes("old", before, size), changes("new", after, size)
+    verdict = raftfast.check(measured=new, against=old, strict=True)
+    (result,) = (x for x in verdict.results if x.metric == "rate.leader_changed")
+    assert (verdict.exit_code, result.status == "unchecked") == (code, before == size)
+    assert code == 0 or "shown a rise" not in result.words
+    assert words in " ".join(str(raftfast.compare(old, new)).split())
+
+
+@pytest.mark.parametrize(("limit", "is_lost"), [("<= 0", True), ("<= 5%", False), ("<= +0", False)])
+def test_one_leaderless_failover_is_a_certain_breach_only_of_a_limit_of_zero(limit, is_lost):
+    new = replace(variant("new"), failovers=(Failover(math.inf),))
+    rules = GateRules(read_measured({"censored": limit}, None))
+    assert rules.is_lost((variant("old"), new)) == is_lost
+    assert not rules.is_lost((variant("old"), variant("new", 900)))
+
+
+@pytest.mark.parametrize("fault", RESTARTS)
+def test_the_simulator_refuses_a_fault_that_it_cannot_repeat(fault):
+    variant("real", method={"fault": fault})
+    assert said("compare", "etcd", "real.csv")[0] == 2

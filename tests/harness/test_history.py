@@ -121,3 +121,20 @@ def test_a_leader_that_steps_down_for_good_has_not_survived_a_cut():
     history = played(f"{BOOT}, 0 calm, 0 fault 2, 50 repair 2, 60 follows 1")
     row = judge(history, Method(servers=3, fault="cut", stall_ms=(50, 50)))
     assert (row.leader_changed, row.election_ms) == (True, math.inf)
+
+
+@pytest.mark.parametrize(("claim", "relapses"), [("1 4", True), ("2 3", True), ("1 5", False)])
+def test_the_term_must_rise_after_a_restart_of_all_servers(claim, relapses):
+    script = f"{BOOT} 4, 0 fault, 1 repair, 2 start 1, 2 start 2, 900 leads {claim}"
+    assert bool(played(script).relapse) == relapses
+
+
+@pytest.mark.parametrize(("lag_ms", "reclaims"), [(250, 4), (1, 0), (399, 0)])
+def test_a_leader_that_keeps_stepping_down_is_counted_even_if_it_always_did(lag_ms, reclaims):
+    cycles = (f"{ms + lag_ms} follows 1, {ms + 400} leads 1" for ms in range(-2000, -400, 400))
+    assert judge(played(", ".join([BOOT, *cycles])), Method(fault="kill")).reclaims == reclaims
+
+
+def test_a_timestamp_that_is_rounded_down_still_follows_the_repair():
+    row = judge(played(f"{BOOT} 4, 0 fault, 900 repair, 899 leads 2 5"), Method(fault="outage"))
+    assert (row.election_ms, row.unplanned) == (0, 0)

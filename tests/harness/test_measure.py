@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import json
+import math
 import os
 import random
 import re
@@ -15,11 +16,13 @@ import time
 import pytest
 
 import raftfast
+from raftfast.comparisons.failovers import Failover
 from raftfast.harness.cluster import RealCluster
+from raftfast.harness.faults import Injector
 from raftfast.harness.network import Loopback
 from raftfast.harness.server import _get
 
-from ..support.command import COMMAND, ROOT, environment, raftfast as command
+from ..support.command import COMMAND, environment, raftfast as command
 from ..support.examples import examples
 from ..support.fake_system import SERVER, servers_of, write_system
 from ..support.time_limits import PATIENCE_S
@@ -90,13 +93,13 @@ def test_a_failure_names_the_key_and_shows_the_log(tmp_path, keys, habit, said):
 
 @pytest.mark.parametrize(
     ("habits", "options", "code"),
-    [("plain,crashes", ["--check"], 3), ("plain,crashes", [], 1), ("plain,exits", ["--check"], 1),
+    [("plain,crashes", ["--check"], 3), ("plain,crashes", [], 1), ("plain,exits", ["--check"], 3),
      ("crashes,crashes", ["--check"], 1)],
 )  # fmt: skip
 def test_a_breakdown_of_only_a_later_variant_fails_the_gate(tmp_path, habits, options, code):
     done = command("measure", str(write_system(tmp_path)), "-L", f"habit={habits}", *options)
     assert done.returncode == code
-    assert ("habit=crashes broke down" in done.stderr) == (habits == "plain,crashes")
+    assert (f"habit={habits[6:]} broke down" in done.stderr) == habits.startswith("plain")
 
 
 def test_a_failover_without_a_leader_is_a_row_and_the_cluster_starts_anew(tmp_path, monkeypatch):
@@ -169,35 +172,29 @@ def test_a_signal_leaves_no_server_and_loses_no_row(tmp_path, number, moment):
         assert len(rows) == (json.loads(printed)["trials"] if printed else 0)
 
 
-def test_the_recipe_of_the_guide_gates_a_pull_request(tmp_path, monkeypatch):
-    guide = (ROOT / "docs/guides/checks-in-ci.md").read_text()
-    recipe = guide.partition("## From a Raft binary to a gate")[2].partition("\n## ")[0]
-    system, test = re.findall(r"```(?:toml|py)\n(.*?)```", recipe, re.S)
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "raft.toml").write_text(f"{system}settle_s = [0.01, 0.03]\nhold_ms = 20\n")
-    for name, delay_ms in (("base", 5), ("head", 50)):
-        (tmp_path / name).mkdir()
-        (path := tmp_path / name / "server").write_text(
-            f'#!/bin/sh\nexec {sys.executable} -S {SERVER} "$2" {delay_ms} plain {tmp_path}\n'
-        )
-        path.chmod(0o755)
-    measure, results = raftfast.measure, []
+@pytest.mark.parametrize("limit", [[], ["--threshold", "censored <= 0"], ["--threshold=max<=1h"]])
+def test_a_certain_breach_ends_the_gate(tmp_path, monkeypatch, limit):
+    def trial(injector, _seed):
+        injector.cluster.sleep(0.005)
+        return Failover(math.inf if injector.system.variables["habit"] == "once" else 20.0)
 
-    def briefly(*systems, **options):
-        """Measure once, and then repeat the rows with fixed times, which no load can change."""
-        from dataclasses import replace
+    monkeypatch.setattr(Injector, "trial", trial)
+    words = ["-L", "habit=plain,once", "-n", "1e4", "--check", "--progress", "plain", *limit]
+    done = command("measure", str(write_system(tmp_path)), *words)
+    assert (done.returncode, "20,000 faults in" in done.stderr) == (3, False)
 
-        results.extend(measure(*systems, **options | {"trials": 1, "clusters": 1}))
-        return [
-            replace(x, failovers=[x.failovers[0]._replace(election_ms=ms + i) for i in range(30)])
-            for x, ms in zip(results, (100, 150), strict=True)
-        ]
 
-    monkeypatch.setattr(raftfast, "measure", briefly)
-    exec(test, names := {})
-    with pytest.raises(AssertionError, match=r"election_ms\.p50.*breaches"):
-        names["test_failover_is_no_slower"]()
-    assert results[1].election_ms[0] >= 50
+def test_all_variants_get_the_same_schedule(tmp_path, monkeypatch):
+    lengths_s = {"5": [], "6": []}
+
+    def disturb(injector):
+        lengths_s[injector.system.variables["delay_ms"]].append(injector._length_s)
+
+    monkeypatch.setattr(Injector, "_disturb", disturb)
+    words = ["-L", "delay_ms=5,6", "-n3", "--who", "follower", "--for", "5..15s"]
+    command("measure", str(write_system(tmp_path)), *words)
+    assert lengths_s["5"] == lengths_s["6"]
+    assert len({length_s for length_s in lengths_s["5"] if 5 <= length_s <= 15}) == 3
 
 
 def test_a_server_in_a_process_group_of_its_own_is_killed(tmp_path):

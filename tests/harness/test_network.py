@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import signal
 import subprocess
@@ -13,6 +14,7 @@ from pathlib import Path
 import pytest
 
 import raftfast
+from raftfast.harness.network import _may_configure_networks
 from raftfast.harness.processes import search_path
 
 from ..support.command import COMMAND, environment
@@ -51,6 +53,32 @@ def test_loss_applies_only_between_servers_and_no_route_leads_out():
         assert all("127." in line.partition(" dev ")[0] for line in routes.splitlines())
 
 
+def test_the_links_of_one_server_can_be_slowed():
+    with closing(network_or_skip(3)) as network, listening(network, 2) as server:
+        network.slow(1, 1e6)
+        with pytest.raises(TimeoutError):
+            network.connect(1, server.getsockname(), 0.1)
+        network.connect(3, server.getsockname(), PATIENCE_S).close()
+
+
+@pytest.mark.parametrize("has_user_namespace", [False, True])
+def test_a_server_can_resolve_its_peers(monkeypatch, has_user_namespace):
+    if has_user_namespace:
+        monkeypatch.setattr("raftfast.harness.network._may_configure_networks", bool)
+    code = "from socket import *; getaddrinfo('127.0.0.1', 1, AF_INET, flags=AI_ADDRCONFIG)"
+    with closing(network_or_skip(2)) as network:
+        subprocess.run([*network.prefix(1), sys.executable, "-Sc", code], check=True)
+
+
+def test_root_keeps_its_access_to_the_files_of_other_users(tmp_path):
+    with closing(network_or_skip(2)) as network:
+        if os.geteuid() or not _may_configure_networks():
+            pytest.skip("needs root")
+        (home := tmp_path / "home").mkdir(0o700)
+        os.chown(home, 12345, 12345)
+        subprocess.run([*network.prefix(1), "ls", home], check=True)
+
+
 def test_servers_that_bypass_the_switch_are_refused(tmp_path):
     network_or_skip(2).close()
     with pytest.raises(raftfast.RunError, match=r"no packet passed.*\{port\}"):
@@ -67,6 +95,9 @@ def test_refused_namespaces_matter_only_if_an_option_needs_them(tmp_path, monkey
     for options in ({"loss": 0.01}, {"latency_ms": 1}, {"fault": "cut"}):
         with pytest.raises(raftfast.RunError, match=r"refused \(not permitted\); .*sysctl"):
             raftfast.measure(system, **options)
+    (tmp_path / "unshare").write_text("#!/bin/sh\necho unrecognized option $1 >&2; exit 1")
+    with pytest.raises(raftfast.RunError, match=r"need util-linux 2\.35"):
+        raftfast.measure(system, fault="cut")
     assert len(raftfast.measure(system, trials=1, who="follower", for_ms=1)) == 1
 
 

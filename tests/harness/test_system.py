@@ -139,9 +139,10 @@ def test_failovers_are_collected_until_the_verdict_is_clear(
 ):
     collected = []
 
-    def collect(session, size, _):
+    def collect(session, size, *_):
         collected.append(size)
-        session.rows = [[[Failover(100.0 + 7 * i % 20, at_s=-i) for i in range(size)]]] * 2
+        session._rows = [[[Failover(100.0 + 7 * i % 20, at_s=-i) for i in range(size)]]] * 2
+        return True
 
     monkeypatch.setattr(api.Session, "collect", collect)
     monkeypatch.setattr(api.Session, "start", lambda *_: None)

@@ -20,6 +20,7 @@ from ...checks.history import History
 from ...comparisons.failovers import Failovers
 from ...comparisons.result import Compared
 from ...errors import RaftfastError
+from ...harness.verdicts import SuiteResult
 from ...ranking.result import Leaderboard
 from ...runs.result import Result
 from ...runs.traces.trace import Transcript
@@ -32,6 +33,7 @@ from ..reports.best_points import BestPointsReport
 from ..reports.check import CheckReport
 from ..reports.comparison import ComparisonReport
 from ..reports.failovers import FailoversReport
+from ..reports.fault_suite import FaultSuiteReport
 from ..reports.history import HistoryReport
 from ..reports.leaderboard import LeaderboardReport
 from ..reports.run import RunReport
@@ -49,6 +51,7 @@ _REPORTS: dict[type, Callable[[Any], Report]] = {
     Result: RunReport,
     Verdict: lambda verdict: CheckReport(verdict._report),
     Failovers: FailoversReport,
+    SuiteResult: FaultSuiteReport,
     History: HistoryReport,
     Transcript: TraceReport,
     Leaderboard: LeaderboardReport,

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..._util.wording import shorten
-from ...comparisons.elections import CHANGES, Elections, changes_by_length, is_known
+from ...comparisons.elections import (
+    CHANGES,
+    Elections,
+    changes_by_length,
+    election_estimate,
+    is_known,
+)
 from ...statistics.summary import wilson
 from .cumulative import draw_curve, set_axes
 from .style import draw_interval, line_style, new_figure, style
@@ -53,6 +59,32 @@ def draw_measured(
         axes.legend(loc="lower left", bbox_to_anchor=(0, 1), ncols=2, fontsize=8)
     elif len(sides) > 1:
         axes.legend(loc="lower right")
+    return figure
+
+
+@style()
+def draw_faults(
+    panels: Mapping[str, Sequence[Elections]], names: Sequence[str], title: str, facts: str
+) -> Figure:
+    """Draw a panel for each fault, with the main result of each of the variants in `names`."""
+    height_in = 4.2 + 0.5 * len(names)
+    figure = new_figure(title, f"{facts}; lines: 95 % confidence", height_in, made="Measured")
+    grid = figure.subplots(-(-len(panels) // 2), 2, sharey=True)
+    for axes, (heading, sides) in zip(grid.flat, panels.items(), strict=False):
+        metric, scale, label = "failover_ms.p50", 1, "median failover (ms)"
+        if sides[0].are_stalls:
+            metric, scale, label = CHANGES, 100, "faults that cost the leadership (%)"
+        for i, side in enumerate(sides):
+            if side.sample.size:
+                value, ends = election_estimate(metric, side.sample_of(metric))
+                middle, *both = scale * np.array([value, *ends], dtype=np.float64)
+                axes.plot(both, [-i, -i], color=line_style(i)["color"])
+                axes.plot(middle, -i, marker="o", color=line_style(i)["color"], clip_on=False)
+        axes.set_yticks(-np.arange(len(names)), [shorten(name, _NAME_MAX) for name in names])
+        axes.set(title=heading, xlabel=label, ylim=(0.5 - len(names), 0.5))
+        axes.set_xlim(0, 100 if sides[0].are_stalls else 1.05 * axes.get_xlim()[1])
+        if not axes.lines:
+            axes.set(xticks=[], xlabel="")
     return figure
 
 

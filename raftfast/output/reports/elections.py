@@ -264,17 +264,14 @@ class FilesReport(Report):
                 f"{self.noun}s" if self.are_stalls else "elections",
             )
             texts = [f"About {more:,} more {noun} {self.each} would settle it."]
-        elif (
-            median is not None
-            and median.reference
-            and (least := detectable(median.difference, median.ci95))
-        ):
-            size = (
-                f"a rise of {100 * least:.0f} points"
-                if self.are_stalls
-                else f"a slowdown of {_digits(least / median.reference)} %"
-            )
-            texts = [f"These samples would probably have shown {size}."]
+        elif median is not None and (least := detectable(median.difference, median.ci95)):
+            would = "These samples would probably have shown"
+            if self.are_stalls and (median.reference or 0) + least <= 1:
+                texts = [f"{would} a rise of {100 * least:.0f} points."]
+            elif not self.are_stalls and median.reference:
+                texts = [f"{would} a slowdown of {_digits(least / median.reference)} %."]
+        if self.are_stalls and median is not None and median.reference == 1 and texts:
+            texts = [f"{self.first.path} lost its leader every time, so no rise could show."]
         mean = other.row("mean")
         is_open = median is not None and median.verdict == "undecided"
         if (

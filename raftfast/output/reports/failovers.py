@@ -10,7 +10,7 @@ import numpy as np
 from ..._util.wording import counted, decimals, duration, percent
 from ...comparisons.elections import CENSORED, CHANGES, further_column
 from ...comparisons.failovers import Failovers
-from ...readers.method import LEADER_CHANGED, Method
+from ...readers.method import LEADER_CHANGED, RESTARTS, Method
 from ...statistics.intervals import PERCENTILES
 from ...statistics.summary import histogram
 from .document import Chart, Document, Figure, Item, Report, Strong, Table
@@ -25,6 +25,7 @@ INCIDENT_NAMES = {
     "rate.forced_timeouts": "leaderless elections between the stalls",
     "rate.restarts": "forced restarts of servers that did not join",
     "rate.unplanned": "unplanned elections",
+    "rate.reclaims": "a leader that matched `follows` and then `leads` again",
 }
 _DEFECTS = {
     CENSORED: "too many elections found no leader",
@@ -40,6 +41,9 @@ _FAULTS = {
     "freeze": "{} frozen and restarted",
     "pause": "{} paused",
     "start": "cold start",
+    "restart": "follower restarted",
+    "overlap": "two leaders killed in a row",
+    "restart-all": "all servers restarted with their data",
     "isolate": "leader cut off",
     "cut": "link between the leader and a follower cut",
     "rejoin": "follower cut off",
@@ -73,9 +77,9 @@ def experiment(measured: Failovers) -> str:
     method = measured.method
     fault = _FAULTS[method.fault].format(method.who)
     if method.for_ms:
-        least = "" if method.stall_ms or method.fault == "outage" else "at least "
-        way = ", away" if method.fault in ("kill", "freeze") else ""
-        fault += f"{way} for {least}{method.for_ms / 1000:g} s"
+        least = "" if method.stall_ms or method.fault in ("outage", *RESTARTS) else "at least "
+        way = ", away" if method.fault in ("kill", "freeze", *RESTARTS) else ""
+        fault += f"{way} for {least}{_span([ms / 1000 for ms in method.lengths_ms])} s"
     elif method.stall_ms is not None:
         fault += f" for {_span(method.stall_ms)} ms"
     elif method.fault == "pause":
@@ -96,9 +100,9 @@ def caveats(measured: Failovers) -> Iterator[str]:
             f"A probe looked for leaders every {measured.probe_ms:g} ms, so the times are too long "
             "by about half of that, plus the time that the probe takes."
         )
-    if measured.method.fault == "start":
+    if measured.method.fault in ("start", "overlap", "restart-all"):
         yield "The times include the start of the servers' processes."
-    if measured.method.fault == "outage":
+    if measured.method.is_timed_from_repair:
         yield "The times count from the repair."
         if measured.elections.hits(CENSORED):
             yield "If a slow reconnection may explain the missing leaders, raise limit_s."
@@ -204,7 +208,7 @@ class FailoversReport(Report):
         return sections
 
     def _stalls(self) -> list[list[Item]]:
-        if self.measured.method.for_ms:
+        if self.measured.method.for_ms and not self.measured.method.for_range_ms:
             return []
         rows = [
             [

@@ -1,0 +1,118 @@
+"""Checks the arguments of `raftfast.measure`, and turns them into systems and a method."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import os
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from .._util.aliases import FilePath
+from .._util.error_messages import Origin
+from .._util.units import MS_MAX
+from ..comparisons.api import looks
+from ..errors import InputError
+from ..readers.method import FAULTS, Method
+from .network import SERVERS_MAX
+from .system import System
+
+TRIALS, FIRST_LOOK, MAX_TRIALS = 50, 20, 1000
+PROCESSES_MAX = 300
+_FOR_MS = 10_000.0
+"""The default length of a fault that no election ends. It exceeds most election timeouts."""
+
+
+def variants_of(
+    systems: Sequence[FilePath], variables: Mapping[str, object], vary: Mapping[str, Any]
+) -> dict[str, System]:
+    if not systems:
+        raise InputError("needs a system file, or the name of a built-in system", key="measure")
+    for name, values in vary.items():
+        if name in variables:
+            raise InputError("is both set and varied; remove one of the two", key=name)
+        if isinstance(values, str) or not hasattr(values, "__len__") or len(values) < 2:
+            raise InputError("must have at least two values, such as A,B", key=name)
+    if math.prod(map(len, vary.values())) > PROCESSES_MAX:
+        raise InputError("gives too many variants to run them at the same time", key="-L")
+    names, loaded = [], []
+    for system, *values in itertools.product(systems, *vary.values()):
+        own = dict(zip(vary, values, strict=True))
+        parts = [os.fspath(system)] if len(systems) > 1 or not own else []
+        names.append(" ".join([*parts, *(f"{name}={value}" for name, value in own.items())]))
+        loaded.append(System.load(system, {**variables, **own}))
+    if len({*names}) < len(names):
+        names = [f"{name} ({number})" for number, name in enumerate(names, 1)]
+    if len({system.hold_ms for system in loaded}) > 1:
+        raise InputError("must be the same for all variants", key="hold_ms")
+    return dict(zip(names, loaded, strict=True))
+
+
+def sizes_of(trials: int | None, until: str | None, most: int | None, variants: int) -> list[int]:
+    if until is None:
+        if most is not None:
+            raise InputError("needs --until decided", key="--max-trials")
+        return [whole(TRIALS if trials is None else trials, "--trials", 1)]
+    if variants < 2:
+        raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--until")
+    if trials is None:
+        trials = FIRST_LOOK if most is None else min(FIRST_LOOK, most)
+    first = whole(trials, "--trials", 1)
+    return looks(first, max(MAX_TRIALS, first) if most is None else most)
+
+
+def method_of(
+    servers: int, fault: str | None, who: str | None, for_ms: Any, stall_ms: Any
+) -> Method:
+    fault = fault or ("kill" if stall_ms is None else "pause")
+    if fault not in FAULTS:
+        raise Origin("--fault").mismatch(fault, " or ".join(FAULTS), FAULTS)
+    if who not in (None, "leader", "follower"):
+        raise Origin("--who").mismatch(who, "leader or follower")
+    if who and fault not in ("kill", "freeze", "pause"):
+        raise InputError(f"needs --fault kill, freeze or pause, not {fault}", key="--who")
+    if for_ms is not None and (fault == "start" or stall_ms is not None):
+        raise InputError("cannot be combined with --fault start or --stall-ms", key="--for")
+    who = "follower" if fault == "restart" else who or "leader"
+    is_survivable = stall_ms is None and (who == "follower" or fault in ("cut", "rejoin"))
+    if for_ms is None and (is_survivable or fault == "outage"):
+        for_ms = _FOR_MS
+    low_ms, high_ms = (0.0, 0.0) if for_ms is None else _range_ms(for_ms, "--for")
+    if stall_ms is not None:
+        if fault != "pause":
+            raise InputError(f"needs --fault pause, not {fault}", key="--stall-ms")
+        stall_ms = _range_ms(stall_ms, "stall_ms")
+    # Two servers have no majority after a crash.
+    servers = whole(servers, "--servers", 1 if fault == "start" else 3)
+    return Method(
+        servers=servers, fault=fault, who=who, for_ms=high_ms,
+        for_range_ms=(low_ms, high_ms) if low_ms < high_ms else None,
+        stall_ms=(low_ms, high_ms) if is_survivable else stall_ms,
+    )  # fmt: skip
+
+
+def with_network(method: Method, latency_ms: object, loss: object) -> Method:
+    if not isinstance(loss, int | float) or not 0 <= loss < 1:
+        raise Origin("--loss").wrong(loss, "must be a fraction from 0 to below 1, such as 0.01")
+    ends_ms = _range_ms(latency_ms, "--latency-ms") if latency_ms else None
+    method = msgspec.structs.replace(method, latency_ms=ends_ms, loss=float(loss))
+    if method.needs_switch and not 1 < (method.servers or 0) <= SERVERS_MAX:
+        problem = f"must be from 2 to {SERVERS_MAX} with latency, loss or cut links"
+        raise Origin("--servers").wrong(method.servers, problem)
+    return method
+
+
+def _range_ms(value: Any, key: str) -> tuple[float, float]:
+    ends = value if isinstance(value, tuple | list) else (value, value)
+    is_pair = len(ends) == 2 and all(hasattr(end, "__float__") for end in ends)
+    if not is_pair or not 0 <= ends[0] <= ends[1] <= MS_MAX or not ends[1]:
+        raise Origin(key).wrong(value, "must be above 0 ms, with the shortest time first")
+    return float(ends[0]), float(ends[1])
+
+
+def whole(value: Any, key: str, least: int) -> int:
+    if not hasattr(value, "__index__") or value < least:
+        raise Origin(key).wrong(value, f"must be a whole number, at least {least}")
+    return int(value)

@@ -1,0 +1,270 @@
+"""Judges the variants of a measurement against the first variant. Nothing here does I/O."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Any
+
+import msgspec
+
+from .._util.displayed import Displayed
+from ..checks import runner
+from ..checks.baseline import Baseline
+from ..checks.checklist import Checklist
+from ..checks.result import CheckResult
+from ..checks.thresholds import BREACHED, OK, UNCHECKED, UNDECIDED, ByMetric
+from ..comparisons.elections import CENSORED, applies_to
+from ..comparisons.failovers import Failover, Failovers
+from ..comparisons.metrics import is_rate
+from ..errors import RunError
+from ..readers.method import Method
+from ..statistics.intervals import Z
+from .session import Variants, WorseVariantError
+
+EXIT_BREACHED, EXIT_INCOMPLETE = 3, 4
+PARTLY_CHECKED, NOT_RUN, MEASURED = "partly checked", "not run", "measured"
+
+_INTERIM_LOOKS = 200
+"""A check after every row counts as this many checks, so it adds hardly any false alarms."""
+
+
+@dataclass(frozen=True)
+class GateRules:
+    """The user's thresholds. If `stops` is true, a certain breach ends the measurement."""
+
+    thresholds: ByMetric = field(default_factory=dict)
+    stops: bool = False
+    is_strict: bool = False
+
+    def applying_to(self, variant: Failovers) -> ByMetric:
+        elections = variant.elections
+        return {name: own for name, own in self.thresholds.items() if applies_to(name, elections)}
+
+    def judged(self, first: Failovers, others: Sequence[Failovers]) -> runner.CheckRun:
+        """Return a check that has one measured part for each of the `others`."""
+        elections = {other.name: other.elections for other in others}
+        baseline = Baseline.of(dict.fromkeys(elections, first.elections), first.name)
+        checklist = Checklist("", (), self.applying_to(first))
+        return runner.check(checklist, baseline, elections=elections)
+
+    def is_lost(self, variants: Variants) -> bool:
+        """Return whether a rate or a maximum is so far beyond its limit that more rows are futile.
+
+        Other statistics are left out, because the first rows to arrive favour short times.
+        """
+        first, *others = variants
+        method = msgspec.structs.replace(first.method, looks=_INTERIM_LOOKS)
+        # A check fails if no election found a leader, which the next row could still change.
+        flawless = Failover(0.0, failover_ms=0.0)
+        hoped = [replace(x, method=method, failovers=(*x.failovers, flawless)) for x in others]
+        return any(
+            is_rate(x.metric) or x.metric.endswith(".max")
+            for x in self.judged(first, hoped).breaches
+            if x.threshold and x.threshold.low is None
+        )
+
+
+@dataclass(frozen=True)
+class FaultResult:
+    """What one fault of the suite has shown so far.
+
+    Attributes:
+        variants: The rows of each variant.
+        error: The crash, hang or safety violation that ended the fault's last round.
+        omission: What this machine could not do, as a clause.
+    """
+
+    variants: Variants
+    rules: GateRules
+    error: RunError | None = None
+    omission: str = ""
+
+    @property
+    def method(self) -> Method:
+        return self.variants[0].method
+
+    @property
+    def has_worse_variant(self) -> bool:
+        return isinstance(self.error, WorseVariantError)
+
+    @cached_property
+    def _check(self) -> runner.CheckRun | None:
+        first, *others = self.variants
+        if self.error or not others or not all(self.variants) or self._is_leaderless:
+            return None
+        return self.rules.judged(first, others)
+
+    @property
+    def _is_leaderless(self) -> bool:
+        return 0 < len(self.variants[0]) == self.variants[0].elections.hits(CENSORED)
+
+    @property
+    def results(self) -> list[CheckResult]:
+        """The result for each threshold. Its `scenario` is the name of the variant."""
+        parts = self._check.measured if self._check else ()
+        return [replace(x, scenario=part.benchmark) for part in parts for x in part.results]
+
+    @property
+    def breaches(self) -> list[CheckResult]:
+        return [result for result in self.results if result.status == BREACHED]
+
+    @property
+    def gaps(self) -> list[str]:
+        """A clause for each reason why a regression could have passed this fault."""
+        return [] if self.has_worse_variant or self.breaches else [*dict.fromkeys(self._gaps())]
+
+    def _gaps(self) -> Iterator[str]:
+        first = self.variants[0]
+        if self.omission:
+            yield self.omission
+        if self.error:
+            yield f"{first.name} broke down: {self.error}"
+        elif self._is_leaderless:
+            yield f"{first.name} never elected a leader"
+        elif self.method.fault == "restart-all" and not all(map(_has_terms, self.variants)):
+            yield "the terms were not checked; mark them in `leads` with (?P<term>\\d+)"
+        for result in self.results:
+            if result.status == UNCHECKED:
+                yield f"{result.metric} was not checked: {result.words}"
+        if self.is_small:
+            yield "the sample could not have shown a doubling; raise -n"
+
+    @property
+    def is_small(self) -> bool:
+        """Whether the sample could have hidden a doubling."""
+        return bool(self._check and self._check.too_small and not self.breaches)
+
+    @property
+    def status(self) -> str:
+        if self.has_worse_variant or self.breaches:
+            return BREACHED
+        if self._check:
+            return PARTLY_CHECKED if self.gaps else OK
+        if all(self.variants) and not self.error and not self._is_leaderless:
+            return MEASURED
+        return UNCHECKED if self.gaps else NOT_RUN
+
+    @property
+    def suspicion(self) -> float:
+        """The most standard errors by which an undecided result exceeds its limit."""
+        excesses = [0.0]
+        for evidence in (x.evidence for x in self.results if x.status == UNDECIDED):
+            estimate, low, limit = evidence.estimate, evidence.ends[0], evidence.high
+            if estimate is not None and low is not None and limit is not None and low < estimate:
+                excesses.append(Z * (estimate - limit) / (estimate - low))
+        return 0.0 if self.breaches else max(excesses)
+
+    @property
+    def options(self) -> list[str]:
+        """The options of `raftfast measure` that repeat this fault."""
+        method, words = self.method, ["--fault", self.method.fault]
+        if method.for_ms:
+            words += ["--for", "{:g}ms..{:g}ms".format(*method.lengths_ms)]
+        if method.latency_ms:
+            words += ["--latency-ms", "{:g}..{:g}".format(*method.latency_ms)]
+        for metric, own in self.rules.applying_to(self.variants[0]).items():
+            for text in [*map(str, own)] or [f"{metric} off"]:
+                words += ["--threshold", text]
+        return [*words, "-n", str(max(1, *map(len, self.variants)))]
+
+
+def _has_terms(variant: Failovers) -> bool:
+    return all(x.terms is not None or x.election_ms == math.inf for x in variant.failovers)
+
+
+class SuiteResult(Displayed):
+    """The outcome of `measure` with `suite=True`. It is truthy if the suite passed.
+
+    Attributes:
+        faults: The result of each fault, by its name. Each result has a `status`, its `breaches`,
+            and the failovers of all `variants`.
+        unit_ms: The median failover of the first variant, from which the faults' times derive.
+
+    Example:
+        >>> builds = {"binary": ["./old", "./new"]}
+        >>> measure("raft.toml", vary=builds, suite=True).assert_passed()  # doctest: +SKIP
+    """
+
+    _ATTRIBUTES = "passed, faults, exit_code, rows()"
+
+    def __init__(self, variants: Variants, rules: GateRules, command: Sequence[str]) -> None:
+        self.variants, self.rules, self._command = variants, rules, command
+        self.faults: dict[str, FaultResult] = {}
+        self.unit_ms = math.nan
+        self.is_interrupted = False
+
+    def __repr__(self) -> str:
+        return f"<SuiteResult: {', '.join(f'{x} {y.status}' for x, y in self.faults.items())}>"
+
+    def __bool__(self) -> bool:
+        return self.passed
+
+    @property
+    def passed(self) -> bool:
+        """Whether the suite came to its end, and `exit_code` is 0."""
+        return not self.exit_code and not self.is_interrupted
+
+    @property
+    def breached(self) -> list[str]:
+        """The faults under which a later variant is clearly worse than the first."""
+        return [name for name, fault in self.faults.items() if fault.status == BREACHED]
+
+    @property
+    def caveats(self) -> list[str]:
+        """A clause for everything that was left unchecked, with the names of its faults."""
+        names: dict[str, list[str]] = {}
+        for name, fault in self.faults.items():
+            for gap in fault.gaps:
+                names.setdefault(gap, []).append(name)
+        if not self.breached and not self.is_interrupted:
+            checked = {x.metric for fault in self.faults.values() for x in fault.results}
+            for metric in (x for x, own in self.rules.thresholds.items() if own):
+                if metric not in checked:
+                    names[f"{metric} was not measured"] = ["all faults"]
+        return [f"{', '.join(own)}: {gap}" for gap, own in names.items()]
+
+    @property
+    def exit_code(self) -> int:
+        """0 (passed), 1 (the only variant broke down), 3 (breach) or 4 (incomplete)."""
+        if self.breached:
+            return EXIT_BREACHED
+        if len(self.variants) == 1 and any(fault.error for fault in self.faults.values()):
+            return RunError.exit_code
+        is_empty = all(fault.status == UNCHECKED for fault in self.faults.values())
+        return EXIT_INCOMPLETE if is_empty or (self.rules.is_strict and self.caveats) else 0
+
+    def command(self, fault: str) -> list[str]:
+        """Return the words of the command that repeats one fault alone.
+
+        Args:
+            fault: A key of `faults`.
+        """
+        return [*self._command, *self.faults[fault].options, *["--check"] * bool(self.variants[1:])]
+
+    def rows(self) -> list[dict[str, Any]]:
+        """Return a dict for each threshold of each fault and variant, with its status and values.
+
+        A fault that compared nothing has one dict, without a metric.
+        """
+        rows: list[tuple[Any, ...]] = []
+        for name, fault in self.faults.items():
+            for x in fault.results:
+                rows.append((name, x.scenario, x.metric, x.status, x.reference, x.value))
+            if not fault.results:
+                variant = getattr(fault.error, "name", None)
+                rows.append((name, variant, None, fault.status, None, None))
+        headings = ("fault", "variant", "metric", "status", "reference", "value")
+        return [dict(zip(headings, row, strict=True)) for row in rows]
+
+    def assert_passed(self) -> None:
+        """Fail the calling test unless the suite passed.
+
+        Raises:
+            AssertionError: The suite failed. The message is its report.
+        """
+        __tracebackhide__ = True  # Make pytest report the failure at the caller's line.
+        if not self.passed:
+            raise AssertionError(str(self))

@@ -35,8 +35,10 @@ RowWriter = Callable[[int, Failover], None]
 class WorseVariantError(RunError):
     """The error for a variant whose servers broke down, while those of the first variant lasted."""
 
-    def __init__(self, name: str, cause: ServerError) -> None:
-        super().__init__(f"{name} broke down: {cause}")
+    def __init__(self, name: str, cause: ServerError, *, shares_file: bool = False) -> None:
+        # The advice to check the system file is wrong if that file works for the first variant.
+        problem = str(cause).rsplit("; ", 1)[0] if shares_file else cause
+        super().__init__(f"{name} broke down: {problem}")
         self.name, self.cause = name, cause
         self.__notes__ = getattr(cause, "__notes__", [])
 
@@ -159,8 +161,9 @@ class Session:
         except ServerError as error:
             if not variant:
                 raise
+            shares_file = cluster.system.source == self._systems[0].source
+            worse = WorseVariantError(self._variants[variant].name, error, shares_file=shares_file)
             with self._changed:
-                worse = WorseVariantError(self._variants[variant].name, error)
                 self._breakdown, self._is_in_step = self._breakdown or worse, False
                 self._size = min(self._size, (len(rows) + _FURTHER_ROWS) * self._clusters)
         finally:

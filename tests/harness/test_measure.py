@@ -100,6 +100,7 @@ def test_a_breakdown_of_only_a_later_variant_fails_the_gate(tmp_path, habits, op
     done = command("measure", str(write_system(tmp_path)), "-L", f"habit={habits}", *options)
     assert done.returncode == code
     assert (f"habit={habits[6:]} broke down" in done.stderr) == habits.startswith("plain")
+    assert "see its log" not in done.stderr
 
 
 def test_a_failover_without_a_leader_is_a_row_and_the_cluster_starts_anew(tmp_path, monkeypatch):

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterable, Sequence
+from itertools import takewhile
 from typing import Any
 
 from .printable import in_line
@@ -35,6 +37,31 @@ def shorten(text: str, most: int) -> str:
     if len(text) <= most:
         return text
     return f"{text[: most - most // 2 - 1]}\N{HORIZONTAL ELLIPSIS}{text[-(most // 2) :]}"
+
+
+def shorten_all(names: Sequence[str], most: int) -> list[str]:
+    """Shorten names by the words that they share first. Different names stay different, even if
+    they then exceed `most` characters."""
+    names = [*map(in_line, names)]
+    long = {name: re.findall(r"[\w.]+|.", name) for name in names if len(name) > most}
+    cores = {}
+    if len(long) > 1:
+        head = _shared(words[:-1] for words in long.values())
+        tail = _shared(words[:head:-1] for words in long.values())
+        before, after = ("\N{HORIZONTAL ELLIPSIS}" if count else "" for count in (head, tail))
+        cores = {
+            x: before + "".join(words[head : -tail or None]) + after for x, words in long.items()
+        }
+    for size in range(most, max(map(len, long), default=0)):
+        short = [shorten(cores.get(name, name), size) for name in names]
+        if len({*short}) == len({*names}):
+            return short
+    return names
+
+
+def _shared(lists: Iterable[Sequence[str]]) -> int:
+    """Return the number of words with which all lists begin."""
+    return len([*takewhile(lambda words: len({*words}) == 1, zip(*lists, strict=False))])
 
 
 def counted(count: float, noun: str) -> str:

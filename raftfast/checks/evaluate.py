@@ -361,8 +361,6 @@ class Evaluation(_Evaluation):
 class MeasuredEvaluation(_Evaluation):
     """Evaluates measured elections, and compares them with the baseline's elections, if any."""
 
-    counted = "elections"
-
     def __init__(
         self,
         name: str,
@@ -370,6 +368,7 @@ class MeasuredEvaluation(_Evaluation):
         measured: Elections,
         reference: Elections | None,
     ) -> None:
+        self.counted = "runs" if measured.method.tool else "elections"
         self._sides = [measured] if reference is None else [reference, measured]
         thresholds = for_measured(own, *self._sides)
         self._unknown = [

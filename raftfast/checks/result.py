@@ -183,6 +183,8 @@ def change_text(metric: str, reference: float, value: float | None, interval: En
     """Format the change in a metric and its interval, as percentages if possible."""
     scale, unit = (100 / abs(reference), " %") if reference else (1.0, unit_of(metric))
     ends = [None if end is None else scale * end for end in interval]
+    if reference > 0:  # No metric can fall below 0.
+        ends = [None if end is None else max(end, -100.0) for end in ends]
     middle = None if value is None else scale * (value - reference)
     if interval == (0, 0) and middle == 0:
         return "unchanged"

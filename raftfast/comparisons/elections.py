@@ -55,6 +55,7 @@ MEASURED_EXAMPLES = (
     f"election_ms.mean, election_ms.p99, election_ms.over_3s, {CENSORED}, rate.unplanned or "
     f"{CHANGES}"
 )
+CUT_OFF = "if each election without a leader counts as"
 ASKED = ("election_ms",)
 _NO_VERDICT = 5
 
@@ -325,8 +326,16 @@ def _compare_pairs(
                 differences[i] = Differences(size, paired=False, metrics=((metric, difference),))
         judged = judge([*differences.values()], band=band, correction=correction, looks=looks)
         for i, row in zip(differences, judged, strict=True):
-            rows[i] += row
+            rows[i] += (_with_cut_off(one, pairs[i]) for one in row)
     return rows
+
+
+def _with_cut_off(row: Comparison, sides: Sequence[Elections]) -> Comparison:
+    """Say in the words of a mean which time stands in for the elections without a leader."""
+    samples = [side.sample_of(row.metric) for side in sides]
+    if not row.metric.endswith(".mean") or all(x.seen == x.size for x in samples):
+        return row
+    return replace(row, words=f"{row.words}, {CUT_OFF} {max(x.limit for x in samples):g} ms")
 
 
 def _is_shown(metric: str, *sides: Elections) -> bool:

@@ -24,6 +24,8 @@ DELAY = "measured.delay_ms"
 
 _SIZES = (3, 4, 5, 7, 9)
 _TRIALS_MIN = 4000
+_TIMES_MIN = 10
+"""Fewer measured times could hardly refute any change."""
 _BINS_MAX = 40
 _FITS = 0.05
 """The least p-value of the Kolmogorov-Smirnov test for a scenario that fits."""
@@ -79,6 +81,8 @@ def explain(
     Return a change only if the changed scenario fits, and no other kind of change fits about as
     well. `result` is the run that does not fit, to whose times `delay_ms` has been added.
     """
+    if np.isfinite(times_ms).sum() < _TIMES_MIN:
+        return None
     search = _Changes(times_ms, result, delay_ms, jobs)
     kinds = [search.sizes() if not is_size_known else iter(()), search.delays()]
     kinds += (search.disks(varies) for varies in (False, True))
@@ -149,9 +153,9 @@ class _Changes:
         gaps = gaps[np.isfinite(gaps)] if np.isfinite(gaps).any() else np.zeros(1)
         values = {float(f"{x:.3g}") for x in np.linspace(gaps.min(), gaps.max(), 200)}
         for value in sorted(values):
-            yield _Candidate(
-                "delay", value, f"{DELAY}={value:g}", self._deviance(simulated + value)
-            )
+            # No election can end before its fault.
+            deviance = math.inf if simulated[0] + value < 0 else self._deviance(simulated + value)
+            yield _Candidate("delay", value, f"{DELAY}={value:g}", deviance)
 
     def disks(self, varies: bool) -> Iterator[_Candidate]:
         @cache

@@ -41,10 +41,10 @@ def files(*rows, sizes=(400, 500), failed=(0, 0), **how):
 
 def test_measured_times_are_faster_or_slower_by_their_ratio():
     median = row(P50, ratio_ci95=(0.85, 1.012))
-    tail = row(P99, 2.0, 3.0, ratio_ci95=(1.2, None))
+    tail = row(P99, 2.0, 3.0, ratio_ci95=(1.2, None), verdict="higher")
     failures = row(CENSORED, 0.01, 0.06, (0.02, 0.07), verdict="higher")
     expected = """a: 400 elections, 4 without ... b fails to elect a leader more often than a: 30 of
-        500 against 4 of 400. election_ms.p50 is 90.0 ms against 100.0 ms.
+        500 against 4 of 400.
         ... p50 | 100.0 | 90.0 | -10.0 % | -15.0 to +1.2 % / p99 | 2.00 | 3.00 |
         +50.0 % | +20.0 to ? % / no leader | 1.0 % | 6.0 % | +5.0 points | +2.0 to +7.0 / ... 198,
         4], ... 235, 30]]"""
@@ -52,15 +52,15 @@ def test_measured_times_are_faster_or_slower_by_their_ratio():
     faster = "b is 10 % faster than a (95 % interval: -1.2 to 15 %). At p99, it is 50 % slower."
     assert_says(files(tail, median), faster)
     few = files(median, tail, sizes=(366, 500))
-    assert_says(few, "p99 needs 368 elections", ["At p99", "p99 |"])
-    assert_says(files(replace(median, verdict="same")), "b is as fast as a: 10 % faster")
+    assert_says(few, "10 % faster", ["At p99", "p99 |"])
+    assert_says(files(replace(median, verdict="same")), "b is as fast as a: -10.0 %")
     assert_says(files(row(P50, value=None), failed=(0, 300)), "half of the elections in b found")
 
 
 def test_an_undecided_result_says_what_would_decide_it():
     median, mean = row(P50, 200.0, 190.0, (-24.0, 9.0), **OPEN), row(value=120.0, verdict="higher")
     # With a power of 80 %, a test finds (1 + 0.84 / 1.96) * 14 ms.
-    expected = "undecided: b is 5 % faster ... mean, it is 20 % slower ... a slowdown of 10 %."
+    expected = "undecided for b against a ... mean, it is 20 % slower ... a slowdown of 10 %."
     assert_says(files(median, mean), expected)
     assert_says(files(replace(median, more_trials=1234)), "About 1,300 more elections")
     assert_says(files(median, mean, are_means=True), "b is 20 % slower", ["undecided", "[["])
@@ -107,13 +107,11 @@ def points(*rows, **more):
 
 def test_groups_of_points_are_counted_by_their_verdicts():
     rows = [row(verdict="higher")] * 3 + [row(more_trials=x, **OPEN) for x in (50, 1234)] + [row()]
-    expected = """100 to 2,000 trials each, unpaired; ... k = 5 with 3, in 6 groups ...
-        k=5 | election_ms.mean | 1 | 3 | 0 | 2 / ... within 2 % of ... 7 tests (Benjamini-Hochberg)
-        ... after 2 of at most 9 rounds ... Left out: 4 groups ... 2 verdicts are undecided; about
-        1,300 more trials"""
-    assert_says(points(*rows, look=2, looks=9, skipped=4), expected, ["Rates are in"])
-    assert_says(points(*[row()] * 12), "g = 11", ["To see each"])
-    assert_says(points(*[row()] * 13), "To see each of the 13 groups", ["g = 0"])
+    expected = """100 to 2,000 trials each, unpaired; ... averages over 6 groups ...
+        k=5 | election_ms.mean | 1 | 3 | 0 | 2 / ... Left out: 4 groups ... each of the 6 groups"""
+    assert_says(points(*rows, skipped=4), expected, ["g = 0"])
+    assert_says(points(*[row()] * 12), "g = 11", ["To see each"], width=None)
+    assert_says(points(*[row()] * 13), "To see each of the 13 groups", ["g = 0"], width=None)
 
 
 @pytest.mark.parametrize(

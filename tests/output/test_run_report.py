@@ -15,8 +15,8 @@ def test_censored_trials_are_counted_and_explained():
     times = result.samples["election_ms"]
     cut, mean = np.isnan(times).sum(), np.nan_to_num(times, nan=180).mean()
     expected = f"""Interrupted after 40 of 90 trials. The median ... but {2.5 * cut:.2f} % do not
-        finish within 180 ms. ... p99 | ? | ... "?" means ... {cut} of 40 trials ... reached the
-        limit of 180 ms ... the mean is {mean:.1f} ms"""
+        finish within 180 ms. ... p99 | ? | ... "?" means ... censored | {2.5 * cut:.2f} % ...
+        count as 180 ms, the mean is {mean:.1f} ms"""
     assert_says(RunReport(result, 90, ["election_ms.p99"]), expected)
     result = raftfast.run({"stop": {**stop, "limit_ms": 160}}, trials=40)
     assert_says(RunReport(result), f"Only {2.5 * (40 - result.censored):.2f} % of 40 trials had a")
@@ -31,10 +31,10 @@ def test_a_running_cluster_has_the_time_between_its_troubles():
         for x in ("leader_changes", "needless_campaigns", "lost_leases", "leaseless_ms")
     )
     _, usual, most = map(time, np.sort(result.samples["longest_outage_ms"]))
-    expected = f"""the leader changes every {duration(600 / changes)}. A needless pre-vote or
-        campaign begins every {duration(600 / needless)}. ... median of {usual} and a maximum of
-        {most}. ... its lease every {duration(600 / lost)}, ... for {time(away / lost)} on average.
-        This excludes crashes; ... changes of leader | {changes / 3:.2f} |"""
+    expected = f"""has {changes / 3:.2f} changes of leader ... its lease every
+        {duration(600 / lost)}, ... for {time(away / lost)} on average. This excludes crashes; ...
+        changes of leader | {changes / 3:.2f} | ... pre-votes | {needless / 3:.2f} | ... median of
+        {usual} and a maximum of {most}."""
     assert_says(RunReport(result), expected, ["worst trial", "--preset", "No server stalls"])
 
 

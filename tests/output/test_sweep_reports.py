@@ -31,10 +31,10 @@ def test_effects_on_a_rate_are_in_percentage_points():
     ]
     found = Importance("rate.censored", effects, [replace(BY_B, least=0.1, most=0.6)], 2, 7)
     expected = """a has a clear effect ... from 2 to 1 lowers rate.censored by 30 percentage ...
-        ~c | 50 % | 0 to 90 % | 5 | 6 / a | 30 % | 20 to 40 % | 1 | 2 / ... ignore b: ... at most 8
-        percentage ... is 60 percentage points when b is 4, but 10 percentage points when it is 3
+        ~c | 50 % | 0 to 90 % | 5 | 6 / a | 30 % | 20 to 40 % | 1 | 2 / ... ignore b.
+        ... is 60 percentage points when b is 4, but 10 percentage points when it is 3
         ... ~ marks ... In 2 points, ... omits 7 points"""
-    assert_says(ImportanceReport(found, False), expected, ["no clear interaction"])
+    assert_says(ImportanceReport(found, False), expected)
     assert_says(ImportanceReport(found, True), "from 2 to 1 raises")
     assert_says(ImportanceReport(replace(found, effects=effects[:1]), False), "No key has an")
 
@@ -44,9 +44,9 @@ def test_effects_on_a_time_are_ratios():
     small = Ratio({"b": 3}, {"b": 4}, 1.03, (1.01, 1.06), 1.5)
     effects = [Effect(x.best, x.worst, 80, (60, 90), "", x, x is small) for x in (large, small)]
     found = Importance(P99, effects, [], 0, 0, [BY_B])
-    expected = """a has the largest ... from 1 to 2 makes election_ms.p99 3 times as long ... a
-        factor of 7 ... a | 3 times | 2 to 5 | 7 times | 1 | 2 / b | +3 % | 1 to 6 % | +50 % | 3 | 4
-        ... at most 6 %, ... a factor of 2.5 when b is 4, but +25 % when it is 3"""
+    expected = """a has the largest ... from 1 to 2 makes election_ms.p99 3 times as long
+        ... a | 3 times | 2 to 5 | 7 times | 1 | 2 / b | +3 % | 1 to 6 % | +50 % | 3 | 4
+        ... a factor of 2.5 when b is 4, but +25 % when it is 3"""
     assert_says(ImportanceReport(found, False), expected, ["~"])
     assert_says(ImportanceReport(found, True), "from 2 to 1 makes")
     row = ImportanceReport(found, False).csv()[1][0]

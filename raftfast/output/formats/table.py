@@ -12,7 +12,7 @@ from shutil import get_terminal_size
 import click
 
 from ..._util.printable import in_line
-from ..._util.wording import decimals, joined
+from ..._util.wording import decimals, joined, shorten_all
 from ..reports.document import Aside, Chart, Heading, Item, Lines, Report, Strong, Table, Topic
 from ..reports.table_width import PROSE_MIN, columns_of, fit
 from ..reports.words import WIDTH
@@ -46,7 +46,9 @@ def _lines(item: Item, width: int) -> list[str]:
     if isinstance(item, Lines):
         return [_styled(f"{'':{item.indent}}{line}", type(line)) for line in item.lines]
     words, kind = (item.text, Strong) if isinstance(item, Heading) else (item, type(item))
-    lines = textwrap.wrap(words, min(width, _PROSE_MAX), break_on_hyphens=False)
+    lines = textwrap.wrap(
+        words, min(width, _PROSE_MAX), break_on_hyphens=False, break_long_words=False
+    )
     return [_styled(line, kind) for line in lines]
 
 
@@ -110,7 +112,8 @@ def _bars(chart: Chart) -> list[str]:
     ]
     label = max(map(len, ranges))
     space = (WIDTH - label - 4) // len(samples) - 10
-    lines = [f"  {'':{label}}{''.join(f'  {name[: space + 6]:<{space + 8}}' for name in names)}"]
+    headings = (f"  {name:<{space + 8}}" for name in shorten_all(names, space + 6))
+    lines = [f"  {'':{label}}{''.join(headings)}"]
     for i, bin_range in enumerate(ranges):
         parts = [
             f"  {block * math.ceil(round(counts[i] / total / most * space, 9)):<{space}} "

@@ -41,7 +41,7 @@ for (const heading of document.querySelectorAll("th")) {
 function fitTables() {
   for (const box of document.querySelectorAll(".table")) {
     box.classList.remove("stacked");
-    if (box.scrollWidth <= box.clientWidth) continue;
+    if (innerWidth >= 800 || box.scrollWidth <= box.clientWidth) continue;
     const [headings, ...rows] = box.querySelectorAll("tr");
     for (const cell of rows.flatMap((row) => [...row.cells])) {
       cell.dataset.heading = headings.cells[cell.cellIndex].textContent;

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ..._util.wording import shorten
+from ..._util.wording import shorten, shorten_all
 from ...checks.thresholds import BREACHED
 from ...statistics.metric import Metric
 from .style import COLOURS, FAINT, draw_interval, metric_name, new_figure, style
@@ -97,7 +97,7 @@ def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figur
     _set_limits(axes, [x for part in changes for x in part if x], len(shown))
     for y, ((_, row), (middle, low, high)) in enumerate(zip(shown, changes, strict=True)):
         draw_interval(axes, y, middle, (low, high), color=COLOURS[row.verdict == "higher"])
-    axes.set_yticks(range(len(shown)), [shorten(name, 44) for name, _ in shown], size=9)
+    axes.set_yticks(range(len(shown)), shorten_all([name for name, _ in shown], 44), size=9)
     axes.set_xlabel("change of the time (%)")
     return figure
 

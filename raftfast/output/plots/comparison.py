@@ -9,7 +9,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.wording import number, shorten
+from ..._util.wording import number, shorten, shorten_all
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric
@@ -89,7 +89,7 @@ def draw_effects(
     panels = figure.subplots(lines, _COLUMNS, squeeze=False, sharey=True)
     for axes in panels.flat[len(metrics) :]:
         axes.set_visible(False)
-    names = [shorten(label(pair.name), _LABEL_MAX) for pair in shown]
+    names = shorten_all([label(pair.name) for pair in shown], _LABEL_MAX)
     for axes, metric in zip(panels.flat, metrics, strict=False):
         dots = [
             (i, row.difference)
@@ -125,7 +125,7 @@ def draw_comparison(
     metrics = [metric for metric in rows if metric not in AGAINST]
     metrics.sort(key=lambda metric: metric.endswith(".p99.9"))  # Put the noisiest metric last.
     metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]
-    names = [shorten(label(side.name), _LINE_CHARACTERS) for side in compared.sides[:SIDES_MAX]]
+    names = shorten_all([label(side.name) for side in compared.sides[:SIDES_MAX]], _LINE_CHARACTERS)
 
     if len(compared.sides) > SIDES_MAX:
         facts += f"; only the first {SIDES_MAX} are drawn"

@@ -32,8 +32,8 @@ _TIMES = {
     "steady": "without a leader, per trial",
 }
 
-_LOG_RATIO = 8
-"""The axis is logarithmic if the slowest scenario takes this many times as long as the fastest."""
+_LOG_RATIO = 10
+"""The axis is logarithmic if it would end at this multiple of the shortest p90."""
 
 
 def column_of(result: Result) -> str:
@@ -62,11 +62,11 @@ def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = 
 
     `results` holds the result behind each sample, and is empty for measured times.
     """
-    ranges = [_range(sample) for sample in samples]
-    low, high = min(x for x, _ in ranges), max(x for _, x in ranges)
+    drawn = [sample.ascending[: sample.seen] for sample in samples if sample.seen]
+    low, high = min((times[0] for times in drawn), default=0.0), max(map(_end_ms, samples))
     if high - low < 0.02 * high:
         low, high = 0.0, 1.5 * high
-    if low > 0 and high > _LOG_RATIO * min(x for _, x in ranges):
+    if low > 0 and high > _LOG_RATIO * min(np.quantile(times, 0.9) for times in drawn):
         plain_log_axis(axes)
     else:
         axes.locator_params(axis="x", nbins=7)
@@ -82,15 +82,15 @@ def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = 
     axes.set_ylabel(f"share of {counted} (%)")
 
 
-def _range(sample: Sample) -> tuple[float, float]:
-    """Return the shortest time of a sample, and the longest time that the axis should show."""
+def _end_ms(sample: Sample) -> float:
+    """Return the longest time that the axis should show for a sample."""
     seen = sample.ascending[: sample.seen]
     if not seen.size:
-        return 0.0, (1 + _TEXT_SHARE) * sample.limit
+        return (1 + _TEXT_SHARE) * sample.limit
     low, p99, last = np.quantile(seen, (0, 0.99, 1)).tolist()
     if sample.seen < sample.size:
         last = low + (1 + _TEXT_SHARE) * (sample.limit - low)
-    return low, max(min(last, 2 * p99 - low), p99 + _TEXT_SHARE * (p99 - low))
+    return float(max(min(last, 2 * p99 - low), p99 + _TEXT_SHARE * (p99 - low)))
 
 
 def draw_curve(axes: Axes, sample: Sample, shade: float = 0.25, **style: Any) -> None:

@@ -8,7 +8,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.wording import shorten
+from ..._util.wording import shorten_all
 from ...comparisons.elections import (
     CHANGES,
     Elections,
@@ -35,6 +35,7 @@ def draw_measured(
         title, f"{facts}; shaded: 95 % confidence", 4.5 + 0.12 * len(sides), made=made
     )
     axes = figure.subplots()
+    sides = dict(zip(shorten_all([*sides], _NAME_MAX), sides.values(), strict=True))
     stalls = [side for side in sides.values() if side.are_stalls]
     lacks_lengths = any(side.stalls_ms is None for side in stalls)
     if lacks_lengths or (stalls and all(side.method.for_ms for side in stalls)):
@@ -52,7 +53,7 @@ def draw_measured(
                 sample,
                 0.5 / (1 + len(sides)),
                 **line_style(i),
-                label=shorten(name, _NAME_MAX),
+                label=name,
             )
             draw_interval(axes, 50, sample.quantile(0.5), sample.interval(0.5), **line_style(i))
     if len(sides) > _INSIDE_MAX:
@@ -80,7 +81,7 @@ def draw_faults(
                 middle, *both = scale * np.array([value, *ends], dtype=np.float64)
                 axes.plot(both, [-i, -i], color=line_style(i)["color"])
                 axes.plot(middle, -i, marker="o", color=line_style(i)["color"], clip_on=False)
-        axes.set_yticks(-np.arange(len(names)), [shorten(name, _NAME_MAX) for name in names])
+        axes.set_yticks(-np.arange(len(names)), shorten_all(names, _NAME_MAX))
         axes.set(title=heading, xlabel=label, ylim=(0.5 - len(names), 0.5))
         axes.set_xlim(0, 100 if sides[0].are_stalls else 1.05 * axes.get_xlim()[1])
         if not axes.lines:
@@ -94,7 +95,7 @@ def _draw_stalls(axes: Axes, sides: Mapping[str, Elections]) -> None:
         share, least, most = (100 * part for part in wilson(changes, sizes))
         middle_ms, look = (low_ms + high_ms) / 2, line_style(i)
         axes.fill_between(middle_ms, least, most, color=look["color"], alpha=0.2)
-        axes.plot(middle_ms, share, marker="o", label=shorten(name, _NAME_MAX), **look)
+        axes.plot(middle_ms, share, marker="o", label=name, **look)
     axes.set_ylim(-3, 103)
     axes.set_xlabel("length of the stall (ms)")
     axes.set_ylabel("stalls that cost the leadership (%)")
@@ -105,5 +106,5 @@ def _draw_shares(axes: Axes, sides: Mapping[str, Elections]) -> None:
         share, least, most = (100 * x for x in wilson(side.hits(CHANGES), side.sample.size))
         axes.barh(-i, most - least, 0.3, least, color=line_style(i)["color"], alpha=0.2)
         axes.plot(share, -i, marker="o", **line_style(i))
-    axes.set_yticks(-np.arange(len(sides)), [shorten(name, _NAME_MAX) for name in sides])
+    axes.set_yticks(-np.arange(len(sides)), [*sides])
     axes.set(xlim=(-3, 103), xlabel="faults that cost the leadership (%)")

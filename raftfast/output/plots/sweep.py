@@ -14,7 +14,7 @@ from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
-from ..._util.wording import number, shorten
+from ..._util.wording import number, shorten_all
 from ...sweeps.analysis.selection import FILTERED
 from ...sweeps.results import SweepResult
 from ...sweeps.specs.axes import Axis
@@ -124,7 +124,7 @@ def _draw_rows(
     figure = new_figure(title, facts, 1.6 + 0.3 * max(4, shown.size))
     axes = figure.subplots()
     axes.set_ylim(shown.size - 0.5, -0.5)
-    axes.set_yticks(range(shown.size), [shorten(labels[i], _LABEL_MAX) for i in shown])
+    axes.set_yticks(range(shown.size), shorten_all([labels[i] for i in shown], _LABEL_MAX))
     axes.set_xlabel(column.label)
     axes.set_title(name)
     axes.locator_params(axis="x", nbins=7)  # A logarithmic axis replaces this.

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..._util.wording import counted, joined
+from ..._util.wording import counted, joined, shorten_all
 from ...comparisons.elections import CENSORED, CHANGES, OF_INCIDENTS
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.result import Compared
@@ -38,7 +38,8 @@ class BenchmarksReport(Report):
                 [name, _verdict(row), *change_cells(row), f"{row.p_corrected:.2g}"]
                 for name, row in self._rows(path)
             ]
-            header = ["benchmark", "", first.path[-16:], path[-16:], "change", "95 % interval", "p"]
+            names = shorten_all([first.path, path], 16)
+            header = ["benchmark", "", *names, "change", "95 % interval", "p"]
             sections += [[Strong(self._headline(path))], [Table(header, rows, (0, 1))]]
         return Document([*sections, [*self._notes()], self.repeat()])
 
@@ -114,12 +115,7 @@ class BenchmarksReport(Report):
         for path, names in self.unmatched.items():
             more = [f"{len(names) - _NAMED} more"] if len(names) > _NAMED else []
             yield f"Not compared: {joined([*names[:_NAMED], *more])} of {path}."
-        yield (
-            "Times are medians in ms, and p is corrected for the number of benchmarks (Holm). For "
-            "the distribution of one benchmark, add --column NAME."
-        )
-        if any(report.are_means for report in self.reports.values()):
-            yield "For benchmarks that report averages of several iterations, means are compared."
+        yield "Unmarked times are medians in ms. For one benchmark in full, add --column NAME."
 
 
 def report_on_times(compared: Compared) -> Report:

@@ -41,6 +41,7 @@ _DESCRIBED = 50
 _UNSURE = "~"
 _UNKNOWN_NOTE = '"-" means unknown, because too many trials reached their limit (stop.limit_ms).'
 _RIVALS, _INTERVAL = "as good", "95 % interval"
+_NEEDLESS = "needless_per_month"
 _GAP = 2
 _EMPTY_SHOWN = 5
 _POINTS_ADVICE = "To see the best single point of each row, add --format md, csv or json."
@@ -66,9 +67,12 @@ def headline(ranking: BestPoints) -> str:
         what = f"share of {what}"
     unit = " ms" if Metric.of(ranking.by).is_time or ranking.by.startswith("failover") else ""
     place = f", with {values}" if values else ""
-    alike = "bad" if ranking.worst else "good"
+    alike = "large" if ranking.largest else "small"
     others = f"; others may be as {alike}" if any(_unsure_rows(ranking)) else ""
-    return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}."
+    price = ""
+    if _NEEDLESS in first and ranking.by != _NEEDLESS:
+        price = f" That point has {first[_NEEDLESS]} needless elections a month."
+    return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}.{price}"
 
 
 def _title(ranking: BestPoints) -> str:
@@ -133,15 +137,8 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
         alike = "as bad as the worst" if ranking.worst else "as good as the best"
         notes.append(f"{_UNSURE} marks points that may be {alike}: their intervals overlap.")
     if _RIVALS in cells:
-        notes.append(
-            f'"{_RIVALS}" is the number of other points that may be as good as the best, because '
-            "their intervals overlap. Use -n to see them, or add trials to tell them apart."
-        )
+        notes.append(f'"{_RIVALS}" counts the other points whose intervals overlap.')
     notes += [] if ranking.worst else doubts(ranking)
-    if ranking.frontier:
-        notes.append(
-            "The values are estimates, so the order of similar points may be due to chance."
-        )
     if Metric.of(ranking.by).column in TIMES and any(
         row[ranking.by] is None for row in ranking.rows
     ):
@@ -159,7 +156,12 @@ def doubts(ranking: BestPoints) -> list[str]:
     if ranking.largest and Metric.of(ranking.by).is_time:
         return ["With --largest, the longest time counts as the best; --worst finds the worst."]
     notes = []
-    if edges := [f"the {end} {key}" for key, end in ranking.edges.items()]:
+    if _NEEDLESS in ranking.more and _NEEDLESS not in ranking.filtered:
+        notes.append(
+            "This order ignores needless elections. To limit them, use "
+            f"--where '{_NEEDLESS}<=1' in `raftfast top`."
+        )
+    elif edges := [f"the {end} {key}" for key, end in ranking.edges.items()]:
         which = "At least one of the best points" if ranking.per else "The best point"
         notes.append(
             f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
@@ -299,7 +301,7 @@ class BestPointsReport(Report):
         about += faults(self.result.spec)
         if self.ranking.worst:
             return Document([[Strong(self.headline())], *sections(self.ranking)], about)
-        effects = importance.sections(self.importance, None, largest=self.ranking.largest)
+        effects = importance.sections(self.importance, largest=self.ranking.largest)
         ranges = regions(self.ranking)[1:] if self.ranking.regions else []
         among = " among the points that qualify" if self.ranking.where else ""
         points = sections(self.ranking) if self.ranking.rows else []
@@ -349,7 +351,7 @@ class BestPointsReport(Report):
         rows = [] if self.ranking.per or self.ranking.frontier else self.ranking.rows[:1]
         best = [row["point"] for row in rows if row[self.ranking.by] is not None]
         scenario = self.result.spec.scenario
-        return {f"Scenario of point {x}, the best": scenario(x).to_toml() for x in best}
+        return {f"Scenario of point {x}": scenario(x).to_toml() for x in best}
 
 
 def regions_sentence(ranking: BestPoints) -> str:

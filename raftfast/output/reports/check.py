@@ -237,6 +237,7 @@ def _elections(measured: CheckedElections, has_baseline: bool) -> str:
     text += " means of several iterations" if measured.elections.are_means else ""
     if sample.seen < sample.size:
         text += f", of which {sample.size - sample.seen:,} found no leader"
+        text += "" if measured.elections.are_stalls else " (a mean counts them as the longest time)"
     if reference is None:
         return f"{text}; not in the baseline" if has_baseline else text
     return f"{text}; {reference.size:,} in the baseline"

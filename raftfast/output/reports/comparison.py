@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
+import re
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from ..._util.wording import counted, joined, plural, time
+from ..._util.wording import counted, joined, plural, shorten_all, time
 from ...comparisons.api import MAX_TRIALS
-from ...comparisons.metrics import OF_LEASES, is_rate
+from ...comparisons.metric_rows import Comparison
+from ...comparisons.metrics import OF_LEASES, plain
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
 from ...comparisons.sweep_points import averages, text_of
@@ -21,7 +23,7 @@ from ...statistics.differences import ALPHA
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
 from . import metrics
-from .document import Aside, Document, Figure, Item, Report, Strong, Table, Topic
+from .document import Aside, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .fairness import warnings_about
 from .rates import crashes_text, often, stalls_text, without_leader
 from .words import describe, fault_lines
@@ -37,7 +39,10 @@ only their values are shown."""
 _NAME_BESIDE_PRICES = 15
 """With longer names, the table of prices needs a shorter heading to fit 80 columns."""
 
-_CORRECTIONS = {"holm": "Holm", "bh": "Benjamini-Hochberg"}
+_ANSWERED = (
+    "election_ms.mean", "election_ms.p99", "unavailable_ms.mean", "leader_changes.mean",
+    "lost_leases.mean", "rate.censored",
+)  # fmt: skip
 
 Pairs = Sequence["PairwiseResult"]
 Section = Sequence[Item]
@@ -64,7 +69,8 @@ class ComparisonReport(Report):
             self.groups.setdefault(_common(pair.group), []).append(pair)
         # It is easier to choose among many strategies if the fastest comes first.
         self.is_ranking = [*varied] == ["strategy"] and len(compared.pairs) > _DETAILED_MAX
-        self.about = [*filter(None, [source])] if compared.by else self._facts(varied)
+        common = [*self.groups] if len(self.groups) == 1 else []
+        self.about = [*filter(None, [source, *common])] if compared.by else self._facts(varied)
 
     @cached_property
     def _averages(self) -> Pairs:
@@ -77,10 +83,10 @@ class ComparisonReport(Report):
         return ties_of(self.compared, self.compared.pairs, [*map(Trials.of, self.results.values())])
 
     def document(self, width: int | None = None) -> Document:
-        sections = self._scenarios(width) if self.compared.by is None else self._points(width)
-        if self.results:
-            labelled = {self._label(name): x for name, x in self.results.items()}
-            sections.insert(1, warnings_about(labelled))
+        if len(self.groups) > 1:
+            sections = self._groups(width)
+        else:
+            sections = [[Strong(self._answer())], *self._tables(self.compared.pairs, width)]
         if self.compared.prices:
             # Put this table first: choosing depends on both failover time and needless elections.
             sections.insert(0, _price_section(self.compared, self._label))
@@ -88,7 +94,7 @@ class ComparisonReport(Report):
             # A scenario that is spared its fault looks best, so this must come before the verdict.
             text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
             sections.insert(0, [Strong(f"{text} what that fault costs.")])
-        sections += [self._left_out(width), [Topic("Notes"), *self._notes(width)], self.repeat()]
+        sections += [[Topic("Notes"), *self._notes(), *self._left_out(width)], self.repeat()]
         faults = fault_lines(result.scenario for result in self.results.values())
         return Document(sections, [*self.about, *faults, self._pairing()])
 
@@ -116,7 +122,7 @@ class ComparisonReport(Report):
             from ..plots.comparison import draw_comparison
 
             facts = "; ".join([*self.about, self._pairing()])
-            return draw_comparison(self.compared, self._sentences()[0], facts, self._label)
+            return draw_comparison(self.compared, self._answer(), facts, self._label)
         from ..plots.comparison import draw_effects
 
         means = self._averages
@@ -130,120 +136,90 @@ class ComparisonReport(Report):
         by = self.compared.by
         return self.labels.get(name, name) if by is None else f"{short_name(by)}={name}"
 
-    def _against(self, pair: PairwiseResult) -> str:
-        return f"{self._label(pair.name)} compared with {self._label(self.compared.reference)}"
+    def _main_rows(self, pair: PairwiseResult) -> list[Comparison]:
+        """Return the rows that the answer is about. The table has the others."""
+        shown = self.compared.shown_rows(pair)
+        main = [row for row in shown if plain(row.metric) in _ANSWERED]
+        return shown if not main or len(shown) <= len(self.compared.asked) else main
 
     def _finding(self, pair: PairwiseResult) -> str:
-        first, *others = metrics.verdicts(self.compared.shown_rows(pair), self.compared.band)
+        clauses = metrics.verdicts(self._main_rows(pair), self.compared.band)
+        first, *others = clauses or ["the main metrics do not differ"]
         name, reference = map(self._label, (pair.name, self.compared.reference))
-        rest = "".join(f" {clause[0].upper()}{clause[1:]}." for clause in others)
+        rest = ", and ".join(others)
+        rest = rest and f" {rest[0].upper()}{rest[1:]}."
         return f"With {name} instead of {reference}, {first}.{rest}"
 
     def _largest(self, means: Pairs) -> str:
         """Return a sentence with the verdicts on the value that has the largest effect."""
+        if len(means) > _DETAILED_MAX and any(map(self._main_rows, means)):
+            return self._sides(means, only_main=True).best_sentence()
         return self._finding(max(means, key=lambda mean: abs(mean.rows[0].difference or 0.0)))
 
-    def _sides(self, pairs: Pairs) -> metrics.SideTable:
-        reference, shown = self.compared.reference, self.compared.shown_rows
+    def _sides(self, pairs: Pairs, *, only_main: bool = False) -> metrics.SideTable:
+        shown = self._main_rows if only_main else self.compared.shown_rows
         return metrics.SideTable(
-            reference, pairs, shown, self._label, is_ranking=self.is_ranking,
+            self.compared.reference, pairs, shown, self._label, is_ranking=self.is_ranking,
             ties=self._ties or pairs[0].ties,
         )  # fmt: skip
 
-    def _sentences(self) -> list[str]:
-        """Return the findings as sentences, the most important first."""
+    def _answer(self) -> str:
         pairs = self.compared.pairs
-        groups = [[*map(self._label, names)] for names in self._identical()]
-        same = [f"{joined(names)} give identical results, trial for trial." for names in groups]
-        if groups and len(groups[0]) == len(self.compared.sides):
-            return same
-        best = self._sides(pairs).best_sentence() or "No scenario is clearly the best."
-        detailed = pairs if len(pairs) <= _DETAILED_MAX else ()
-        findings = (self._finding(x) for x in detailed if not self._repeats_reference(x))
-        return [*([best] if len(pairs) > 1 else []), *findings, *same]
+        if any(len(names) == len(self.compared.sides) for names in self._identical):
+            return self._sameness(self._identical[0])
+        if len(pairs) == 1 or not any(map(self._main_rows, pairs)):
+            return self._finding(pairs[0])
+        return self._sides(pairs, only_main=True).best_sentence()
 
-    def _scenarios(self, width: int | None) -> list[Section]:
-        pairs = self.compared.pairs
-        # With only two scenarios, an HTML report shows their values in the table of differences.
-        sides = self._sides(pairs).items(width) if width or len(pairs) > 1 else []
-        first, *others = self._differences(pairs, width) or [[]]
-        return [
-            [*map(Strong, self._sentences())],
-            [Topic("Values"), *sides],
-            [Topic("Differences"), *first],
-            *others,
-        ]
+    def _sameness(self, names: Sequence[str]) -> str:
+        return f"{joined([*map(self._label, names)])} give identical results, trial for trial."
 
-    def _differences(self, pairs: Pairs, width: int | None) -> list[Section]:
-        """Return a table of differences for each pair, unless there are too many pairs."""
-        every, rows = self.compared.pairs, self.compared.shown_rows
-        few = every if len(every) <= _DETAILED_MAX else ()
-        # If there is only one pair, the headline of an HTML report already names it.
-        is_named = width is None and len(every) == 1
-        return [
-            [
-                *([] if is_named else [Aside(self._against(pair))]),
-                metrics.details(rows(pair), width, self.compared.band),
-            ]
-            for pair in pairs
-            if pair in (few if width else every[:GROUPS_MAX])
-            and not (width and self._repeats_reference(pair))
-        ]
+    def _tables(self, pairs: Pairs, width: int | None) -> list[Section]:
+        """Return a table for each pair, or one table of all sides. An HTML report has both."""
+        has_sides = len(pairs) > (_DETAILED_MAX if width else 1)
+        sides = [Topic("Values"), *self._sides(pairs).items(width)] if has_sides else []
+        detailed = () if width and has_sides else pairs[:GROUPS_MAX]
+        first, *others = [[self._details(pair, width)] for pair in detailed] or [[]]
+        return [sides, [Topic("Differences"), *first], *others]
+
+    def _details(self, pair: PairwiseResult, width: int | None) -> Table:
+        names = [*dict.fromkeys(side.name for side in self.compared.sides)]
+        labels = [*map(self._label, names)]
+        if width and max(map(len, labels)) > (most := width // 6):
+            values = [re.sub(r"[\w.-]+=", "", label) for label in labels]
+            labels = shorten_all(values if len({*values}) == len(values) else labels, most)
+        both = [labels[names.index(name)] for name in (self.compared.reference, pair.name)]
+        return metrics.details(self.compared.shown_rows(pair), both, width)
 
     def _left_out(self, width: int | None) -> Section:
         """Return a note on where to find the differences that are not shown."""
-        if len(self.groups) > GROUPS_MAX:
+        if len(self.groups) > (1 if width else GROUPS_MAX):
             return [f"To see each of the {len(self.groups):,} groups, use --format csv or json."]
-        if (more := len(self.compared.pairs) - GROUPS_MAX) > 0 and width is None:
-            return [f"To see {counted(more, 'more comparison')}, use --format csv."]
-        if len(self.compared.pairs) > _DETAILED_MAX and width:
-            return ["To see all differences with their intervals, use --format md, csv or json."]
+        if max(map(len, self.groups.values())) > (_DETAILED_MAX if width else GROUPS_MAX):
+            return ["To see all differences with their intervals, use --format csv or json."]
         return []
 
-    def _points(self, width: int | None) -> list[Section]:
-        """Return the average effect of each value, the verdict counts, and then the results for
-        each group of points."""
-        compared, groups = self.compared, self.groups
-        names = list(dict.fromkeys(pair.name for pair in compared.pairs))
-        others = ", ".join(names) if len(names) <= _DETAILED_MAX else f"{len(names)} values"
-        many = f"{len(groups):,} groups of points" if len(groups) > 1 else "points"
-        means = self._averages
-        what = f"This compares {compared.by} = {others} with {compared.reference}"
-        sections: list[Section] = [
-            [
-                *([] if width else [Strong(self._largest(means))]),
-                Strong(f"{what}, in {many} that differ only in this key."),
-            ]
-        ]
-        if len(groups) > 1:
-            findings = map(self._finding, means[:GROUPS_MAX])
-            texts = [f"{finding} This is the average over all groups." for finding in findings]
-            if len(means) <= _DETAILED_MAX:
-                tables = (
-                    metrics.details(compared.shown_rows(mean), width, self.compared.band)
-                    for mean in means
-                )
-                sections += [[item] for pair in zip(texts, tables, strict=True) for item in pair]
-            else:
-                sections.append(texts)
+    def _groups(self, width: int | None) -> list[Section]:
+        """Return the average effect of each value over several groups of points."""
+        means, groups = self._averages, self.groups
+        averaged = f"These are averages over {len(groups):,} groups of points."
+        sections: list[Section] = [[Strong(self._largest(means)), averaged]]
+        sections += self._tables(means, width)
         sections.append([Topic("Groups of points"), self._verdict_counts()])
-        # More tables would push the averages out of sight.
-        for common, pairs in groups.items() if len(groups) <= GROUPS_MAX else ():
-            title = [Strong(common)] if common else []
-            sections.append([*title, *self._sides(pairs).items(width)])
-            sections += self._differences(pairs, width)
+        if width is None and len(groups) <= GROUPS_MAX:
+            sections += ([Strong(x), *self._sides(y).items(width)] for x, y in groups.items())
         return sections
 
     def _verdict_counts(self) -> Table:
         """Return a table of how many groups have each verdict, by value and metric."""
         counts: dict[tuple[str, str], Counter[str]] = {}
         for pair in self.compared.pairs:
-            for row in self.compared.shown_rows(pair):
-                names = self._label(pair.name), row.metric
+            for row in self._main_rows(pair):
+                names = self._label(pair.name), CodeText(row.metric)
                 counts.setdefault(names, Counter())[row.verdict] += 1
         verdicts = ("lower", "higher", "same", "undecided")
         rows = [(*names, *(f"{count[x]:,}" for x in verdicts)) for names, count in counts.items()]
-        return Table(["", "", *verdicts], rows, (0, 1))
+        return Table(["groups", "", *verdicts], rows, (0, 1))
 
     def _facts(self, varied: Sequence[str]) -> list[str]:
         """Describe the compared scenarios, in one line if they are alike or variants of one
@@ -281,43 +257,24 @@ class ComparisonReport(Report):
             "with --samples"
         )
 
-    def _legend(self) -> list[str]:
-        """Explain the verdicts and the p-values."""
-        compared = self.compared
-        tests = compared.tests
-        band = f"{100 * compared.band:g} %"
-        shown = [row for pair in compared.pairs for row in compared.shown_rows(pair)]
-        parts = []
-        if compared.by is not None or any(row.verdict == "same" for row in shown):
-            parts.append(f'"Same" means that the whole interval is within {band} of the reference.')
-        if compared.correction == "none":
-            parts.append("The p-values are not corrected for the number of metrics.")
-        elif not tests:
-            parts.append("All p-values are 1, because no trials differ.")
-        elif tests > 1:
-            method = _CORRECTIONS[compared.correction]
-            parts.append(f"The p-values are corrected for {tests:,} tests ({method}).")
-            if any(x.verdict == "undecided" and x.p < ALPHA <= x.p_corrected for x in shown):
-                parts.append("The intervals are uncorrected, so they can exclude 0 by chance.")
-            if len(self.groups) > 1:
-                parts.append("The p-values of the averages are corrected separately.")
-        return parts
+    def _legend(self) -> str:
+        compared, parts = self.compared, []
+        pairs = self._averages if len(self.groups) > 1 else compared.pairs
+        shown = [row for pair in pairs for row in compared.shown_rows(pair)]
+        judged = shown if len(pairs) <= _DETAILED_MAX else []
+        if any(row.verdict == "same" for row in judged):
+            parts.append(f'"Same" means within {100 * compared.band:g} %.')
+        if any(x.verdict == "undecided" and x.p < ALPHA <= x.p_corrected for x in judged):
+            parts.append("The verdicts allow for the number of tests, but the intervals do not.")
+        if compared.only_shown or len(shown) < sum(len(pair.rows) for pair in pairs):
+            parts.append("To see more metrics, add --metrics all.")
+        return " ".join(parts)
 
-    def _notes(self, width: int | None) -> list[str]:
-        """Return notes on how to read the tables, and on how to settle undecided verdicts."""
+    def _notes(self) -> list[str]:
         compared = self.compared
-        shown = [row for pair in compared.pairs for row in compared.shown_rows(pair)]
-        has_details = compared.by is not None or not (width and self._left_out(width))
-        parts = self._legend() if has_details else []
-        if any(is_rate(row.metric) for row in shown):
-            parts.append("Rates are in per cent.")
-        every = {row.metric for pair in compared.pairs for row in pair.rows}
-        seen = {row.metric for row in shown}
-        if compared.only_shown:
-            parts.append("Only the main metrics were compared; for all, add --metrics all.")
-        elif len(seen) < len(every):
-            parts.append(f"To see {counted(len(every - seen), 'more metric')}, add --metrics all.")
-        notes = [" ".join(parts)] if parts else []
+        seen = {row.metric for pair in compared.pairs for row in compared.shown_rows(pair)}
+        notes = [self._sameness(x) for x in self._identical if len(x) < len(compared.sides)]
+        notes += warnings_about({self._label(name): x for name, x in self.results.items()})
         scenarios = [result.scenario for result in self.results.values()]
         notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
         notes += dict.fromkeys(text for scenario in scenarios for text in scenario.caveats)
@@ -326,7 +283,7 @@ class ComparisonReport(Report):
                 "The scenarios differ in their network as well as in their strategy. For a verdict "
                 "on the strategies alone, compare them on one network at a time, with -p."
             )
-        if "needless_campaigns.mean" in seen and len({x.protocol.pre_vote for x in scenarios}) > 1:
+        if "needless_campaigns.mean" in seen and len({x.protocol.pre_vote for x in scenarios}) != 1:
             notes.append("Needless campaigns include pre-votes, which depose no leader.")
         limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
         if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
@@ -334,37 +291,28 @@ class ComparisonReport(Report):
                 "The scenarios have different limits (stop.limit_ms). Each is compared with the "
                 "reference up to the shorter limit of the two."
             )
-        if compared.looks > 1:
-            notes.append(
-                f"Testing stopped after {compared.look} of at most {compared.looks} rounds of "
-                "trials. The p-values and intervals allow for the repeated testing."
-            )
         if compared.skipped:
             notes.append(
                 f"Left out: {counted(compared.skipped, 'group')} without a point with "
                 f"{compared.reference}, or without another point to compare it with."
             )
-        return notes + [f"{text}." for text in self._open()]
+        return [*notes, *filter(None, [self._legend(), self._open()])]
 
-    def _open(self) -> list[str]:
+    def _open(self) -> str:
         """Return one line of advice if any verdict is undecided."""
         compared = self.compared
-        pairs = self._averages if len(self.groups) > GROUPS_MAX else compared.pairs
+        pairs = self._averages if len(self.groups) > 1 else compared.pairs
         rows = [x for pair in pairs for x in compared.shown_rows(pair) if x.verdict == "undecided"]
-        if not rows:
-            return []
         if all(Metric.of(row.metric).statistic == "max" for row in rows):
-            return ["A maximum has no interval, so it gets no verdict"]
+            return "A maximum has no interval, so it gets no verdict." if rows else ""
         more = [row.more_trials for row in rows if row.more_trials is not None]
-        start = f"{len(rows):,} verdicts are" if len(rows) > 1 else "One verdict is"
         if len(more) == len(rows):
-            advice = f"about {rounded(max(more)):,} more trials would settle"
-            return [f"{start} undecided; {advice} {'them' if len(rows) > 1 else 'it'}"]
-        if compared.by is not None:
-            return [f"{start} undecided; to add trials, repeat the sweep with a larger -n"]
+            return f"About {rounded(max(more)):,} more trials would settle what is undecided."
         can_go_on = compared.looks == 1 and compared.trials < MAX_TRIALS and not compared.is_settled
-        return [f"{start} undecided; to add trials, use {'--until decided' if can_go_on else '-n'}"]
+        how = "use --until decided" if can_go_on else "raise -n"
+        return f"To add trials, {'repeat the sweep with a larger -n' if compared.by else how}."
 
+    @cached_property
     def _identical(self) -> list[list[str]]:
         """Return the groups of scenarios whose trials are all the same."""
         groups: dict[str, list[str]] = {}
@@ -374,9 +322,6 @@ class ComparisonReport(Report):
                 leases = [side.result.histograms().total(x) for x in OF_LEASES]
                 groups.setdefault(f"{side.digest}{leases}", []).append(side.name)
         return [names for names in groups.values() if len(names) > 1]
-
-    def _repeats_reference(self, pair: PairwiseResult) -> bool:
-        return any({pair.name, self.compared.reference} <= {*x} for x in self._identical())
 
 
 def _common(group: Mapping[str, Any]) -> str:

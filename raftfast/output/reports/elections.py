@@ -10,11 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._util.wording import counted, joined, numbers, shorten
-from ...comparisons.elections import ASKED, CENSORED, CHANGES, OF_INCIDENTS, further_column
+from ..._util.wording import counted, joined, numbers, shorten_all
+from ...comparisons.elections import ASKED, CENSORED, CHANGES, CUT_OFF, OF_INCIDENTS, further_column
 from ...comparisons.result import can_estimate
 from ...comparisons.verdicts import detectable, rounded
-from ...statistics.intervals import PERCENTILES, trials_for
 from ...statistics.metric import Metric
 from ...statistics.summary import histogram
 from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
@@ -28,7 +27,7 @@ if TYPE_CHECKING:
     from ...statistics.quantiles import Sample
 
 _BINS = 12
-_OTHER_COLUMNS = 44
+_OTHER_COLUMNS = 52
 """The width of a table without the two columns that are headed by names."""
 _RATES = {CENSORED: "no leader", CHANGES: "leader changed"}
 _NOTABLE = 0.05
@@ -71,13 +70,13 @@ class FilesReport(Report):
     file."""
 
     each = "in each file"
-    noun = "stall"
 
     def __init__(self, compared: Compared) -> None:
         self.compared = compared
         self.are_means = any(side.measured.are_means for side in compared.sides)
         self.are_stalls: bool = compared.sides[0].measured.are_stalls
-        self.noun = noun_of(compared.sides[0].measured.method)
+        method = compared.sides[0].measured.method
+        self.noun = noun_of(method) if self.are_stalls else "run" if method.tool else "election"
         rows = {pair.name: sorted(pair.rows, key=_order) for pair in compared.pairs}
         self.first, *self.others = (
             Measured(side.name, side.times, rows.get(side.name, ()))
@@ -87,12 +86,9 @@ class FilesReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         sections = [gate] if (gate := self._gate()) else []
-        for other in self.others:
-            names = self._names(self.first.path, other.path)
-            names = [
-                shorten(name, max(8, (width - _OTHER_COLUMNS) // 2)) if width else name
-                for name in names
-            ]
+        first, *headings = self._headings(width)
+        for other, heading in zip(self.others, headings, strict=True):
+            names = [first, heading]
             corner = "" if self.are_stalls else CodeText("election_ms")
             header = [corner, *names, "change", "95 % interval"]
             has_chart = not (self.are_means or self.are_stalls) and self.first.sample.seen
@@ -113,7 +109,10 @@ class FilesReport(Report):
     def _shown(self, other: Measured) -> list[Comparison]:
         fewest = min(self.first.sample.size, other.sample.size)
         named = self.compared.asked[len(ASKED) :]
-        return [x for x in other.rows if x.metric in named or can_estimate(x.metric, fewest)]
+        known = [x for x in other.rows if can_estimate(x.metric, fewest)]
+        if (self.first.without_leader or other.without_leader) and not self.are_means:
+            known = [row for row in known if not row.metric.endswith(".mean")]
+        return [row for row in other.rows if row.metric in named or row in known]
 
     def json(self) -> dict[str, Any]:
         others = [other.to_dict() for other in self.others]
@@ -131,19 +130,14 @@ class FilesReport(Report):
         sides = {side.name: side.measured for side in self.compared.sides}
         return draw_measured(sides, title, self._sizes())
 
-    def _names(self, *paths: str) -> Sequence[str]:
-        """Return the headings of two sides, without folders if the files' names differ."""
+    def _headings(self, width: int | None) -> list[str]:
+        """Return a heading for each side, without folders if the files' names differ."""
+        paths = [side.path for side in (self.first, *self.others)]
         names = [os.path.basename(path) for path in paths]
-        return names if len({*names}) == len(names) and "=" not in paths[0] else paths
+        names = names if len({*names}) == len(names) and "=" not in paths[0] else paths
+        return shorten_all(names, max(8, (width - _OTHER_COLUMNS) // 2)) if width else names
 
     def _notes(self) -> Iterator[str]:
-        if len(self.others) > 1 and self.compared.tests == len(self.others):
-            yield f"The verdicts are corrected for {len(self.others)} comparisons (Holm)."
-        if self.compared.looks > 1:
-            yield (
-                f"The intervals are widened for up to {self.compared.looks} looks at the growing "
-                "sample, so the verdict holds whichever look was the last."
-            )
         first, *others = self.compared.sides
         for other in others:
             if conflict := first.measured.method.conflict(other.measured.method):
@@ -159,9 +153,8 @@ class FilesReport(Report):
                 )
 
     def _sizes(self) -> str:
-        noun = self.noun if self.are_stalls else "run" if self.are_means else "election"
         return "; ".join(
-            f"{side.path}: {counted(side.sample.size, noun)}"
+            f"{side.path}: {counted(side.sample.size, self.noun)}"
             + (f", {side.without_leader:,} without a leader" if side.without_leader else "")
             for side in (self.first, *self.others)
         )
@@ -185,19 +178,18 @@ class FilesReport(Report):
         cured = (
             [self._failures(other, failures)] if failures and failures.verdict == "lower" else []
         )
-        if worse and main and main.ratio and main.verdict != "higher" and not self.are_stalls:
-            then, now, *_ = change_cells(main)
-            has_middle = 2 * other.without_leader < other.sample.size
-            middle = [f"{main.metric} is {now} ms against {then} ms."] if has_middle else []
-            return " ".join([*worse, *cured, *middle])
+        if worse and main and main.verdict != "higher" and not self.are_stalls:
+            return " ".join([*worse, *cured])
         return " ".join([*worse, *cured, self._speed(other)])
 
     def late_row(self, other: Measured) -> Comparison | None:
         """Return a later time that is clearly longer, although the main time is not."""
         main = self.main_row(other)
-        rows = map(other.row, ("failover_ms.mean", "followed_ms.p50"))
+        rows = (
+            x for x in self._shown(other) if x.metric in ("failover_ms.mean", "followed_ms.p50")
+        )
         is_open = main is not None and main.verdict != "higher"
-        return next((row for row in rows if is_open and row and row.verdict == "higher"), None)
+        return next((row for row in rows if is_open and row.verdict == "higher"), None)
 
     def _failures(self, other: Measured, row: Comparison) -> str:
         sides = (row.value, other.sample.size), (row.reference, self.first.sample.size)
@@ -210,10 +202,7 @@ class FilesReport(Report):
 
     def _speed(self, other: Measured) -> str:
         """Return sentences on how much slower or faster the elections in another file are."""
-        median, p99 = (
-            self.main_row(other),
-            None if other.row("failover_ms.p50") else other.row("p99"),
-        )
+        median = self.main_row(other)
         if median is not None and self.are_stalls:
             return self._stability(other, median)
         if median is not None and median.reference == 0:
@@ -221,17 +210,20 @@ class FilesReport(Report):
         if median is None or median.ratio is None:
             most = [side.path for side in (self.first, other) if side.sample.quantile(0.5) is None]
             return f"At least half of the elections in {' and in '.join(most)} found no leader."
-        size, first = _slower(median.ratio), self.first.path
-        words = f"{other.path} is {size} than {first}"
-        if median.ratio == 1:
-            words = f"{other.path} and {first} are estimated to be equally fast"
-        elif median.verdict == "same":
-            words = f"{other.path} is as fast as {first}: {size}"
-        undecided = "The result is undecided: " if median.verdict == "undecided" else ""
-        tail = ""
-        if p99 in self._shown(other) and p99 and p99.ratio is not None:
-            tail = f" At p99, it is {'equally fast' if p99.ratio == 1 else _slower(p99.ratio)}."
-        return f"{undecided}{words}{_range(median)}.{tail}"
+        first, p99 = self.first.path, other.row("p99")
+        words = {
+            "same": f"{other.path} is as fast as {first}",
+            "undecided": f"The result is undecided for {other.path} against {first}",
+        }.get(median.verdict)
+        if words:
+            _, _, change, ends = change_cells(median)
+            words += f": {change} (95 % interval: {ends})." if any(median.ratio_ci95) else "."
+        else:
+            words = f"{other.path} is {_slower(median.ratio)} than {first}{_range(median)}."
+        is_clear = p99 in self._shown(other) and p99 and p99.verdict in ("lower", "higher")
+        if is_clear and p99 and p99.ratio is not None and not other.row("failover_ms.p50"):
+            words += f" At p99, it is {_slower(p99.ratio)}."
+        return words
 
     def _stability(self, other: Measured, row: Comparison) -> str:
         """Return a sentence on how often stalls cost the leadership on both sides."""
@@ -253,18 +245,20 @@ class FilesReport(Report):
 
     def _advice(self, other: Measured) -> list[str]:
         """Return notes on whether more elections are needed, and on how to read the table."""
-        median, p99 = self.main_row(other), other.row("p99")
+        median = self.main_row(other)
         has_finding = self.late_row(other) or any(x.verdict == "higher" for x in other.setbacks)
-        texts = ["There are too few elections to tell."]
-        if median is not None and (median.verdict != "undecided" or has_finding):
+        texts = [f"There are too few {self.noun}s to tell."]
+        if (
+            median is None
+            or median.difference is None
+            or median.verdict != "undecided"
+            or has_finding
+        ):
             texts = []
-        elif median is not None and median.more_trials is not None:
-            more, noun = (
-                rounded(median.more_trials),
-                f"{self.noun}s" if self.are_stalls else "elections",
-            )
-            texts = [f"About {more:,} more {noun} {self.each} would settle it."]
-        elif median is not None and (least := detectable(median.difference, median.ci95)):
+        elif median.more_trials is not None:
+            more = rounded(median.more_trials)
+            texts = [f"About {more:,} more {self.noun}s {self.each} would settle it."]
+        elif least := detectable(median.difference, median.ci95):
             would = "These samples would probably have shown"
             if self.are_stalls and (median.reference or 0) + least <= 1:
                 texts = [f"{would} a rise of {100 * least:.0f} points."]
@@ -277,6 +271,7 @@ class FilesReport(Report):
         if (
             is_open
             and not (has_finding or other.setbacks)
+            and mean in self._shown(other)
             and mean
             and mean.ratio
             and mean.verdict in ("lower", "higher")
@@ -288,12 +283,7 @@ class FilesReport(Report):
                 "Some values are averages of several iterations, so means are compared instead of "
                 "medians. To compare percentiles, time one iteration per run (Go: -benchtime 1x)."
             )
-        if (self.first.without_leader or other.without_leader) and not self.are_stalls:
-            texts.append("Elections without a leader count as longer than all others.")
-        needed = trials_for(PERCENTILES["p99"])
-        fewest = min(self.first.sample.size, other.sample.size)
-        if p99 is not None and None in p99.ratio_ci95 and fewest < needed:
-            texts.append(f"An estimate of p99 needs {needed} elections {self.each}.")
+        texts += (f"{x.metric} is {x.words}." for x in self._shown(other) if CUT_OFF in x.words)
         return texts
 
 
@@ -401,9 +391,9 @@ def _slower(ratio: float) -> str:
 
 
 def _digits(share: float) -> str:
-    """Format a fraction as a whole percentage, or with one decimal if it is below 2 %."""
+    """Format a fraction as a whole percentage, or with one decimal near 0 and 100 %."""
     percent = 100 * share
-    return f"{percent:.0f}" if percent >= 1.95 else f"{percent:.1f}"
+    return f"{percent:.0f}" if percent >= 1.95 and not 98 < percent < 100 else f"{percent:.1f}"
 
 
 def _range(row: Comparison) -> str:

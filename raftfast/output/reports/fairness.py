@@ -50,9 +50,7 @@ def warnings_about(results: Mapping[str, Result]) -> list[str]:
         and typical[last] > _SAME * typical[first]
     ):
         texts.append(
-            f"The strategies differ in their typical timeout: the median {what} is "
-            f"{time(typical[first])} with {first} and {time(typical[last])} with {last}. Shorter "
-            "timeouts always look faster, but cause more needless elections. To compare at an "
-            "equal rate of those, use raftfast rank."
+            f"The median {what} is {time(typical[first])} with {first} and {time(typical[last])} "
+            f"with {last}. To compare at an equal rate of needless elections, use raftfast rank."
         )
     return texts

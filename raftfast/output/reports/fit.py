@@ -8,9 +8,9 @@ from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import between, counted, decimals, joined, number, numbers
+from ...comparisons.result import can_estimate
 from ...comparisons.verdicts import SIGNIFICANT, excludes_zero
 from ...readers.reading import readings
-from ...statistics.intervals import trials_for
 from .document import CodeText, Document, Item, Report, Strong, Table
 from .words import describe
 
@@ -63,14 +63,17 @@ def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
         f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
         f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
     )
-    fewest = min(best.measured, best.simulated)
-    known = [x for x in best.quantiles if x.name != "p99" or fewest >= trials_for(0.99)]
     # An HTML report must begin with its headline.
     return [
         *(first if width else first[::-1]),
-        [Table(header, [*map(_quantile, known)])],
+        [Table(header, [*map(_quantile, _estimable(best))])],
         [distance],
     ]
+
+
+def _estimable(fit: MeasuredComparison) -> list[MeasuredQuantile]:
+    fewest = min(fit.measured, fit.simulated)
+    return [x for x in fit.quantiles if can_estimate(f"election_ms.{x.name}", fewest)]
 
 
 def _to_dict(fit: Fit) -> dict[str, Any]:
@@ -202,12 +205,10 @@ def findings(fit: MeasuredComparison, limit_ms: float) -> Iterator[str]:
             text += f"; the medians differ by at most {number(max(-low, high))} ms"
         yield text
     else:
-        clear = [x for x in fit.quantiles if x.difference and excludes_zero(x.difference_ci95)]
+        clear = [x for x in _estimable(fit) if x.difference and excludes_zero(x.difference_ci95)]
         text = "the measured times differ from the simulation"
         if clear:
             text += f": {joined([*map(_moved, clear)])}"
-        elif not fit.measured_without_leader:
-            text += f", but {counted(fit.measured, 'value')} cannot show at which percentile"
         yield text
 
 

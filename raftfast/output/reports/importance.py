@@ -8,13 +8,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ..._util.toml import inline
-from ..._util.wording import between, counted, decimals, joined, number, shorten, typed
+from ..._util.wording import between, counted, decimals, joined, number, typed
 from ...comparisons.metrics import is_rate
 from ...scenarios.range_parts import short_name
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
-from .document import Document, Item, Report, Strong, Table
-from .words import WIDTH
+from .document import CodeText, Document, Item, Report, Strong, Table
 
 if TYPE_CHECKING:
     from ...sweeps.analysis.effect_grid import Effect, Interaction, Ratio
@@ -24,7 +23,6 @@ _UNSURE = "~"
 _MOST = "up to"
 _DOUBLE = 2.0  # Ratios of at least this size are written as factors, not as percentages.
 
-_KEY_MAX = 32
 _FIELDS = ("key", "effect", "effect.low", "effect.high", "best", "worst", "problem")
 _RELATIVE_FIELDS = ("ratio", "ratio.low", "ratio.high", "ratio.max")
 
@@ -44,7 +42,7 @@ class ImportanceReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         last = self.unfinished if width else self.repeat()
-        return Document([*sections(self.ranking, width, largest=self.largest), last])
+        return Document([*sections(self.ranking, largest=self.largest), last])
 
     def json(self) -> object:
         return asdict(self.ranking)
@@ -62,15 +60,13 @@ def _ratio_cells(relative: Ratio | None) -> list[float | None]:
     return [None] * 4 if relative is None else [relative.ratio, *relative.ci95, relative.most]
 
 
-def sections(ranking: Importance, width: int | None, *, largest: bool) -> list[Sequence[Item]]:
+def sections(ranking: Importance, *, largest: bool) -> list[Sequence[Item]]:
     """Return a sentence on the most important key, a table of all effects, and then notes."""
     if not ranking.effects:
         why = "no point has a value" if ranking.limited else "no finished point is in a grid"
         return [[f"Nothing can be said about {ranking.by}: {why}."]]
     first, *notes = sentences(ranking, largest=largest)
-    header, *rows = (_relative_rows if _is_relative(ranking) else _rows)(
-        ranking, _KEY_MAX if width else WIDTH
-    )
+    header, *rows = (_relative_rows if _is_relative(ranking) else _rows)(ranking)
     last = len(header) - 1
     # The headline has the largest effect, so the "up to" column matters least.
     table = Table(header, rows, (0, last - 1, last), spare=[3] if _MOST in header else ())
@@ -104,22 +100,12 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
     if top := _top(ranking):
         notes[0] += f" {_change(ranking.by, top, largest)}"
         if little := [effect for effect in known if effect.negligible and effect is not top]:
-            most = _number(ranking.by, max(effect.ci95[1] or 0.0 for effect in little))
-            if _is_relative(ranking):
-                most = _ratio(max(x.relative.ci95[1] or 1.0 for x in little if x.relative))
             keys = joined([_names(effect.best) for effect in little])
-            notes.append(
-                f"You can ignore {keys}: the average effect is at most {most.removeprefix('+')}, "
-                f"and it is also small among the best points. This applies only to {ranking.by}."
-            )
+            notes.append(f"For {ranking.by}, you can ignore {keys}.")
     interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
     notes += [_interaction(ranking, interaction) for interaction in interactions[:1]]
-    if len(known) > 1 and has_intervals and not interactions:
-        notes.append("There is no clear interaction between keys.")
     if any(map(_may_be_chance, known)):
-        notes.append(
-            f"{_UNSURE} marks effects that may be due to chance; a larger -n would settle that."
-        )
+        notes.append(f"{_UNSURE} marks effects that may be due to chance.")
     notes += [f"{_names(x.best)} {x.problem}." for x in ranking.effects if x.problem]
     if known and not has_intervals:
         why = "some trials reached their limit" if ranking.limited else "there are too few trials"
@@ -150,10 +136,8 @@ def _change(by: str, effect: Effect, largest: bool) -> str:
             f"{step} {'raises' if largest else 'lowers'} {by} by {_number(by, effect.difference)}."
         )
     shorter, longer = map(_values, [relative.best, relative.worst][:: -1 if largest else 1])
-    text = f"Changing it from {shorter} to {longer} makes {by} {_longer(relative.ratio)}"
-    if relative.most is None:
-        return f"{text} on average."
-    return f"{text} on average. With some other settings, the effect is {_factor(relative.most)}."
+    step = f"Changing it from {shorter} to {longer}"
+    return f"{step} makes {by} {_longer(relative.ratio)} on average."
 
 
 def _factor(ratio: float) -> str:
@@ -171,7 +155,7 @@ def _ratio(ratio: float) -> str:
     return f"{'+' if percent > 0 else ''}{number(percent, 2)} %"
 
 
-def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
+def _relative_rows(ranking: Importance) -> list[list[str]]:
     """Return the header and rows of a table that shows effects on a time metric as ratios."""
     rows = [["", "effect", "95 % interval", _MOST, "best", "worst"]]
     for effect in ranking.effects:
@@ -186,8 +170,7 @@ def _relative_rows(ranking: Importance, key_max: int) -> list[list[str]]:
                 "" if relative.most is None else _ratio(relative.most),
                 *(_values(x) if effect.difference else "" for x in (relative.best, relative.worst)),
             ]
-        name = shorten(_names(effect.best), key_max)
-        rows.append([f"{_UNSURE if _may_be_chance(effect) else ''}{name}", *cells])
+        rows.append([_marked_name(effect), *cells])
     return rows if any(row[3] for row in rows[1:]) else [row[:3] + row[4:] for row in rows]
 
 
@@ -202,7 +185,7 @@ def _interaction(ranking: Importance, interaction: Interaction) -> str:
     )
 
 
-def _rows(ranking: Importance, key_max: int) -> list[list[str]]:
+def _rows(ranking: Importance) -> list[list[str]]:
     """Return the header and rows of a table that shows effects as differences."""
     factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
     ends = [
@@ -212,7 +195,7 @@ def _rows(ranking: Importance, key_max: int) -> list[list[str]]:
     unit_of_all = "in ms" if Metric.of(ranking.by).is_time else ""
     rows = [
         [
-            f"{_UNSURE if effect.ci95[0] == 0 else ''}{shorten(_names(effect.best), key_max)}",
+            _marked_name(effect),
             "?" if effect.difference is None else f"{factor * effect.difference:.{places}f}{unit}",
             "" if effect.ci95 == (None, None) else between(interval, places, unit),
             *([_values(effect.best), _values(effect.worst)] if effect.difference else ["", ""]),
@@ -220,6 +203,10 @@ def _rows(ranking: Importance, key_max: int) -> list[list[str]]:
         for effect, interval in zip(ranking.effects, ends, strict=True)
     ]
     return [[unit_of_all, "effect", "95 % interval", "best", "worst"], *rows]
+
+
+def _marked_name(effect: Effect) -> str:
+    return CodeText(f"{_UNSURE if _may_be_chance(effect) else ''}{_names(effect.best)}")
 
 
 def _names(values: Mapping[str, Any]) -> str:

@@ -10,19 +10,17 @@ from ..._util.wording import decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, plain
 from ...comparisons.result import PairwiseResult, by_metric
-from ...comparisons.verdicts import direction, percent
+from ...comparisons.verdicts import percent
 from ...comparisons.winner import costs_of
-from ...statistics.differences import Difference
 from ...statistics.metric import RATE, Metric
 from .document import Aside, CodeText, Item, Strong, Table
 from .table_width import visible_cells
 
 _LEADING_MAX = 3
 BEST, MAYBE = "*", "~"
-
-"""`winner.ties_with` for one comparison."""
-
 _CELL = 7
+_WIDE = 90
+"""A terminal of this width also has room for the p-values."""
 _SMALL = 0.1
 _PLACES_MAX = 8
 
@@ -38,18 +36,18 @@ _CLAUSES = {
     "messages.restricted_mean": (_THERE_ARE, "{} messages"),
     "lost_leases.mean": (_THERE_ARE, "{} lost leases"),
     "leader_changes.mean": (_THERE_ARE, "{} changes of leader"),
-    "needless_campaigns.mean": (_THERE_ARE, "{} needless campaigns"),
+    "campaigns.mean": (_THERE_ARE, "{} campaigns"),
+    "needless_campaigns.mean": (_THERE_ARE, "{} needless campaigns or pre-votes"),
     "rate.censored": ("trials reach the time limit", "{}"),
 }
-"""For each main metric, the opening words of its clause and a template for its verdict. Other
-metrics appear only in the table."""
+"""For each main metric, the opening words of its clause and a template for its verdict."""
 
 _NAMES = {
     "election_ms": "election time",
     "unavailable_ms": "unavailable time",
     "lost_leases": "lost leases",
     "leader_changes": "changes of leader",
-    "needless_campaigns": "needless campaigns",
+    "needless_campaigns": "needless campaigns or pre-votes",
     "split_first_term": "split votes",
     "censored": "censored trials",
 }
@@ -69,16 +67,13 @@ def value(metric: str, number: float | None) -> str:
 
 
 def difference(row: Comparison) -> str:
-    """Format a difference with its interval, as in "118.5 (107.9 to 129.1)". Differences between
-    rates are in percentage points."""
-    factor = 100.0 if is_rate(row.metric) else 1.0
-    ends = [None if end is None else factor * end for end in row.ci95]
-    middle = None if row.difference is None else factor * row.difference
+    """Format the interval of a difference. Differences between rates are in percentage points."""
     if row.ci95 == (0.0, 0.0):
         return "0"
-    cells = numbers([middle, *ends], decimals([ends], digits=2, least=0), _CELL)
-    low, high = ("?" if end == "-" else end for end in cells[1:])
-    return f"{cells[0]} ({low} to {high})"
+    factor = 100.0 if is_rate(row.metric) else 1.0
+    ends = [None if end is None else factor * end for end in row.ci95]
+    cells = numbers(ends, decimals([ends], digits=2, least=0), _CELL)
+    return " to ".join("?" if end == "-" else end for end in cells)
 
 
 def p_value(row: Comparison) -> str:
@@ -89,79 +84,49 @@ def p_value(row: Comparison) -> str:
     return "1" if p > 0.995 else f"{p:.2f}"[1:] if p >= 0.1 else f"{p:.3f}"[1:]
 
 
-def ratio(row: Comparison) -> str:
-    if row.ratio is None:
-        return "-"
-    return f"{row.ratio:.3f}" if row.ratio < 2 else f"{row.ratio:.3g}"
+def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None) -> Table:
+    """Return a table with both values, the difference and the verdict of each metric.
 
-
-def details(rows: Iterable[Comparison], width: int | None, band: float) -> Table:
-    """Return a table with the difference, interval, ratio, p-value and verdict of each metric.
-
-    In an HTML report, the table also includes the two values being compared. On a terminal, they
-    appear in the table of all scenarios instead.
+    `names` are the names of the reference and of the other side.
     """
-    is_page = width is None
+    has_p = width is None or width >= _WIDE
     cells = []
     for row in rows:
-        unit = " (%)" if is_page and is_rate(row.metric) else ""
-        both = [value(row.metric, side) for side in (row.reference, row.value)] if is_page else []
-        words = row.words
-        if row.verdict == "undecided" and not is_page:
-            words = row.verdict  # The notes have the details.
-        elif row.verdict == "same" and row.ci95 != (0, 0) and not is_page:
-            words = f"same within {percent(band)}"
-        is_decided = row.verdict not in ("same", "undecided")
-        about = [difference(row), ratio(row), p_value(row), Strong(words) if is_decided else words]
-        cells.append([CodeText(f"{row.metric}{unit}"), *both, *about])
-    names = (
-        ["reference", "value", "difference (95 % interval)"] if is_page else ["difference (95 %)"]
-    )
-    last = "verdict" if is_page else ""
-    return Table(["", *names, "ratio", "p", last], cells, (0, -1), 1, is_prose=True, spare=(2, 3))
+        name = f"{row.metric.removeprefix('rate.')} (%)" if is_rate(row.metric) else row.metric
+        words = row.verdict if width else row.words
+        if row.verdict in ("lower", "higher"):
+            words = Strong(row.words)
+        both = [value(row.metric, side) for side in (row.reference, row.value)]
+        cells.append([CodeText(name), *both, difference(row), *[p_value(row)] * has_p, words])
+    header = ["", *names, "difference (95 %)", *["p"] * has_p, "" if width else "verdict"]
+    return Table(header, cells, (0, -1), 1, is_prose=True, vital=(1, 2))
 
 
 def verdicts(rows: Sequence[Comparison], band: float) -> list[str]:
     """Return a clause for each kind of difference, then clauses for equal and undecided metrics."""
-    main = {row.metric: row for row in rows if _clause(row.metric)}
+    main = {row.metric: row for row in rows}
     phrases: dict[str, list[str]] = {}
     for metric, row in main.items():
         if row.verdict in ("lower", "higher"):
             start, phrase = _clause(metric)
-            phrase = phrase.format(_words(row))
-            if row.value == 0 and start == _THERE_IS:  # Avoid "100 % less".
-                phrase = "no unavailable time"
-            elif row.value == 0 and start != _ELECTIONS and metric != "rate.availability":
-                start, phrase = _THERE_ARE, f"no {listed([plain(metric)])}"
+            phrase = phrase.format(row.words)
             phrases.setdefault(start, []).append(phrase)
     clauses = [f"{start} {joined(parts)}" for start, parts in phrases.items()]
-    # 1 % of availability is a lot; unavailable_ms shows whether the difference matters.
-    if same := [x for x, row in main.items() if row.verdict == "same" and x != "rate.availability"]:
+    if same := [metric for metric, row in main.items() if row.verdict == "same"]:
         names = listed(same, "or", in_prose=True)
-        if all(main[metric].ci95 == (0, 0) for metric in same):
-            clauses.append(f"there is no difference in {names}")
-        else:
-            clauses.append(f"any difference in {names} is below {percent(band)}")
+        clauses.append(f"any difference in {names} is below {percent(band)}")
     if open_ := [metric for metric, row in main.items() if row.verdict == "undecided"]:
         clauses.append(f"the result is undecided for {listed(open_, in_prose=True)}")
-    # Metrics that are shown only on request have no clause, so they are named directly.
-    return clauses or [f"the verdict on {row.metric} is {_words(row)!r}" for row in rows]
+    return clauses
 
 
 def _clause(metric: str) -> tuple[str, ...]:
     named = Metric.of(metric)
     if named.over_ms is not None or named.winner is not None:
         return f"{listed([metric])} occur", "{}"
-    if named.column == "election_ms" and named.quantile not in (None, 0.5):
+    if named.column == "election_ms" and named.quantile:
         return _ELECTIONS, f"{{}} at {named.statistic}"
-    return _CLAUSES.get(metric, ())
-
-
-def _words(row: Comparison) -> str:
-    if row.verdict in ("lower", "higher"):
-        change = Difference(row.reference, row.value, row.difference, row.ci95, row.p, row.ratio)
-        return direction(row.metric, change, row.verdict, "percentage points")
-    return row.words
+    return _CLAUSES.get(metric, (f"the verdict on {metric} is", '"{}"'))
 
 
 def listed(metrics: Iterable[str], conjunction: str = "and", *, in_prose: bool = False) -> str:
@@ -222,7 +187,6 @@ class SideTable:
         self.columns: list[list[str]] = []
         self.marked: set[str] = set()
         self.best: dict[str, list[str]] = {}
-        self.unclear: list[str] = []
         self.leading: list[str] = []  # The sides that tie in the first metric, ahead of others.
         self.order = [*range(len(self.names))]
         for metric in self.metrics:
@@ -239,7 +203,6 @@ class SideTable:
             marks = [mark * (x is not None) for mark, x in zip(marks, values, strict=True)]
             self.marked.update(marks)
             if is_unclear:
-                self.unclear.append(metric)
                 if not self.columns and not all(marks):
                     self.leading = [*compress(self.names, marks)]
             elif BEST in marks:
@@ -248,16 +211,14 @@ class SideTable:
             self.columns.append([f"{mark}{value(metric, number)}" for mark, number in cells])
 
     def best_sentence(self) -> str:
-        """Return a sentence on which scenario is best in which metrics, or "" if none is clearly
-        best."""
-        if not self.best:
-            return ""
+        """Return up to two sentences on the best sides, beginning with the first metric."""
         parts = [f"{name} has {_superlatives(metrics)}." for name, metrics in self.best.items()]
+        first = self.metrics[:1]
         if 1 < len(self.leading) <= _LEADING_MAX:
-            parts.insert(0, f"{joined(self.leading, 'or')} has {_superlatives(self.metrics[:1])}.")
-        if self.unclear:
-            parts.append(f"There is no clear winner for {listed(self.unclear, in_prose=True)}.")
-        return " ".join(parts)
+            parts.insert(0, f"{joined(self.leading, 'or')} has {_superlatives(first)}.")
+        elif not any(metrics[:1] == first for metrics in self.best.values()):
+            parts.insert(0, f"There is no clear winner for {listed(first, in_prose=True)}.")
+        return " ".join(parts[:2])
 
     def items(self, width: int | None) -> list[Item]:
         heads: Iterable[str] = self.metrics

@@ -31,7 +31,7 @@ from ...statistics.summary import rate
 from .document import Aside, Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .words import WIDTH, assumptions, describe, fault_lines
 
-_BARS, _SERVERS_MAX = 10, 9
+_BARS, _SERVERS_MAX = 8, 9
 _BEYOND_MIN = 10
 """The number of trials beyond a percentile that the table of the tail needs."""
 _DIGEST_SHOWN = 16
@@ -50,10 +50,9 @@ _COUNTS = {
 _RATES = {
     "split_first_term": "first term without a leader",
     "contested_first_term": "first term contested",
-    "multi_term": "more than one term",
     "censored": "censored",
 }
-_NOT_STEADY = ("contested_first_term", "multi_term", "censored")
+_NOT_STEADY = ("contested_first_term", "censored")
 """The rates that are hidden for a cluster that starts with a leader, because they mean little
 there."""
 
@@ -99,15 +98,17 @@ class RunReport(Report):
         )
         sections: list[list[Item]] = [
             [Strong(self._partly() + self._headline()), *self._lost_quorum()],
-            [*filter(None, [scenario.strategy_note, scenario.note])],
-            [*self._worst(), *leases],
+            leases,
             [Topic("Requested metrics"), *self._estimates(self.named)],
             [Topic("Times in ms"), *self._quantiles(width)],
             [Topic("The tail"), *self._tail()],
             [Topic("Rates and counts"), self._shares()],
             [Topic("Who wins"), *self._winners()],
-            [*filter(None, [self._remark()])],
             histogram,
+            [
+                *filter(None, [self._remark(), scenario.strategy_note, scenario.note]),
+                *self._worst(),
+            ],
             [*self._long_run(), effort, *self.repeat()],
         ]
         about = about if width else [", ".join(about[:-1]), about[-1]]
@@ -161,36 +162,23 @@ class RunReport(Report):
             return f"The {election} took {entry['p50']:.{places}f} ms in a single trial."
         median = f"The median {election} takes {entry['p50']:.{places}f} ms"
         ends = entry["ci95"]["p99"]
-        if entry["count"] < result.trials and not result.censored:
-            rest = f"in the {had} of trials that had an election"
-        elif entry["p99"] is None:
-            rest = f"but {percent(self.rates['censored'])[0]} do not finish within {limit}"
-        elif not result.censored and (ends is None or ends[1] is None):
-            rest = f"and all {result.trials} finish within {entry['max']:.{places}f} ms"
-        else:
-            rest = f"and 99 % finish within {entry['p99']:.{decimals([ends])}f} ms"
-        return f"{median}, {rest}."
+        rest = ""
+        if result.censored:
+            rest = f", but {percent(self.rates['censored'])[0]} do not finish within {limit}"
+        elif entry["count"] < result.trials:
+            rest = f", in the {had} of trials that had an election"
+        elif ends is not None and ends[1] is not None:
+            rest = f", and 99 % finish within {entry['p99']:.{decimals([ends])}f} ms"
+        return f"{median}{rest}."
 
     def _steady_headline(self) -> str:
-        """Return a sentence on how often the leader changes, or an upper bound if it never
-        changed."""
         lasting_s = self.result.scenario.stop.duration_ms / 1000
         text = f"The cluster is available {percent(self.rates['availability'])[0]} of the time."
-        changes, needless = (self.metrics[name] for name in _STEADY)
-        if changes["mean"]:
-            every = duration(lasting_s / changes["mean"])
-            text += f" On average, the leader changes every {every}."
-        else:
-            most = changes["ci95"]["mean"][1]
-            text += (
-                f" The leader never changed in {duration(self.result.trials * lasting_s)}. With "
-                f"95 % confidence, it changes at most once every {duration(lasting_s / most)}."
-            )
-        if needless["mean"]:
-            campaign = "pre-vote or campaign" if self.has_pre_votes else "campaign"
-            every = duration(lasting_s / needless["mean"])
-            text += f" A needless {campaign} begins every {every}."
-        return text
+        if changes := self.metrics["leader_changes"]["mean"]:
+            places = max(2, decimals([self.metrics["leader_changes"]["ci95"]["mean"]]))
+            often = f"{changes:.{places}f} changes of leader"
+            return f"{text} A trial of {duration(lasting_s)} has {often} on average."
+        return f"{text} The leader never changed in {counted(self.result.trials, 'trial')}."
 
     def _lost_quorum(self) -> list[Item]:
         result, cluster = self.result, self.result.scenario.cluster
@@ -329,6 +317,7 @@ class RunReport(Report):
         rows += [
             [label, *percent(self.rates[name])]
             for name, label in _RATES.items()
+            if name != "censored" or self.result.censored
             if not self.is_steady or (name not in _NOT_STEADY and self.metrics["terms"]["max"])
         ]
         labels = dict(_COUNTS)
@@ -356,20 +345,11 @@ class RunReport(Report):
         has_changes = result.scenario.scenario.event or self.metrics["leader_changes"]["max"]
         if self.is_steady and not has_changes:
             return "No server stalls or crashes in this scenario. To add faults, use --scenario."
-        if not result.censored:
+        area = self.metrics["election_ms"].get("restricted_mean")
+        if area is None or not 0 < result.censored < result.trials:
             return ""
         limit = duration(stop.horizon_ms / 1000)
-        share, _ = percent(self.rates["censored"])
-        reason = "reached the limit of" if stop.lasting_ms is None else "had no leader within"
-        text = (
-            f"{result.censored:,} of {result.trials:,} trials ({share}) {reason} {limit} and are "
-            "censored. Percentiles are therefore Kaplan-Meier estimates, and the mean election "
-            "time is unknown"
-        )
-        area = self.metrics["election_ms"]["restricted_mean"]
-        if area is not None and result.censored < result.trials:
-            text += f". If longer elections count as {limit}, the mean is {area:.1f} ms"
-        return f"{text}."
+        return f"If the censored elections count as {limit}, the mean is {area:.1f} ms."
 
     def _histogram(self) -> list[Item]:
         edges, counts = self.result.election_histogram(_BARS)
@@ -424,7 +404,7 @@ def quantile_table(
         rows.append([name, *parts[0]])
         for label, part in zip(("  95 % low", "  95 % high"), parts[1:], strict=True):
             row = (x if ends else "" for x, ends in zip(part, intervals, strict=True))
-            rows += [[label, *row]] if any(intervals) else []
+            rows += [[label, *row]] if any(intervals) and name != "detect_ms" else []
     header = [" " * _LABEL, *(f"{name:>{_CELL}}" for name in statistics)]
     spare = [1 + statistics.index(x) for x in ("p10", "p95", "p90", "p99.9") if x in statistics]
     return [Table(header, rows, gap=1, spare=spare)] if rows else []

@@ -12,7 +12,7 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from ..._util.printable import as_argument
-from ..._util.wording import amount
+from ..._util.wording import amount, joined
 from ...errors import InputError
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points, spread
 from ...sweeps.analysis.bins import is_sampled
@@ -22,7 +22,6 @@ from .best_points import (
     doubts,
     every_point,
     faults,
-    headline,
     regions,
     regions_sentence,
     sections,
@@ -68,18 +67,19 @@ class SweepReport(BestPointsReport):
         status = self.result.status()
         done = f"{status['done']:,} of {status['points']:,} points"
         done += "".join(f", {status[x]:,} {x}" for x in ("left", "failed") if status[x])
-        done += f"; {status['trials']:,} trials, {amount(status['trials_per_s'])}/s"
-        parts: list[Sequence[Item]] = []
-        if self.importance.effects:
-            parts += importance.sections(self.importance, width, largest=self.ranking.largest)
-        parts += self._per_environment(width)
-        if self.result.spec.size <= _LISTED_MAX and self.ranking.rows:
-            best = [] if self._varied else [Strong(headline(self.ranking)), *doubts(self.ranking)]
-            parts = [every_point(self.ranking, width), best, *parts]
-        elif not self._environments:
-            groups = [replace(x, rows=x.rows[:_BEST]) for x in self.ranking.groups]
-            few = sections(replace(self.ranking, groups=groups), width)
-            parts = [*parts, *few] if self._varied else [*few, *parts]
+        done += f"; {status['trials']:,} trials"
+        done += f", {amount(status['trials_per_s'])}/s" if status["trials_per_s"] else ""
+        ranking, size = self.ranking, self.result.spec.size
+        parts = self._per_environment(width) if size > _ENVIRONMENTS_MAX else []
+        if size <= _LISTED_MAX and ranking.rows:
+            notes = [] if self._varied and not self.result.table.added else doubts(ranking)
+            parts = [[Strong(self.headline())], [*every_point(ranking, width), *notes], *parts]
+        elif not parts:
+            groups = [replace(x, rows=x.rows[:_BEST]) for x in ranking.groups]
+            parts = sections(replace(ranking, groups=groups), width)
+        # The effects would call a timeout the best without regard to its needless elections.
+        if len(self.importance.effects) > 1 and not self.result.table.added:
+            parts += importance.sections(self.importance, largest=ranking.largest)
         about = [f"{self.path}: {done}" if self.path else done, *faults(self.result.spec)]
         return Document([*parts, self._next()], about)
 
@@ -131,27 +131,24 @@ class SweepReport(BestPointsReport):
         return [*sections(replace(ranking, groups=some), width), [note]]
 
     def headline(self) -> str:
-        if not self._varied or not self.importance.effects:
+        if (ranking := self._all_environments) is None or self.result.table.added:
             return super().headline()
-        effect = importance.largest_effect(self.importance)
-        if (ranking := self._all_environments) is None:
-            return importance.sentences(self.importance, largest=self.ranking.largest)[0]
         if ranking.regions:
-            return f"{effect} {regions_sentence(ranking)}"
+            return regions_sentence(ranking)
         best = {
             values_of(x): ", ".join(f"{key} = {text(x.rows[0][key])}" for key in ranking.settings)
             for x in ranking.groups
             if x.rows and x.rows[0][ranking.by] is not None
         }
         if len(best) < len(ranking.groups):
-            return effect
+            return super().headline()
         first, *others = best
+        start = f"{ranking.by} is smallest with {best[first]}"
+        end = "; others may be as small." if any(x.rivals for x in ranking.groups) else "."
         if len({*best.values()}) == 1:
-            return f"{effect} In every environment, the best point has {best[first]}."
+            return f"{start} for every {joined(ranking.per)}{end}"
         last = next(x for x in reversed(others) if best[x] != best[first])
-        return (
-            f"{effect} The best point has {best[first]} with {first}, and {best[last]} with {last}."
-        )
+        return f"{start} for {first}, and with {best[last]} for {last}{end}"
 
     def json(self) -> object:
         rows = {"rows": [*self.result.rows(self.columns)]} if self.metrics else {}
@@ -175,6 +172,6 @@ class SweepReport(BestPointsReport):
         path = shlex.quote(as_argument(self.path))
         lines = [f"raftfast top {path}"]
         if self._environments:
-            lines.insert(0, f"raftfast top {path} --per {','.join(self._environments.per)}")
+            lines[0] += f" --per {','.join(self._environments.per)}"
         lines += [f"raftfast compare {path} --by {key}" for key in [*alone][:1]]
         return ["Next:", Lines(lines)]

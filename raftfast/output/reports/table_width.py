@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable
 
 from ..._util.printable import in_line
-from ..._util.wording import shorten
+from ..._util.wording import shorten_all
 from .document import CodeText, Table
 
 PROSE_MIN, _NAME_MIN = 15, 12
@@ -26,7 +26,8 @@ def columns_of(table: Table) -> tuple[list[list[str]], int]:
         for head in table.header
     ]
     top = [row for row in zip(*heads, strict=True) if any(row)]
-    return [[*map(in_line, x)] for x in zip(*top, *table.rows, strict=True)], len(top)
+    columns = zip(*top, *table.rows, strict=True)
+    return [[type(cell)(in_line(cell)) for cell in column] for column in columns], len(top)
 
 
 def fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
@@ -44,11 +45,9 @@ def fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
         texts = {k % len(columns) for k in table.left} - ({last} if table.is_prose else set())
         for k in sorted(texts - {*dropped}, reverse=True):
             longest = max(map(len, columns[k]))
-            for most in range(max(least, longest - excess()), longest):
-                # Names that differ must still differ.
-                if len({*(short := [shorten(x, most) for x in columns[k]])}) == len({*columns[k]}):
-                    columns[k] = short
-                    break
+            # A user may have to type the name of a key or a metric.
+            if not any(isinstance(cell, CodeText) for cell in columns[k]):
+                columns[k] = shorten_all(columns[k], max(least, longest - excess()))
 
     shorten_texts(width // 3)
 

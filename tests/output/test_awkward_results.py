@@ -1,0 +1,156 @@
+"""Reports agree with their own tables and data, for seeded results that are awkward to describe."""
+
+import math
+import random
+import re
+import shlex
+
+import pytest
+
+import raftfast
+from raftfast.output.formats import table
+from raftfast.output.pages.notebook import report
+from raftfast.output.reports.document import Strong, Table
+
+from ..support.command import raftfast as command
+from ..support.examples import examples
+
+pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
+
+NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?")
+NO_RESULT = re.compile(r"\./\S+|9[59] % (?:interval|finish)|\d+ of \d+|\d+ (?:trials?|s)\b")
+"""Matches the names, the levels and the sizes in an answer."""
+TIMES = (
+    lambda draw: draw.choice([100, 200]),
+    lambda draw: draw.gauss(draw.choice([200, 5000]), 10),
+    lambda draw: draw.choice([draw.uniform(1, 900), math.inf, 300]),
+    lambda draw: 10 ** draw.uniform(0, 5),
+    lambda draw: draw.uniform(1, 2),
+    lambda _: math.inf,
+    lambda _: 0,
+)
+KEYS = (
+    {}, {"loss": 1}, {"loss": 0.5}, {"election": [150, 150], "latency": 1}, {"pre_vote": "on"},
+    {"election": [150, 155]}, {"election": [1500, 3000]}, {"nodes": 3},
+)  # fmt: skip
+
+
+@pytest.fixture(autouse=True)
+def _terminal(monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+
+
+def names(draw):
+    size = draw.choice([2, 2, 3, 12])
+    return [f"./builds/of/the/server-3.2.{i}/release/bin/raft-server" for i in range(size)]
+
+
+def checked_text(result):
+    """Assert what holds for every report, and return its text."""
+    items = [item for section in report(result).document(80).sections for item in section]
+    tables = [item for item in items if isinstance(item, Table)]
+    cells = " ".join(cell for one in tables for row in one.rows for cell in row)
+    shown = [*map(float, NUMBER.findall(cells))]
+    text = table.text(report(result))
+    for answer in (item for item in items if isinstance(item, Strong)):
+        for figure in NUMBER.findall(NO_RESULT.sub("", answer)):
+            rounding = 0.56 * 10 ** -len(figure.partition(".")[2])
+            assert any(abs(x - float(figure)) <= rounding for x in shown), (figure, text)
+    for one in tables:
+        headings = [heading for heading in one.header if heading]
+        assert len({*headings}) == len(headings), text
+    assert not re.search(r"_\w*…|…\w*_|\b(nan|inf|None)\b", text), text
+    assert max(map(len, text.splitlines())) <= 80, text
+    assert_possible(text := " ".join(text.split()))
+    return text
+
+
+def assert_possible(text):
+    falls = re.findall(r"([\d.]+) % (?:faster|less|fewer)|-([\d.]+)(?: to \S+)? %", text)
+    rises = re.findall(r"([\d.]+) points", text)
+    assert all(float("".join(figure)) <= 100 for figure in (*falls, *rises)), text
+
+
+@pytest.mark.parametrize("seed", range(examples(25)))
+def test_measured_times(seed):
+    draw = random.Random(seed)
+    kinds = {name: draw.choice(TIMES) for name in names(draw)}
+    sides = {x: [kind(draw) for _ in range(draw.choice([3, 30]))] for x, kind in kinds.items()}
+    compared = raftfast.compare(*sides.values(), names=[*sides])
+    text = checked_text(compared)
+    for pair in compared.pairs:
+        medians = [row for row in pair.rows if row.metric == "election_ms.p50"]
+        for way in re.findall(rf"{re.escape(pair.name)} is [\d.]+ % (\w+)", text):
+            assert medians[0].verdict == {"faster": "lower", "slower": "higher"}[way], text
+    assert len({float(f"{float(x):.2g}") for x in re.findall(r"mean ([\d.]+) ", text)}) <= 1, text
+
+
+@pytest.mark.parametrize("seed", range(examples(10)))
+def test_checks(seed, tmp_path):
+    draw, baseline = random.Random(seed), tmp_path / "b.json"
+    old, new = ([kind(draw) for _ in range(5)] for kind in draw.sample(TIMES[:5], 2))
+    raftfast.check(measured=old, save=baseline)
+    verdict = raftfast.check(measured=new, against=baseline)
+    assert_possible(text := " ".join(table.text(report(verdict)).split()))
+    assert ("All thresholds hold" in text) == all(x.status == "ok" for x in verdict.results)
+
+
+@pytest.mark.parametrize("seed", range(examples(12)))
+def test_simulations(seed):
+    draw = random.Random(seed)
+    common = draw.choice([{"limit_ms": 2000}, {"kind": "steady", "duration": 2000}])
+    sides = {x: raftfast.Scenario.of("paper", **common, **draw.choice(KEYS)) for x in names(draw)}
+    asked = draw.choice([(), (), ["max"], ["campaigns", "needless_campaigns"]])
+    compared = raftfast.compare(
+        *sides.values(), names=[*sides], trials=draw.choice([3, 60]), metrics=asked, jobs=1
+    )
+    text, results = checked_text(compared), {x.name: x.result for x in compared.sides}
+    digests = {result.digest for result in results.values()}
+    assert ("identical" in text or "no trials differ" in text) == (len(digests) < len(sides)), text
+    assert not re.search(r"more needless campaigns(?! or pre-votes)", text), text
+    for name in re.findall(r"(?<!or) (\S+) has the shortest election time \(mean", text):
+        assert not any(x["mean"] < results[name]["mean"] for x in results.values()), text
+    for result in [*results.values()][:2]:
+        text = checked_text(result)
+        assert "never changed" not in text or not result.samples["leader_changes"].any()
+        assert "Not one" not in text or result.censored == result.trials
+
+
+@pytest.mark.parametrize("size", [3, 30])
+def test_no_shift_ends_elections_before_the_crash(tmp_path, size):
+    # The times have the shape of the simulated times, but begin at 1 ms.
+    simulated_ms = raftfast.run("etcd", size).samples["election_ms"]
+    times_ms = simulated_ms - simulated_ms.min() + 1
+    (path := tmp_path / "times.csv").write_text("\n".join(map(str, ["election_ms", *times_ms])))
+    compared = raftfast.compare("etcd", measured=path, trials=400, jobs=1)
+    shift, (_, result, _) = compared.fits[0].explanation, compared.fits[0].fits[0]
+    assert shift is None or (size > 3 and result["min"] + shift.value >= 0)
+    assert "p99" not in str(compared)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "run etcd",
+        "compare paper etcd ratis",
+        "compare etcd --strategy uniform,slots,escape",
+        "sweep etcd -L election-timeout=500,1000,2000 -L latency=1,10,50 -n 500 -j1 -o s.db",
+        "check etcd -n 500 --threshold 'p99<=9s'",
+    ],
+)
+def test_a_usual_report_fits_on_a_screen(tmp_path, line):
+    done = command(*shlex.split(line), cwd=tmp_path)
+    lines = done.stdout.splitlines()
+    assert (done.returncode, len(lines) <= 35, max(map(len, lines)) <= 80) == (0, True, True)
+
+
+def test_curves_of_different_orders_of_magnitude_get_a_logarithmic_axis():
+    for other, scale in ({"loss": 1}, "log"), ({"nodes": 3}, "linear"):
+        sides = {"a": raftfast.Scenario.of("paper"), "b": raftfast.Scenario.of("paper", **other)}
+        assert (
+            report(raftfast.compare(*sides.values(), names=[*sides], trials=20))
+            .figure()
+            .axes[0]
+            .get_xscale()
+            == scale
+        )

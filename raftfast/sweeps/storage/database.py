@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import sqlite3
+import tempfile
+from contextlib import closing
 from pathlib import Path, PurePath
 
-from ..._util.files import is_special
+from ..._util.files import is_special, unreadable
 from ..._util.outputs import check_input
 from ...errors import InputError, RunError
 from ..specs.stored import BYTES_MAX
@@ -121,14 +124,28 @@ def open_to_read(path: str) -> sqlite3.Connection:
         # A killed process left a half-written transaction, which SQLite must roll back.
         connection.close()
         return connect(path, "mode=rw")
+    if code & _KIND not in (sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY):
+        return connection
+    # The file is still in write-ahead mode, and SQLite cannot create the log or its index in this
+    # folder. Read without locks, assuming that no other process can write to the folder either.
+    connection.close()
     log = f"{os.path.realpath(path)}-wal"
-    if code & _KIND == sqlite3.SQLITE_CANTOPEN and not os.path.exists(log):
-        # The file is still in write-ahead mode because a reader had it open when the sweep ended,
-        # and SQLite cannot create the log in this folder. Open the file as immutable, assuming that
-        # no other process can write to the folder either.
-        connection.close()
-        return connect(path, "mode=ro&immutable=1")
-    return connection
+    return _with_log(path, log) if os.path.exists(log) else connect(path, "mode=ro&immutable=1")
+
+
+def _with_log(path: str, log: str) -> sqlite3.Connection:
+    """Return a private copy of a database that includes the changes in its write-ahead log."""
+    refuse_special(log)
+    try:
+        with tempfile.TemporaryDirectory() as folder:
+            copy = shutil.copyfile(path, os.path.join(folder, "copy"))
+            shutil.copyfile(log, f"{copy}-wal")
+            with closing(connect(copy, "mode=ro")) as db:
+                return temporary_copy(db)
+    except OSError as error:
+        raise InputError(unreadable(error), source=log) from None
+    except sqlite3.DatabaseError as error:
+        raise to_raftfast_error(error, path) from None
 
 
 def temporary_copy(db: sqlite3.Connection) -> sqlite3.Connection:

@@ -35,11 +35,10 @@ def workers(jobs: int | None = None) -> int:
 
     Raises InputError unless `jobs` is None or a positive integer.
     """
-    if jobs is not None:
-        if not isinstance(jobs, Integral) or jobs < 1:
-            raise InputError(f"{jobs!r}: must be a whole number, at least 1", key="jobs")
-        return jobs
-    return min(usable(), _WINDOWS_WORKERS_MAX) if sys.platform == "win32" else usable()
+    if jobs is not None and (not isinstance(jobs, Integral) or jobs < 1):
+        raise InputError(f"{jobs!r}: must be a whole number, at least 1", key="jobs")
+    count = jobs or usable()
+    return min(count, _WINDOWS_WORKERS_MAX) if sys.platform == "win32" else count
 
 
 def map_on_cores(

@@ -121,7 +121,7 @@ def end_with_parent(stop: Callable[[], None]) -> None:
 
     On SIGTERM, a background thread calls `stop` and ends the process one second later, which gives
     the worker time to return partial results. The worker ignores Ctrl-C, because the parent handles
-    Ctrl-C and then sends SIGTERM.
+    Ctrl-C and then stops its workers.
     """
     import socket
 

@@ -10,6 +10,7 @@ import gc
 import io
 import multiprocessing
 import pickle
+import signal
 import sys
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator, Sized
@@ -21,11 +22,14 @@ from itertools import islice
 from multiprocessing import connection
 from multiprocessing.context import BaseContext
 from multiprocessing.process import BaseProcess
-from typing import Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ..errors import RunError
 from . import cores, main_script
 from .interrupts import end_with_parent
+
+if TYPE_CHECKING:
+    from multiprocessing.synchronize import Semaphore
 
 Task = TypeVar("Task")
 Returned = TypeVar("Returned")
@@ -73,9 +77,11 @@ class Pool(Generic[Task, Returned]):
             raise NoProcessesError
         sent, self._hides_script = (work, False) if forks() else _for_spawning(work)
         try:
-            self._pool = ProcessPoolExecutor(workers, context(), _open, (sent, shared))
-        except (OSError, NotImplementedError) as error:  # Some sandboxes have no semaphores.
-            raise NoProcessesError from error
+            # Use a semaphore, because setting an Event blocks if a waiting worker has died.
+            self._stops = context().Semaphore(0)
+            self._pool = ProcessPoolExecutor(workers, context(), _open, (sent, shared, self._stops))
+        except (OSError, ImportError, NotImplementedError) as error:
+            raise NoProcessesError from error  # Some sandboxes have no semaphores.
         self._results = self._pool._result_queue
         self._closed, self._writer_lock = threading.Event(), threading.Lock()
         self._widen_pipe()
@@ -136,8 +142,8 @@ class Pool(Generic[Task, Returned]):
 
     def stop(self) -> None:
         """Ask the workers to return what they have. They exit a second later."""
-        for process in self._processes():
-            process.terminate()
+        for _ in self._processes():
+            self._stops.release()
 
     def close(self) -> None:
         """End the workers, whatever they are doing."""
@@ -239,7 +245,7 @@ _work: Any = None
 """The work of this process, if it is a worker."""
 
 
-def _open(sent: object, shared: tuple[object, ...]) -> None:
+def _open(sent: object, shared: tuple[object, ...], stops: Semaphore) -> None:
     global _work  # noqa: PLW0603 - one kind of work for each process
     gc.freeze()  # Keep the garbage collector from scanning the inherited objects.
     with suppress(Exception):  # The parent asks `_has_work`.
@@ -250,7 +256,13 @@ def _open(sent: object, shared: tuple[object, ...]) -> None:
         if hasattr(_work, "stop") and started.wait():
             _work.stop()
 
+    def await_stop() -> None:
+        stops.acquire()
+        # Raise the signal here, because on Windows a SIGTERM from outside kills at once.
+        signal.raise_signal(signal.SIGTERM)
+
     end_with_parent(stop)
+    threading.Thread(target=await_stop, daemon=True).start()
     if hasattr(_work, "start"):
         _work.start(*shared)
     started.set()

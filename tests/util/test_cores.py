@@ -44,7 +44,7 @@ def test_windows_allows_61_workers(monkeypatch):
     monkeypatch.setattr(cores, "usable", lambda: 128)
     assert cores.workers() == (61 if sys.platform == "win32" else 128)
     monkeypatch.setattr(sys, "platform", "win32")
-    assert (cores.workers(), cores.workers(4)) == (61, 4)
+    assert (cores.workers(), cores.workers(4), cores.workers(64)) == (61, 4, 61)
 
 
 @pytest.mark.parametrize(

@@ -7,12 +7,13 @@ import os
 import subprocess
 import sys
 import threading
+from contextlib import closing
 from functools import partial
 
 import pytest
 
 import raftfast
-from raftfast._util import main_script, processes
+from raftfast._util import interrupts, main_script, processes
 
 from ..conftest import HAS_COMPILED
 from ..support.command import environment, raftfast as command
@@ -59,6 +60,26 @@ def test_a_worker_that_dies_within_a_result_breaks_the_pool(forks, monkeypatch):
         processes.submitter(die_within_a_result, 2) as (submit, _),
     ):
         submit(0).result(PATIENCE_S)
+
+
+class UntilStopped:
+    def start(self):
+        interrupts._GRACE_S = PATIENCE_S
+        self.stopped = threading.Event()
+
+    def stop(self):
+        self.stopped.set()
+
+    def __call__(self, _):
+        return self.stopped.wait(PATIENCE_S)
+
+
+def test_a_stopped_worker_returns_its_result_even_if_terminating_kills(spawned, monkeypatch):
+    monkeypatch.setattr(processes.BaseProcess, "terminate", processes.BaseProcess.kill)
+    with closing(processes.Pool(UntilStopped(), 1)) as pool:
+        future = pool.submit(0)
+        pool.stop()
+        assert future.result(PATIENCE_S)
 
 
 def test_results_can_keep_the_order_of_their_tasks():

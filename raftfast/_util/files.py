@@ -73,14 +73,20 @@ def _read(file: FileIO, most: int) -> bytes:
     """Return the contents of a file, but stop reading once more than `most` bytes have arrived."""
     content = bytearray()
     while len(content) <= most:
-        # Skip the wait on Windows, where `select` accepts only sockets and files are never FIFOs.
-        if _NONBLOCK and not select.select([file], [], [], _PIPE_TIMEOUT_S)[0]:
+        # Skip the wait on Windows, which has neither `poll` nor FIFOs.
+        if _NONBLOCK and not _becomes_readable(file):
             raise TimeoutError
         part = file.read(_READ_BYTES)
         if part == b"":
             break
         content += part or b""  # `part` is None if another reader emptied the pipe first.
     return bytes(content)
+
+
+def _becomes_readable(file: FileIO) -> bool:
+    poll = select.poll()  # Unlike `select`, `poll` accepts descriptors above 1023.
+    poll.register(file, select.POLLIN)
+    return bool(poll.poll(1000 * _PIPE_TIMEOUT_S))
 
 
 def is_special(path: FilePath) -> bool:

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import os
 import shlex
+import shutil
+import sys
+import tempfile
 from contextlib import suppress
 from typing import Any
 
@@ -149,7 +152,7 @@ def command(
     from ..tuning.api import tune
     from .progress import reporting
 
-    files = (*("/dev/stdin" if x == "-" and not os.path.exists(x) else x for x in files),)
+    files = (*(_stdin_path() if x == "-" and not os.path.exists(x) else x for x in files),)
     is_folder_of_logs = files and files[0] in SHORT_NAMES and os.path.isdir(files[0])
     if preset is None and files and is_preset_name(files[0]) and not is_folder_of_logs:
         preset, files = files[0], files[1:]
@@ -184,3 +187,13 @@ def command(
             is_same = Scenario.of(files[0], trials=scenario.trials) == scenario
             save = files[0] if is_same else None
     show(TuningReport(advice, as_argument(save) if save else None))
+
+
+def _stdin_path() -> str:
+    """Return a path to the standard input. Windows has no such path, and gets a temporary copy."""
+    if os.path.exists(path := "/dev/stdin"):
+        return path
+    folder = click.get_current_context().with_resource(tempfile.TemporaryDirectory())
+    with open(os.path.join(folder, "stdin"), "wb") as copy:
+        shutil.copyfileobj(sys.stdin.buffer, copy)
+    return copy.name

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import io
 import os
 import stat
 import threading
+from contextlib import ExitStack
 
 import pytest
 
@@ -109,3 +111,24 @@ def test_a_file_may_be_as_large_as_the_limit_but_not_larger(tmp_path):
     (tmp_path / "a").write_bytes(b"x" * (2**20 + 1))
     with pytest.raises(InputError, match="is over 1 MiB"):
         read_text(tmp_path / "a", "a table", most_mib=1)
+
+
+def test_a_program_with_many_open_files_can_read_another(tmp_path):
+    resource = pytest.importorskip("resource")
+    (path := tmp_path / "a").write_text("text")
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if 0 <= limits[1] < 2048:
+        pytest.skip("needs 2048 descriptors")
+    with ExitStack() as stack:
+        stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (2048, limits[1]))
+        for _ in range(1024):
+            stack.enter_context(path.open())
+        assert read_text(path, "a table", most_mib=1) == "text"
+
+
+def test_tune_reads_its_standard_input_without_a_device(monkeypatch):
+    exists = os.path.exists
+    monkeypatch.setattr(os.path, "exists", lambda path: path != "/dev/stdin" and exists(path))
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(b"Rar!\x1a\x07")))
+    assert "stdin: is compressed with RAR" in raftfast("tune", "-").stderr

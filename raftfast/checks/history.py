@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
@@ -28,7 +29,7 @@ from ..comparisons.elections import (
 from ..comparisons.metrics import AGAINST
 from ..comparisons.sides import TwoSides
 from ..comparisons.verdicts import excludes_zero
-from ..errors import InputError
+from ..errors import InputError, Notice
 from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
 from ..statistics.histograms.on_request import estimate
 from ..statistics.intervals import Z
@@ -229,6 +230,7 @@ def trends(
         measured = [dict.fromkeys([""], *series.values()) if series else {} for series in measured]
     for name in dict.fromkeys(name for series in measured for name in series):
         runs = {i: series[name] for i, series in enumerate(measured) if name in series}
+        runs = _like_latest(runs, versions)
         limits = for_measured(checklist.measured, *runs.values()) if checklist else ()
         named = [*map(full_metric, metrics)]
         chosen = [*dict.fromkeys(named or [x.metric for x in limits] or _OF_MEASURED)]
@@ -241,6 +243,18 @@ def trends(
 
 
 _UNTRACKED = {ALL, DIGEST, THROUGHPUT, *AGAINST}
+
+
+def _like_latest(runs: dict[int, Elections], versions: Sequence[Version]) -> dict[int, Elections]:
+    """Leave out the runs of a benchmark tool that timed other work than the latest run did."""
+    latest, kept = runs[max(runs)].method, {}
+    for i, run in runs.items():
+        if latest.tool and (conflict := run.method.conflict(latest)):
+            reason = "differ from the latest version in {}: {} instead of {}".format(*conflict)
+            warnings.warn(f"{versions[i].name}: left out benchmarks that {reason}", Notice, 2)
+        else:
+            kept[i] = run
+    return kept
 
 
 def _of_scenario(
@@ -389,6 +403,10 @@ def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats,
     times = [run.sample.ascending[: run.sample.seen] for run in runs]
     cap_ms = float(np.quantile(np.concatenate(times), share)) + 1e-9
     logarithms = [np.log(np.clip(x, 1e-3 * cap_ms, cap_ms)) for x in times]
+    if any(run.method.is_summary for run in runs):
+        # Use the tangent at each mean (the delta method), which needs only the mean and variance.
+        means = [x.mean() + 1e-12 for x in times]
+        logarithms = [np.log(mean) + x / mean - 1 for x, mean in zip(times, means, strict=True)]
     sizes = np.array([x.size for x in times])
     squares = np.array([x.var() * x.size for x in logarithms])
     degrees = int(sizes.sum()) - sizes.size

@@ -102,7 +102,9 @@ def _is_baseline(path: str) -> bool:
     check_input(path)
     with open(path, "rb") as file:
         start = file.read(2**24).replace(b"\0", b"")
-    return all(key in start for key in (b'"format"', b'"raftfast"', b'"scenarios"'))
+    return all(
+        re.search(rb'"%b"\s*:' % key, start) for key in (b"format", b"raftfast", b"scenarios")
+    )
 
 
 def in_numeric_order(paths: Sequence[str]) -> list[str]:

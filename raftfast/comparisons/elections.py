@@ -160,7 +160,11 @@ def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, 
             if conflict := parts[0].method.conflict(part.method):
                 problem = "the files cannot be pooled, as they differ in {}: {} and {}"
                 raise InputError(problem.format(*conflict), key="--measured")
-        method = msgspec.structs.replace(parts[0].method, looks=max(x.method.looks for x in parts))
+        method = msgspec.structs.replace(
+            parts[0].method,
+            looks=max(x.method.looks for x in parts),
+            is_summary=any(x.method.is_summary for x in parts),
+        )
         stalls_ms = np.concatenate([part.stalls_ms for part in parts])
         are_means = any(part.are_means for part in parts)
         alike = [x.columns if x.method.hold_ms == method.hold_ms else {} for x in parts]
@@ -341,7 +345,9 @@ def _with_cut_off(row: Comparison, sides: Sequence[Elections]) -> Comparison:
 def _is_shown(metric: str, *sides: Elections) -> bool:
     if not is_known(metric, *sides):
         # If both sides consist of means, still show the median of those means.
-        return metric == "election_ms.p50" and all(side.are_means for side in sides)
+        return metric == "election_ms.p50" and all(
+            x.are_means and not x.method.is_summary for x in sides
+        )
     if metric in (CENSORED, *OF_INCIDENTS):
         return any(side.hits(metric) for side in sides)
     column = further_column(metric)

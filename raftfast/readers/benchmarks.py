@@ -12,6 +12,7 @@ from itertools import chain, repeat
 from typing import Any
 
 from .._util.units import TIMES_MS
+from .._util.wording import counted
 from .cells import unit_words
 from .text_files import LINES_MAX, TextFile
 
@@ -28,6 +29,8 @@ _GO_TIME = "ns/op"
 _AGGREGATE = re.compile(r"_(?:mean|median|stddev|cv|BigO|RMS)$")
 _NUMBER = re.compile(r"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
 _LINES_SEEN = 200
+ROUND_TIME = "time"
+"""The metric of pytest-benchmark that is not divided by the work of a round."""
 
 _STATISTICS_ONLY = {
     re.compile(r"Value\W+Percentile\W+TotalCount|StartTimestamp\W+Interval_Length"): (
@@ -63,6 +66,8 @@ class Benchmark:
         units_ms: The unit of each time metric, expressed in ms.
         are_means: Whether any value is the mean of several iterations.
         failures: The number of failed runs that are not recorded in `values`.
+        work: The work of one round, such as "678 trials", if the file states it.
+        is_summary: Whether the values come from `_with_moments` instead of the file.
     """
 
     name: str
@@ -70,6 +75,8 @@ class Benchmark:
     units_ms: dict[str, float] = field(default_factory=dict)
     are_means: bool = False
     failures: int = 0
+    work: str = ""
+    is_summary: bool = False
 
     def add(self, metric: str, value: float, unit: str | None, iterations: float = 1) -> None:
         """Record a value. If `unit` is None, look for a unit in the name of the metric."""
@@ -226,14 +233,36 @@ def _go_names(results: Sequence[tuple[str, str, object]]) -> dict[tuple[str, str
 
 
 def _pytest(output: Output, records: _Records) -> None:
+    if (
+        sum(abs(x["stats"].get("rounds", 0)) for x in records if not x["stats"].get("data"))
+        > LINES_MAX
+    ):
+        raise output.file.fail(f"has over {LINES_MAX:,} rounds")
     for record in records:
-        stats = record["stats"]
-        if not stats.get("data"):
-            problem = "has no individual times; run pytest with --benchmark-save-data, too"
-            raise output.file.fail(problem)
+        stats, extra = record["stats"], record.get("extra_info") or {}
         benchmark = output.benchmark(record.get("fullname") or record["name"])
-        for time_s in stats["data"]:
-            benchmark.add("time", time_s, "s", stats.get("iterations", 1))
+        if not (times_s := stats.get("data")):
+            if not {"rounds", "mean", "stddev"} <= stats.keys():
+                problem = "has no individual times; run pytest with --benchmark-save-data, too"
+                raise output.file.fail(problem)
+            times_s = _with_moments(stats["rounds"], stats["mean"], stats["stddev"])
+            benchmark.is_summary = benchmark.are_means = True
+        units, unit = extra.get("units"), str(extra.get("unit", "unit"))
+        if isinstance(units, int | float) and units > 0:
+            benchmark.work = counted(units, unit)
+            for time_s in times_s:
+                benchmark.add(f"{ROUND_TIME}/{unit}", time_s / units, "s", units)
+        for time_s in times_s:
+            benchmark.add(ROUND_TIME, time_s, "s", stats.get("iterations", 1))
+
+
+def _with_moments(count: int, mean: float, stddev: float) -> list[float]:
+    """Return values with this mean and standard deviation, which are all that a t-test uses.
+
+    All values but one are equal. This shape is positive whenever the measured times were.
+    """
+    step = stddev / math.sqrt(count)
+    return [mean - step] * (count - 1) + [mean + (count - 1) * step]
 
 
 def _hyperfine(output: Output, records: _Records) -> None:

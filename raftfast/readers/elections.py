@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+import warnings
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import groupby
@@ -15,7 +16,8 @@ from msgspec.structs import replace
 from .._util.error_messages import Origin
 from .._util.units import MS_MAX, time_symbol
 from .._util.wording import counted, joined
-from .benchmarks import Benchmark, Output
+from ..errors import Notice
+from .benchmarks import ROUND_TIME, Benchmark, Output
 from .cells import EMPTY, NEVER, truth_of
 from .headings import ELECTIONS, Wanted
 from .method import (
@@ -274,7 +276,7 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
     columns: dict[str, None] = {}
     others: dict[str, None] = {}
     for benchmark in chosen:
-        earlier = (x.column for x in wanted.earlier if x.column in benchmark.values)
+        earlier = (x for x in benchmark.values if any(x == y.column for y in wanted.earlier))
         name = metric or next(earlier, next(iter(benchmark.values), ""))
         unit_ms = benchmark.units_ms.get(name, wanted.unit_ms)
         values = benchmark.values.get(name, [])
@@ -290,7 +292,13 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
             problem = f"{benchmark.name} has a run of 0 {name}, but an election takes time"
             remedy = "make the benchmark fail if no leader is elected, or add --failed-if none"
             raise output.file.fail(f"{problem}; {remedy}")
-        method = Method(column=name, unit=time_symbol(unit_ms), tool=output.tool)
+        method = Method(
+            column=name,
+            unit=time_symbol(unit_ms),
+            tool=output.tool,
+            work=benchmark.work if name == ROUND_TIME else "",
+            is_summary=benchmark.is_summary,
+        )
         series[benchmark.name] = ElectionTimes(times_ms, benchmark.are_means, method)
         columns[name] = None
         units.add(unit_ms)
@@ -301,7 +309,12 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
     what = chosen[0].name if len(chosen) == 1 else counted(len(chosen), "benchmark")
     notes = [f"{what or 'a benchmark'}, measured by {output.tool}"]
     notes += [f"{counted(failures, 'more run')} failed"] if failures else []
-    if any(benchmark.are_means for benchmark in chosen):
+    if any(times.method.work for times in series.values()):
+        problem = "whole rounds are compared, so a change in their work distorts the result"
+        warnings.warn(f"warning: {output.file.name}: {problem}", Notice, 2)
+    if any(benchmark.is_summary for benchmark in chosen):
+        notes.append("the file has only the mean and the standard deviation of the rounds")
+    elif any(benchmark.are_means for benchmark in chosen):
         notes.append("times are means of several iterations")
     unused = [name for name in output.benchmarks if name not in series]
     left_out = {**output.left_out, "benchmark": unused, "other metric": [*others]}

@@ -44,6 +44,9 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         is_unit_given: Whether only --unit said what the unit is.
         failed_if: The values of --failed-if.
         tool: The benchmark tool that wrote the file.
+        work: The work that each time covers, such as "678 trials", if the times are whole rounds.
+        is_summary: Whether the file has no individual times. The times are then substitutes, of
+            which only the number, the mean and the standard deviation were measured.
         servers: The number of servers.
         fault: One of FAULTS.
         stall_ms: The shortest and the longest stall, if the rows are stalls and not failovers. Any
@@ -64,6 +67,8 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     is_unit_given: bool = False
     failed_if: tuple[str, ...] = ()
     tool: str = ""
+    work: str = ""
+    is_summary: bool = False
     servers: int | None = None
     fault: str = ""
     stall_ms: tuple[float, float] | None = None
@@ -109,6 +114,8 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             and other.column not in ("", self.column)
         ):
             return "the metric", self.column, other.column
+        if self.work != other.work:
+            return "the work of a round", self.work or "unknown", other.work or "unknown"
         for name in ("servers", "fault", *EXPERIMENT, "stall_ms"):
             values = getattr(self, name), getattr(other, name)
             is_stated = self.fault and other.fault if name in EXPERIMENT else all(values)

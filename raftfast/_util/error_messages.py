@@ -5,9 +5,13 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import accumulate
 from typing import Any, NamedTuple
 
 from ..errors import InputError
+from .wording import shorten
+
+NAMES_WIDTH = 600
 
 
 class Origin(NamedTuple):
@@ -76,6 +80,15 @@ def show(value: object, width: int = 60) -> str:
     except (TypeError, ValueError):  # Python refuses to print integers of over 4300 digits.
         text = "of thousands of digits" if isinstance(value, int) else f"({kind_of(value)})"
     return text if len(text) <= width else text[: width - 3] + "..."
+
+
+def listed(names: Iterable[str], separator: str = ", ") -> str:
+    """Join names that the user may have to type. A long list ends with a count of the rest."""
+    names = [shorten(name, NAMES_WIDTH) for name in names]
+    ends = accumulate(len(name) + len(separator) for name in names)
+    count = sum(end <= NAMES_WIDTH + len(separator) for end in ends)
+    more = f" and {len(names) - count:,} more" if names[count:] else ""
+    return separator.join(names[:count]) + more
 
 
 def kind_of(value: object) -> str:

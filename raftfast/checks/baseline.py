@@ -25,7 +25,7 @@ import msgspec
 import numpy as np
 
 from .._util.aliases import FilePath
-from .._util.error_messages import show
+from .._util.error_messages import listed, show
 from .._util.files import read_text, whole_file
 from .._util.units import MS_MAX
 from ..comparisons.elections import Elections, elections
@@ -430,7 +430,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
                 problem = _OTHER_EXPERIMENT.format("fault", *faults)
                 raise BaselineError(f"{self.source}: {problem}; {self.renew}")
         if not pairs:
-            lists = [", ".join(x)[:100] or "elections without a name" for x in (known, now)]
+            lists = [listed(x) or "elections without a name" for x in (known, now)]
             remedy = "add --allow-changed" if None not in (new, old) else "choose one with --column"
             problem = f"has {lists[0]}, not {lists[1]}; {remedy}, or {self.renew}"
             raise BaselineError(f"{self.source}: {problem}")

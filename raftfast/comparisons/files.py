@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from .._util.error_messages import listed
 from .._util.files import is_special
 from ..errors import InputError
 from ..readers.elections import default_name
@@ -52,7 +53,7 @@ def compare_files(
         for path, series in files.items():
             if (name := default_name([*series])) is None:
                 problem = "no benchmark is in another file too; choose one with --column"
-                raise InputError(f"{path}: {problem}: {', '.join(series)[:200]}", key="compare")
+                raise InputError(f"{path}: {problem}: {listed(series)}", key="compare")
             sides[path] = series[name]
         return compare_benchmarks([sides], [first], band, metrics)[0]
     benchmarks = [{path: x[name] for path, x in files.items() if name in x} for name in common]

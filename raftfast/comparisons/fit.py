@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from .._util.array_types import Floats
+from .._util.error_messages import listed
 from ..errors import InputError
 from ..readers.elections import ElectionTimes, default_name
 from ..readers.method import RESTARTS, UNSTATED, Method
@@ -75,8 +76,8 @@ def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Fl
     """
     name = default_name([*series])
     if name is None:
-        problem = f"has several benchmarks or groups; choose one with --column: {', '.join(series)}"
-        raise InputError(f"{path}: {problem[:300]}", key=key)
+        problem = f"has several benchmarks or groups; choose one with --column: {listed(series)}"
+        raise InputError(f"{path}: {problem}", key=key)
     if not series[name].has_times:
         raise InputError(
             f"{path}: no election has a time" + (f" in {name}" if name else ""), key=key

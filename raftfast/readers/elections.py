@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from .._util.error_messages import Origin
+from .._util.error_messages import Origin, listed
 from .._util.units import MS_MAX, time_symbol
 from .._util.wording import counted, joined
 from ..errors import Notice
@@ -110,7 +110,7 @@ def read_elections(
     groups = _groups(samples, per)
     if group and wanted.column is None:
         if group not in groups:
-            raise samples.file.fail(f"has no group {group}, only {'; '.join(groups)[:200]}")
+            raise samples.file.fail(f"has no group {group}, only {listed(groups, '; ')}")
         groups = {group: groups[group]}
     notes = [f"{counted(len(groups), 'group')} by {per}"] if per not in (None, POOLED) else []
     notes += _pooled(samples) if per is None else []
@@ -214,7 +214,7 @@ def _groups(samples: Samples, per: str | None) -> Mapping[str, Sequence[int]]:
     columns = []
     for heading in map(str.strip, per.split(",")):
         if (column := column_named(heading, samples.names)) is None:
-            problem = f"has no column {heading} for --per, only {', '.join(samples.names)[:80]}"
+            problem = f"has no column {heading} for --per, only {listed(samples.names)}"
             raise samples.file.fail(problem)
         columns.append(column)
     groups = defaultdict(list)
@@ -352,6 +352,6 @@ def _choose(output: Output, column: str | None) -> tuple[list[Benchmark], str | 
     names = selected(sought, [benchmark.name for benchmark in benchmarks])
     chosen = [benchmark for benchmark in benchmarks if benchmark.name in names]
     if not chosen:
-        known = ", ".join([*metrics, *output.benchmarks])[:200]
+        known = listed([*metrics, *output.benchmarks])
         raise output.file.fail(f"has no benchmark or metric {column}, only {known}")
     return chosen, metric

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from itertools import chain, islice, takewhile
 from typing import NamedTuple
 
+from .._util.error_messages import listed
 from .._util.units import TIMES_MS
 from .._util.wording import joined
 from .cells import EMPTY, NEVER, ROUND_TRIP, has_unit, is_number, is_unit, unit_words, words_of
@@ -123,7 +124,7 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
         raise table.file.fail(f"{problem}; choose {some} with {option}", line)
     if wanted.column is not None:
         if not named:
-            known = f"only {', '.join(names)[:80]}" if heading else "and no heading"
+            known = f"only {listed(names)}" if heading else "and no heading"
             problem = f"has no column {wanted.column}, {known}"
             raise table.file.fail(f"{problem}; a number from 1 to {len(names)} works, too", line)
         return ChosenColumn(named[0], heading, True)
@@ -141,9 +142,10 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
         return ChosenColumn(chosen[0], heading, False)
     problem = f"has no column {documented}"
     if candidates:
-        some = ", ".join(names[i] or str(i + 1) for i in candidates)[:80]
+        candidates.sort(key=lambda i: (_is_constant(table, i), not _is_time(table, names, i)))
+        some = listed(names[i] or str(i + 1) for i in candidates)
         raise table.file.fail(f"{problem}; choose another one with {option}: {some}", line)
-    raise table.file.fail(f"{problem}, only {', '.join(names)[:80]}", line)
+    raise table.file.fail(f"{problem}, only {listed(names)}", line)
 
 
 def _take_heading(table: TextTable, wanted: Wanted) -> Row | None:
@@ -264,10 +266,10 @@ def why_no_time(table: TextTable, name: str) -> str:
     words = {*words_of(name)}
     if table.file.counts == "item" and len(table.rows) == 1 and words & _OF_SUMMARIES:
         return f"{name} is a summary, not the time of one election"
+    if _is_count(name):
+        return f"{name} seems to count something, and nothing names it as a time"
     if words & _OF_DURATIONS or unit_words(name):
         return ""
-    if words & _OF_COUNTS:
-        return f"{name} seems to count something, and nothing names it as a time"
     keys = (field.partition(":")[0] for field in table.fields if table.file.counts == "item")
     rival = next(
         (
@@ -288,6 +290,11 @@ def why_no_time(table: TextTable, name: str) -> str:
     return ""
 
 
+def _is_count(name: str) -> bool:
+    words = {*words_of(name)}
+    return bool(words & _OF_COUNTS) and not (words & _OF_DURATIONS or unit_words(name))
+
+
 def _is_time(table: TextTable, names: Sequence[str], column: int) -> bool:
     """Return whether the heading or the cells of a column show that it contains durations."""
     words = words_of(names[column])
@@ -302,7 +309,7 @@ def _likely(table: TextTable, names: Sequence[str], candidates: Sequence[int]) -
     measured = [i for i in candidates if not (words[i] & _OF_SETTINGS or _is_constant(table, i))]
     if len(candidates) == 1 and not words[candidates[0]] & _OF_SETTINGS:
         return [*candidates]
-    timed = [i for i in measured if _is_time(table, names, i)]
+    timed = [i for i in measured if _is_time(table, names, i) and not _is_count(names[i])]
     of_elections = [i for i in timed if any(map(_OF_ELECTIONS.fullmatch, words[i]))]
     if len(of_elections) == 1:
         others = words[of_elections[0]] - _NEUTRAL - TIMES_MS.keys()

@@ -10,7 +10,7 @@ from itertools import combinations, permutations
 from pathlib import PurePath
 from typing import NamedTuple
 
-from .._util.error_messages import Origin, show
+from .._util.error_messages import Origin, listed, show
 from .._util.wording import counted, joined
 from .cells import (
     EMPTY,
@@ -84,7 +84,7 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
     tables = tables_in(path, at, folder, spaces=True)
     matrices = readable(tables, lambda table: _read(table, round_trip))
     if len(matrices) > 1:
-        names = ", ".join(table.name for table, _ in matrices)[:200]
+        names = listed(table.name for table, _ in matrices)
         raise tables[0].file.fail(f"has several tables of latencies; keep one of them: {names}")
     table, (latencies, reading) = matrices[0]
     others = [x.name for x in tables if x is not table and x.file.counts != "item"]
@@ -351,7 +351,7 @@ def _in_order(
     table.left_out["other column"] += [x for i, x in enumerate(columns) if i not in kept]
     table.left_out["row"] += [name for name in names if _folded(name) not in lines]
     if len(kept) == len(lines) and {of_column[i] for i in kept} != lines.keys():
-        shown = f"columns are {', '.join(columns)[:60]}, rows {', '.join(names)[:60]}"
+        shown = f"columns are {listed(columns)}, rows {listed(names)}"
         raise table.file.fail(f"{shown}; must have the same names")
     if len(kept) != len(lines):
         return columns, rows  # The caller reports that the table is not square.

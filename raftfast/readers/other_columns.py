@@ -19,6 +19,7 @@ from .cells import (
     unit_words,
     words_of,
 )
+from .outcomes import as_option
 from .tables import COUNTER, Row, TextTable, counts_up
 
 _COUNTS = {"count", "counts", "frequency", "freq", "weight", "occurrences", "anzahl"}
@@ -147,7 +148,9 @@ def check_no_clock(
     gaps = [b - a for a, b in pairwise(times_ms)]
     rises = min(gaps) > 0
     is_moment = bool(_MOMENTS.match(names[column]))
-    remedy = f"write durations instead, or confirm the column with --column {names[column]}"
+    remedy = (
+        f"write durations instead, or confirm the column with --column {as_option(names, column)}"
+    )
     for i, name in enumerate(names):
         cells = [row.cell(i) for row in rows]
         is_start = bool(_STARTS.search(name)) and "detect" not in name.lower()

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from statistics import median
 
-from .._util.error_messages import Origin, show
+from .._util.error_messages import Origin, listed, show
 from .._util.wording import counted
 from .cells import EMPTY, FAILURE, NEVER, is_number, numbers_in, truth_of, words_of
 from .tables import Row, TextTable
@@ -78,7 +78,7 @@ class Outcomes:
             if not is_named:
                 failed |= self._marked(f"column {name}", cells, marks)
             elif others := {cells[i] for i in self.times_ms.keys() - failed} & marks:
-                self.table.notes.append(f"--failed-if overrules {name}={min(others)[:30]}")
+                self.table.notes.append(f"--failed-if overrules {name}={listed([min(others)])}")
         for name, cells in () if is_named else self._columns():
             failed |= self._suspected(name, cells, failed)
         return failed
@@ -99,7 +99,7 @@ class Outcomes:
             # JSON records may have a field only if they failed, and a plain list has no fields.
             is_needed = len(self.names) > 1 and self.table.file.counts != "item"
             problem = f"has no column {heading} for the rule {rule[0]}"
-            remedy = f"give --failed-if none, or a rule for one of {', '.join(self.names)[:80]}"
+            remedy = f"give --failed-if none, or a rule for one of {listed(self.names)}"
             self.table.doubt(f"{problem}; {remedy}", is_confirmed=is_needed)
             return None
         cells = [row.cell(column) for row in self.rows]
@@ -148,7 +148,7 @@ class Outcomes:
 
     def _doubt(self, name: str, value: str, where: str, is_confirmed: bool = False) -> None:
         problem = f"{show(value, 30) if value else 'an empty cell'} in column {name}"
-        rule = shlex.quote(f"{name}={value[:80]}")
+        rule = shlex.quote(f"{name}={value}")
         remedy = f"if so, add --failed-if {rule}; {_OTHERWISE}"
         if self.is_latency:
             remedy, is_confirmed = "if so, delete these rows", False
@@ -159,6 +159,15 @@ def column_named(heading: str, names: Sequence[str]) -> int | None:
     """Return the index of the column with a heading, or with a number that counts from 1."""
     known = [*map(str.lower, names), *(str(i + 1) for i in range(len(names)))]
     return known.index(heading.lower()) % len(names) if heading.lower() in known else None
+
+
+def as_option(names: Sequence[str], *columns: int) -> str:
+    """Return the columns as one word for a shell. A number replaces a heading that would fail."""
+    words = []
+    for i in columns:
+        is_usable = column_named(names[i], names) == i and not re.search(r",|\s\s", names[i])
+        words.append(names[i] if is_usable else str(i + 1))
+    return shlex.quote(",".join(words))
 
 
 def _topic(heading: str) -> str:

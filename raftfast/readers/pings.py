@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from .._util.error_messages import listed
 from .._util.units import MS_MAX
 from .._util.wording import counted
 from .reading import Reading
@@ -162,7 +163,7 @@ def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost
     left_out = {"line": [x.strip() for x in others if x.strip() and not is_ping_line(x)]}
     if host is not None:
         if addresses.get(host, host) not in (hosts := [link.host for link in links]):
-            raise file.fail(f"has no pings to {host}, only to {', '.join(hosts)[:200]}")
+            raise file.fail(f"has no pings to {host}, only to {listed(hosts)}")
         left_out["host"] = [name for name in hosts if name != addresses.get(host, host)]
         links = [link for link in links if link.host not in left_out["host"]]
     replies = sum(len(link.replies) for link in links)

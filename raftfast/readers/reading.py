@@ -8,11 +8,13 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
+from .._util.error_messages import NAMES_WIDTH
 from .._util.wording import counted, joined
 
 _NAMES = 10
 _EXAMPLES = 4
 _EXAMPLE_WIDTH = 30
+_SELECTABLE = ("other column", "other metric", "benchmark", "table", "key")
 
 
 class Reading(NamedTuple):
@@ -45,13 +47,13 @@ class Reading(NamedTuple):
         text += f", in {self.unit}" if self.unit else ""
         parts = [f"{self.file}: read {text}", *self.notes]
         for noun, labels in self.left_out.items():
-            examples = f" ({', '.join(shown)})" if (shown := _examples(labels)) else ""
+            examples = f" ({', '.join(shown)})" if (shown := _examples(noun, labels)) else ""
             parts += [f"left out {counted(len(labels), noun)}{examples}"] if labels else []
         return "; ".join(parts)
 
     def json(self) -> dict[str, Any]:
         left_out = [
-            {"what": noun, "count": len(labels), "examples": _examples(labels)}
+            {"what": noun, "count": len(labels), "examples": _examples(noun, labels)}
             for noun, labels in self.left_out.items()
             if labels
         ]
@@ -76,9 +78,10 @@ def in_brief(read: Sequence[Reading]) -> list[str]:
     ]
 
 
-def _examples(labels: Iterable[str]) -> list[str]:
+def _examples(noun: str, labels: Iterable[str]) -> list[str]:
     different = [*dict.fromkeys(filter(None, labels))]
-    shown = [x if len(x) <= _EXAMPLE_WIDTH else f"{x[:_EXAMPLE_WIDTH]}..." for x in different]
+    width = NAMES_WIDTH if noun in _SELECTABLE else _EXAMPLE_WIDTH
+    shown = [x if len(x) <= width else f"{x[:width]}..." for x in different]
     return shown[:_EXAMPLES] + (["..."] if len(shown) > _EXAMPLES else [])
 
 

@@ -10,7 +10,7 @@ from pathlib import PurePath
 from statistics import median
 from typing import NamedTuple
 
-from .._util.error_messages import Origin
+from .._util.error_messages import Origin, listed
 from .._util.units import TIMES_MS
 from .._util.wording import counted, duration, joined
 from ..errors import InputError
@@ -20,7 +20,7 @@ from .headings import ChosenColumn, Wanted, find_column, why_no_time
 from .method import methods_in
 from .missing_rows import check_remarks, with_empty_lines
 from .other_columns import check_individual, check_no_clock, with_units
-from .outcomes import Outcomes
+from .outcomes import Outcomes, as_option
 from .reading import Reading, announce
 from .recognition import readable, tables_in
 from .summary_rows import sample_rows
@@ -111,13 +111,13 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
         if wanted.column is None:
             check_no_clock(table, names, [row for row, _ in timed], column.at, values_ms)
             if not column.is_named and (reason := why_no_time(table, column.name)):
-                remedy = f"rename it to failover_ms, or confirm it with --column {column.name}"
-                raise table.file.fail(f"{reason}; {remedy}")
+                remedy = f"confirm it with --column {as_option(names, column.at)}"
+                raise table.file.fail(f"{reason}; rename it to failover_ms, or {remedy}")
         values_ms = _with_failures(table, [cell for _, cell in cells], values_ms)
     if may_lack_rows:
         check_remarks(table, rows, len(cells) - len(timed))
     if earlier := {x for method in wanted.earlier for x in method.failed_if} - {*wanted.failed_if}:
-        table.doubt(f"is read without --failed-if {min(earlier)}, unlike the baseline")
+        table.doubt(f"is read without --failed-if {shlex.quote(min(earlier))}, unlike the baseline")
     table.warn()
     others = [name for i, name in enumerate(names) if i != column.at]
     name = names[column.at] if others or column.name else None
@@ -139,7 +139,7 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
     columns = readable(tables, lambda table: find_column(table, wanted))
     columns = [(table, column) for table, column in columns if column.is_named] or columns
     if len(columns) > 1:
-        some = ", ".join(table.name for table, _ in columns)[:200]
+        some = listed(table.name for table, _ in columns)
         raise file.fail(f"has several tables; choose one with {wanted.option('column')}: {some}")
     table, column = columns[0]
     if table.file.counts != "item":

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from .._util.error_messages import Origin, show, suggestion
+from .._util.error_messages import NAMES_WIDTH, Origin, listed, show, suggestion
 from .._util.units import MS_MAX
 from ..errors import InputError
 from . import schema
@@ -286,8 +286,8 @@ def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
     except ValueError as error:
         problem = f"{show(error.args[0])} is not in the table"
         near = suggestion(error.args[0], table.names)
-        names = ", ".join(table.names)[:200] or "no names"
-        meant = f"did you mean {show(near)}?" if near else f"it has {names}"
+        names = listed(table.names) or "no names"
+        meant = f"did you mean {show(near, NAMES_WIDTH)}?" if near else f"it has {names}"
         raise merged.error(f"{problem}; {meant}", _PLACES) from None
 
 

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from ..._util.error_messages import Origin, hint, show
+from ..._util.error_messages import NAMES_WIDTH, Origin, hint, listed, show
 from ...errors import InputError
 from .axes import POINTS_MAX, Axis, comparable, entries, tables_of
 
@@ -194,6 +194,6 @@ def _no_match_error(exclude: Mapping[str, Any], axes: Sequence[Axis], at: Origin
     for key, value in exclude.items():
         axis = next(axis for axis in axes if key in axis.keys)
         if not matching(axis, {key: value}):
-            values = ", ".join(map(show, axis.columns[axis.keys.index(key)][:10]))
+            values = listed(show(x, NAMES_WIDTH) for x in axis.columns[axis.keys.index(key)])
             return at.part(key).wrong(value, f"no point has this value; the values are {values}")
     return at.wrong(exclude, "no point has all of these values")

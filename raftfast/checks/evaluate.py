@@ -394,6 +394,11 @@ class MeasuredEvaluation(_Evaluation):
                 words = f"one side lacks {column}, or defines it differently; measure both again"
             yield self._pending(threshold, status=UNCHECKED, words=words)
 
+    def _rank_tests(self, threshold: Threshold, metric: str, change: _Change) -> dict[str, Any]:
+        if any(side.method.is_summary for side in self._sides):
+            return {}
+        return super()._rank_tests(threshold, metric, change)
+
     def _unless_saturated(self, result: CheckResult) -> CheckResult:
         """Mark a limit on the rise of a rate as unchecked if the baseline's rate is 100 %."""
         limit = result.threshold

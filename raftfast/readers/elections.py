@@ -6,16 +6,17 @@ import math
 import re
 import warnings
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from .._util.arguments import reworded
 from .._util.error_messages import Origin, listed
 from .._util.units import MS_MAX, time_symbol
-from .._util.wording import counted, joined
+from .._util.wording import counted, joined, plural
 from ..errors import Notice
 from .benchmarks import ROUND_TIME, Benchmark, Output
 from .cells import EMPTY, NEVER, truth_of
@@ -31,7 +32,7 @@ from .method import (
     is_reference,
     methods_in,
 )
-from .outcomes import NONE, column_named
+from .outcomes import NONE, as_option, column_named
 from .reading import Reading, announce
 from .recognition import contents_of
 from .samples import Samples, samples_in
@@ -104,10 +105,13 @@ def read_elections(
     is_own = bool(method.fault or has_stalls or has_later)
     rules = (NONE, *wanted.failed_if) if is_own else wanted.failed_if
     column = STALL_MS if has_stalls else wanted.column or ("election_ms" if has_later else None)
-    samples = samples_in(contents, wanted._replace(column=column, failed_if=rules))
+    samples = samples_in(contents, wanted._replace(column=column, failed_if=rules, per=per))
     if per is None and is_own:
         per = VARIANT if VARIANT in map(str.lower, samples.names) else POOLED
-    groups = _groups(samples, per)
+    columns = _per_columns(samples, per)
+    groups = _groups(samples, columns)
+    if columns and not is_own:
+        _check_groups(samples, columns)
     if group and wanted.column is None:
         if group not in groups:
             raise samples.file.fail(f"has no group {group}, only {listed(groups, '; ')}")
@@ -208,15 +212,21 @@ def default_name(names: Sequence[str]) -> str | None:
     return fitting[0] if len(fitting) == 1 else None
 
 
-def _groups(samples: Samples, per: str | None) -> Mapping[str, Sequence[int]]:
+def _per_columns(samples: Samples, per: str | None) -> list[int]:
     if per is None or per == POOLED:
-        return {"": range(len(samples.rows))}
+        return []
     columns = []
     for heading in map(str.strip, per.split(",")):
         if (column := column_named(heading, samples.names)) is None:
             problem = f"has no column {heading} for --per, only {listed(samples.names)}"
             raise samples.file.fail(problem)
         columns.append(column)
+    return columns
+
+
+def _groups(samples: Samples, columns: Sequence[int]) -> Mapping[str, Sequence[int]]:
+    if not columns:
+        return {"": range(len(samples.rows))}
     groups = defaultdict(list)
     for index, row in enumerate(samples.rows):
         groups[", ".join(f"{samples.names[i]}={row.cell(i)}" for i in columns)].append(index)
@@ -228,25 +238,50 @@ def _pooled(samples: Samples) -> list[str]:
 
     Raises InputError if the times depend on one of these columns.
     """
-    notes = []
+    effects = dict(_settings(samples, range(len(samples.rows))))
+    if any(effects.values()):
+        columns = _explaining(samples, [])
+        what = f"{plural('column', len(columns))} {joined([samples.names[i] for i in columns])}"
+        problem = f"seems to mix {len(_groups(samples, columns))} settings"
+        per = as_option(samples.names, *columns)
+        remedy = f"use --per {per} to separate them, or --per {POOLED} to pool them"
+        raise samples.file.fail(f"{problem}, as the times vary with {what}; {remedy}")
+    names = [samples.names[i] for i in effects]
+    return [f"all values of {joined(names)} are pooled (separate them with --per)"] if names else []
+
+
+def _check_groups(samples: Samples, given: list[int]) -> None:
+    if (columns := _explaining(samples, given)) != given:
+        problem = "a group still seems to mix several settings"
+        remedy = reworded(f"use --per {as_option(samples.names, *columns)} to separate them")
+        warnings.warn(f"warning: {samples.file.name}: {problem}; {remedy}", Notice, 2)
+
+
+def _explaining(samples: Samples, columns: list[int]) -> list[int]:
+    """Add settings to `columns`, the strongest first, until no group's times vary with another."""
+    effects: dict[int, float] = defaultdict(float)
+    for rows in _groups(samples, columns).values():
+        for i, effect in _settings(samples, rows):
+            effects[i] += effect
+    if not any(effects.values()):
+        return columns
+    return _explaining(samples, [*columns, max(effects, key=effects.__getitem__)])
+
+
+def _settings(samples: Samples, rows: Sequence[int]) -> Iterator[tuple[int, float]]:
+    """Yield each column that seems to be a setting and varies in these rows, with its `_effect`."""
+    times_ms = [samples.times_ms[row] for row in rows]
     for i, name in enumerate(samples.names):
         if i == samples.column or _OF_RESULTS.fullmatch(name):
             continue
-        cells = [row.cell(i) for row in samples.rows]
-        if _is_outcome(cells, samples.times_ms):
-            continue
+        cells = [samples.rows[row].cell(i) for row in rows]
         count = len({*cells})
-        if not 1 < count <= len(cells) / 3:
+        if _is_outcome(cells, times_ms) or not 1 < count <= len(cells) / 3:
             continue
         # A test harness runs its settings either in consecutive blocks or in rotation.
         is_regular = sum(1 for _ in groupby(cells)) == count or cells[count:] == cells[:-count]
         if is_regular or _OF_SETTINGS.search(name):
-            if _differ(cells, samples.times_ms):
-                problem = f"seems to mix {count} settings, as the times vary with column {name}"
-                remedy = f"use --per {name} to separate them, or --per {POOLED} to pool them"
-                raise samples.file.fail(f"{problem}; {remedy}")
-            notes.append(name)
-    return [f"all values of {joined(notes)} are pooled (separate them with --per)"] if notes else []
+            yield i, _effect(cells, times_ms)
 
 
 def _is_outcome(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
@@ -254,8 +289,8 @@ def _is_outcome(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
     return len({x for x, ms in zip(cells, times_ms, strict=True) if math.isfinite(ms)}) < 2
 
 
-def _differ(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
-    """Return whether the times differ between groups (Kruskal-Wallis test, p of about 0.001)."""
+def _effect(cells: Sequence[str], times_ms: Sequence[float]) -> float:
+    """Return how far the Kruskal-Wallis statistic exceeds its limit (p of about 0.001), or 0."""
     comparable_ms = (math.inf if math.isnan(time_ms) else time_ms for time_ms in times_ms)
     pairs = sorted(zip(comparable_ms, cells, strict=True))
     ranks = defaultdict(list)
@@ -267,7 +302,7 @@ def _differ(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
         below += len(tied)
     between = sum(sum(group) ** 2 / len(group) for group in ranks.values())
     degrees = len(ranks) - 1
-    return 12 * between / (below * (below + 1)) > degrees + 7 * math.sqrt(2 * degrees)
+    return max(0, 12 * between / (below * (below + 1)) - degrees - 7 * math.sqrt(2 * degrees))
 
 
 def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:

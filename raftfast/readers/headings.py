@@ -56,6 +56,7 @@ class Wanted(NamedTuple):
         unit_ms: The unit to use if the file names none, expressed in ms.
         earlier: How the times of a baseline were read. Without `column`, the same column is read.
         failed_if: The user's rules for failed elections, which replace the documented ones.
+        per: The value of --per.
     """
 
     names: tuple[str, ...]
@@ -63,6 +64,7 @@ class Wanted(NamedTuple):
     unit_ms: float | None = None
     earlier: tuple[Method, ...] = ()
     failed_if: tuple[str, ...] = ()
+    per: str | None = None
 
     @property
     def is_latency(self) -> bool:
@@ -288,6 +290,12 @@ def why_no_time(table: TextTable, name: str) -> str:
     ):
         return f"nothing names {name} as times, and the file also has {rival}"
     return ""
+
+
+def may_hold_elections(name: str) -> bool:
+    words = {*words_of(name)}
+    is_time = words & (_OF_DURATIONS | _OF_LISTS) or any(map(_OF_ELECTIONS.fullmatch, words))
+    return bool(is_time or unit_words(name)) and not words & _OF_SETTINGS
 
 
 def _is_count(name: str) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import islice
@@ -21,6 +21,9 @@ _BETWEEN = re.compile(r"[\s,]*")
 _LAST_COMMA = re.compile(r'("(?:[^"\\\n]|\\.)*+")|,(?=\s*+[\]}])')
 _DEPTH_MAX = 8
 _FIELDS_MAX = 50
+_UNIT_KEYS = ("unit", "units", "time_unit")
+LIST = "(list)"
+"""The cell that stands for a list within a record."""
 
 
 def decode(file: TextFile) -> tuple[Any, list[str]] | None:
@@ -66,7 +69,50 @@ def json_tables(file: TextFile, document: Any) -> list[TextTable]:
         tables = [_of_records(file, [document], "")]
     if not tables:
         raise file.fail("is JSON without a list of times or records")
+    tables[0].document = document
     return tables
+
+
+def joined_lists(file: TextFile, document: Any) -> list[TextTable]:
+    """Return a table for each key under which records hold lists, with the items of all lists."""
+    found = defaultdict(list)
+    for path, items, outer in _lists(document, (), {}):
+        found[path].append((items, outer))
+    tables = []
+    for path, lists in found.items():
+        records, around = [], []
+        for items, outer in lists:
+            unit = {key: outer[key] for key in _UNIT_KEYS if is_unit(outer.get(key, ""))}
+            records += (unit | (x if isinstance(x, dict) else {path[-1]: x}) for x in items)
+            around += [outer] * len(items)
+        if any(records):
+            table = _of_records(file, records, path[-1])
+            table.name, table.outer = ".".join(path), around
+            table.fields += (text for _, outer in lists for text in _described(outer))
+            if not all(items for items, _ in lists):
+                table.doubt(f"left out the records in which {path[-1]} is empty")
+            tables.append(table)
+    return tables
+
+
+def _lists(
+    value: Any, path: tuple[str, ...], outer: dict[str, str]
+) -> Iterator[tuple[tuple[str, ...], list[Any], dict[str, str]]]:
+    """Yield the keys that lead to each list, the list, and the fields of the records around it."""
+    if isinstance(value, list):
+        if outer:
+            yield path, value, outer
+        for record in (x for x in value if isinstance(x, dict)):
+            yield from _lists(record, path, outer)
+    elif isinstance(value, dict) and len(path) < _DEPTH_MAX:
+        parts = [*value.values()]
+        if parts[1:] and all(isinstance(x, dict) and x.keys() == parts[0].keys() for x in parts):
+            yield from _lists([{"name": key, **x} for key, x in value.items()], path, outer)
+            return
+        fields = islice(_fields(value, "", 0), _FIELDS_MAX)
+        outer = outer | {key: cell_of(x) for key, x in fields if x != LIST}
+        for key, part in value.items():
+            yield from _lists(part, (*path, key), outer)
 
 
 def cell_of(value: Any) -> str:
@@ -88,7 +134,7 @@ def _tables(
             if isinstance(outer, dict):
                 table.left_out["key"] += [other for other in outer if other != key]
                 table.fields += _described(outer, key)
-                units = (outer.get(name) for name in ("unit", "units", "time_unit"))
+                units = (outer.get(name) for name in _UNIT_KEYS)
                 table.titles += [x for x in units if isinstance(x, str) and is_unit(x)]
         yield table
         return
@@ -190,4 +236,4 @@ def _fields(record: Mapping[str, Any], prefix: str, depth: int) -> Iterator[tupl
         if isinstance(value, dict) and depth < _DEPTH_MAX:
             yield from _fields(value, f"{prefix}{key}.", depth + 1)
         else:
-            yield f"{prefix}{key}", "(list)" if isinstance(value, list | dict) else value
+            yield f"{prefix}{key}", LIST if isinstance(value, list | dict) else value

@@ -84,6 +84,8 @@ class TextTable:
         strays: The rows that were left out, although they are not summaries.
         doubts: The warnings to give if the table is used.
         is_hidden: Whether the table is a hidden sheet.
+        document: The JSON document that contains the table.
+        outer: The fields of the records around each row, if the table joins several JSON lists.
     """
 
     file: TextFile
@@ -97,6 +99,8 @@ class TextTable:
     strays: list[str] = field(default_factory=list)
     doubts: list[str] = field(default_factory=list)
     is_hidden: bool = False
+    document: object = None
+    outer: list[dict[str, str]] = field(default_factory=list)
 
     @property
     def width(self) -> int:

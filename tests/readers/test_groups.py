@@ -1,11 +1,13 @@
 """Rows of different settings, and the comments and stalls in a file of `raftfast measure`."""
 
+import json
 import math
 
 import pytest
 
 from raftfast import InputError
 from raftfast.comparisons.elections import read_files
+from raftfast.errors import Notice
 from raftfast.readers.method import UNSTATED, Method, comments_of, methods_in
 
 PAUSES = Method(servers=101, fault="pause", stall_ms=(0.5, 1234.5678), looks=2)
@@ -83,3 +85,47 @@ def test_a_file_is_read_with_the_column_and_the_given_unit_of_its_baseline(tmp_p
     assert read(tmp_path, *lines, earlier=[before.method])[""] == before
     assert read(tmp_path, *lines, earlier=[Method(column="a", unit="s")])[""].times_ms == [30, 70]
     assert read(tmp_path, *lines, earlier=[before.method], column="a")[""].times_ms == [3e4, 7e4]
+
+
+LAYOUTS = {
+    "list": lambda n, ms: {"nodes": n, "election_ms": ms},
+    "summary": lambda n, ms: {"nodes": n, "mean_ms": n * 99, "count": n, "samples": ms},
+    "other lists": lambda n, ms: {"nodes": n, "ids": [1, 2], "timeouts_ms": [50], "took": ms},
+    "unit": lambda n, ms: {"nodes": n, "unit": "us", "times": [1000 * x for x in ms]},
+    "records": lambda n, ms: {"nodes": n, "trials": [{"election_ms": x} for x in ms]},
+    "nested": lambda n, ms: {"nodes": n, "runs": [{"seed": 1, "election_ms": ms}]},
+}
+
+
+@pytest.mark.parametrize("size", [4, 12])
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_records_with_lists_of_times_are_groups(tmp_path, layout, size):
+    times_ms = {n: [100 * n + i * 37 % 50 for i in range(size)] for n in (3, 5)}
+    records = [LAYOUTS[layout](*pair) for pair in times_ms.items()]
+    for values in records, [{"failover": records}], [dict(zip("ab", records, strict=True))]:
+        groups = read(tmp_path, *map(json.dumps, values), per="nodes")
+        assert [groups[f"nodes={n}"].times_ms for n in times_ms] == [*times_ms.values()]
+
+
+def test_a_record_with_its_own_time_is_one_election(tmp_path):
+    lines = [json.dumps({"n": n, "took_ms": 99 * n, "rpc_ms": [30, 50]}) for n in (3, 5)]
+    assert read(tmp_path, *lines, per="n")["n=3"].times_ms == [297]
+    assert read(tmp_path, *lines, per="n", column="rpc_ms")["n=3"].times_ms == [30, 50]
+
+
+def test_lists_without_times_are_not_dropped_in_silence(tmp_path):
+    lists = enumerate([[210, 250], ["timeout"], []])
+    with pytest.warns(Notice, match="election_ms is empty"):
+        groups = read(tmp_path, json.dumps([{"n": n, "election_ms": x} for n, x in lists]), per="n")
+    assert groups["n=1"].times_ms == [math.inf]
+
+
+def test_a_count_of_election_rounds_is_no_rival_of_a_time(tmp_path):
+    lines = "time_without_leader_ms,election_rounds", "210,1", "450,2", "230,1"
+    assert read(tmp_path, *lines)[""].times_ms == [210, 450, 230]
+
+
+def test_a_long_list_of_columns_begins_with_the_times_and_cuts_no_name(tmp_path):
+    heading = ",".join([*(f"constant_{i}_x" for i in range(99)), "a_ms", "b_ms"])
+    with pytest.raises(InputError, match=r": a_ms, b_ms(, constant_\d+_x)+ and \d+ more$"):
+        read(tmp_path, heading, *("5," * 99 + f"{x},{x}" for x in (210, 450, 230)))

@@ -302,7 +302,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
                     return cls.of(read_times(copy), source)
         if not os.path.exists(path):
             problem = f"{source}: no such baseline; save one with --save {shlex.quote(source)}"
-            raise BaselineError(problem)
+            raise BaselineError(f"{problem} instead of --against")
         try:
             text = read_text(path, "a baseline", most_mib=_MIB_MAX, renewed_by="--save")
             return cls.parse(text, source)
@@ -361,14 +361,14 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         record = self.scenarios.get(scenario.name)
         where = f"{self.source}: scenario {show(scenario.name)}"
         if record is None:
-            problem = f"{where} is not in the baseline; {self.renew}"
+            problem = f"{where} is not in the baseline; {self._start_anew}"
             raise StaleError(problem, scenario, "name")
         own, corrected = changes(scenario, record)
         if own and not changed:
             more = f", and {len(own) - 1} more" if own[1:] else ""
             problem = (
                 f"{where} differs from the baseline: {own[0]}{more}; add --allow-changed to "
-                f"compare it, or {self.renew}"
+                f"compare it, or {self._start_anew}"
             )
             raise StaleError(problem, scenario, own[0].key)
         if record.trials > max(scenario.trials, _TRIALS_MAX):
@@ -417,7 +417,7 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         """
         known = self.elections()
         if not known:
-            problem = f"{self.source}: has no measured elections; {self.renew} and --measured"
+            problem = f"{self.source}: has no measured elections; {self._start_anew}"
             raise BaselineError(problem)
         pairs = {name: name for name in now if name in known}
         new, old = main_name(now), main_name(known)
@@ -428,19 +428,19 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
             faults = [x.method.fault for x in (*known.values(), *now.values())]
             if all(faults) and faults[0] != faults[1]:
                 problem = _OTHER_EXPERIMENT.format("fault", *faults)
-                raise BaselineError(f"{self.source}: {problem}; {self.renew}")
+                raise BaselineError(f"{self.source}: {problem}; {self._start_anew}")
         if not pairs:
             lists = [listed(x) or "elections without a name" for x in (known, now)]
-            remedy = "add --allow-changed" if None not in (new, old) else "choose one with --column"
-            problem = f"has {lists[0]}, not {lists[1]}; {remedy}, or {self.renew}"
+            remedies = ", or ".join([*_ways_to_match(known, now), self._start_anew])
+            problem = f"has {lists[0]}, not {lists[1]}; {remedies}"
             raise BaselineError(f"{self.source}: {problem}")
         for new, old in pairs.items():
             if known[old].are_stalls != now[new].are_stalls:
-                raise BaselineError(f"{self.source}: only one side has stalls; {self.renew}")
+                raise BaselineError(f"{self.source}: only one side has stalls; {self._start_anew}")
             if not changed and (conflict := known[old].method.conflict(now[new].method)):
                 problem = _OTHER_EXPERIMENT.format(*conflict)
                 raise BaselineError(
-                    f"{self.source}: {problem}; add --allow-changed, or {self.renew}"
+                    f"{self.source}: {problem}; add --allow-changed, or {self._start_anew}"
                 )
         return pairs
 
@@ -450,6 +450,22 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         # Never suggest overwriting a file of times.
         path = shlex.quote(self.path) if self.is_saved else "FILE.json"
         return f"save a new baseline with --save {path}"
+
+    @property
+    def _start_anew(self) -> str:
+        return f"{self.renew} instead of --against"
+
+
+def _ways_to_match(known: Mapping[str, Elections], now: Mapping[str, Elections]) -> list[str]:
+    """Return the advice, if any, for benchmarks whose names all differ from the baseline's."""
+    if main_name(known) is not None:
+        is_chosen = main_name(now) is not None
+        return ["add --allow-changed" if is_chosen else "choose one with --column"]
+    then, given = (re.findall(r"(?:^|, )([^=,]+)=", next(iter(x))) for x in (known, now))
+    is_table = not any(x.method.tool for x in (*known.values(), *now.values()))
+    return (
+        [f"use --per {shlex.quote(','.join(then))}"] if is_table and then and then != given else []
+    )
 
 
 def main_name(measured: Mapping[str, Elections]) -> str | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -219,8 +220,8 @@ def _reference_first(given: Inputs, reference: str | None) -> tuple[list[str], l
 def check_by(sides: Sequence[object], by: str, **others: object) -> None:
     """Raise InputError unless there is one sweep, and none of the other arguments was given."""
     if any(map(is_times_file, sides)):
-        problem = f"needs the results file of a sweep; to group measured times, use --per {by}"
-        raise InputError(problem, key="--by")
+        remedy = f"to group measured times, use --per {shlex.quote(by)}"
+        raise InputError(f"needs the results file of a sweep; {remedy}", key="--by")
     if len(sides) != 1:
         in_shell = "takes the results file of one sweep, such as results.db"
         problem = in_shell if is_command() else ONE_SWEEP

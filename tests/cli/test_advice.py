@@ -1,0 +1,201 @@
+"""Following the advice in an error or a warning gets past that message.
+
+A row has a command, a pattern for its message, and optionally the next command. Each group of the
+pattern is one piece of advice, which replaces {} in the next command. A next command that begins
+with + extends the first command, and the default is "+ {}".
+"""
+
+import json
+import re
+import shlex
+import shutil
+
+import pytest
+
+from tests.support.checks import shorten_turns
+from tests.support.command import raftfast
+
+MS = [200 + i * 37 % 91 for i in range(48)]
+LONG = "phase_" * 40
+
+
+def table(heading, row=lambda i, ms: ms):
+    return "\n".join([heading, *(str(row(i, ms)) for i, ms in enumerate(MS))])
+
+
+def go(*names, metrics="{0} ns/op {0} laps"):
+    return "\n".join(f"Benchmark{x} 1 {metrics.format(ms)}" for x in names for ms in MS)
+
+
+FILES = {
+    "a.csv": table("election_ms"),
+    "ranges.csv": table("lo,hi,election_ms", lambda i, ms: f"{i // 24},{i // 12},{ms << i // 12}"),
+    "grid.csv": table('disk type,"a,b",election_ms',
+                      lambda i, ms: f"d{i // 24},e{i % 2},{ms << (i // 24 * 2 + i % 2)}"),
+    "alike.csv": table("disk type,election_ms", lambda i, ms: f"d{i // 24},{ms}"),
+    "wide.csv": table(f"{LONG}a,{LONG}b", lambda i, ms: f"{ms},{ms + 9}"),
+    "both.csv": table("election_ms,failover_ms", lambda i, ms: f"{ms},{ms + 9}"),
+    "bare.csv": table("", lambda i, ms: f"{ms};{ms + 9}"),
+    "constant.csv": table("election_ms,took_ms", lambda i, ms: f"150,{ms}"),
+    "count.csv": table("run,all requests", lambda i, ms: f"{i},{ms}"),
+    "clock.csv": table("run,seen (ms)", lambda i, ms: f"{i},{9000 * i + ms}"),
+    "clocks.csv": table("kill_at,elected (ms)", lambda i, ms: f"{900 * i},{900 * i + ms}"),
+    "bins.csv": table("election_ms,count", lambda i, ms: f"{200 + 10 * i},{ms}"),
+    "small.csv": table("took", lambda i, ms: ms / 100),
+    "large.csv": table("took", lambda i, ms: ms * 1000),
+    "minus.csv": table("took (ms)", lambda i, ms: -1 if i == 5 else ms),
+    "zero.csv": table("took (ms)", lambda i, ms: 0 if i == 5 else ms),
+    "pandas.csv": table("0"),
+    "status.csv": table("election_ms,status", lambda i, ms: f"{ms},ok" if i else f"1,{LONG} x"),
+    "quorum.csv": table("election_ms,quorum_ok", lambda i, ms: f"{ms},true" if i else "1,false"),
+    "gap.csv": table("election_ms", lambda i, ms: f"\n{ms}" if i == 5 else ms),
+    "gaps.csv": table("election_ms", lambda i, ms: f"\n{ms}" if i in (3, 5, 11) else ms),
+    "tally.csv": table("# Failed: 3\nelection_ms"),
+    "remark.csv": table("election_ms") + "\n# error: no leader",
+    "sum.csv": table("election_ms") + f"\n{sum(MS)}",
+    "lists.json": json.dumps([{"mean_ms": n, "nodes": n, "election_ms": MS} for n in (3, 5)]),
+    "pairs.json": json.dumps({"all": [{"n": n, "a_ms": MS, "b_ms": MS} for n in (3, 5)]}),
+    "tables.json": json.dumps({f"{LONG}a": MS, f"{LONG}b": MS[1:]}),
+    "a.txt": go("A"), "b.txt": go("B"), "ab.txt": go("A", "B"),
+    "long.txt": go(f"C{LONG}", f"D{LONG}"),
+    "zero.txt": go("A") + "\nBenchmarkA 1 0 ns/op",
+    "other.txt": go("A", metrics="{0} wait-ms {0} laps"),
+    "sweep.toml": "trials = 5\n[sweep]\nnodes = [3, 5]",
+    "checks.toml": '[thresholds]\n[[scenario]]\nname = "a"',
+}  # fmt: skip
+SWEEP = "sweep -L nodes=3,5 -n 5 -j 1"
+PREPARATION = [
+    f"{SWEEP} -o s.db",
+    "check paper -n 20 --save paper.json",
+    "check minus.csv --failed-if 'took (ms)=-1' --save rule.json",
+    "check alike.csv --per 1 --save groups.json",
+]
+
+READ = "check --save new.json --measured"
+OPTION = r"(--?[a-z-]+ (?:'[^']*'|[^\s;]*[^\s;,?]))"
+"""An option with its value. In the patterns, @ stands for this group."""
+ROWS = [
+    (f"{READ} ranges.csv", "mix 4 settings.*use @ to .* or @"),
+    (f"{READ} grid.csv", "mix 4 settings.*use @"),
+    ("compare ranges.csv --per lo", "still seems to mix.*use @", "compare ranges.csv {}"),
+    (f"{READ} alike.csv", "values of (.*) are pooled.*with --per", "+ --per '{}'"),
+    (f"{READ} alike.csv --per x", "for --per, only (.*),", f"{READ} alike.csv --per '{{}}'"),
+    (f"{READ} lists.json", "use (--per nodes) to"),
+    (f"{READ} lists.json", "with --column: (.*), (.*)", "+ --column {}"),
+    (f"{READ} pairs.json --per n", "with --column: (.*), (.*)", "+ --column {}"),
+    (f"{READ} tables.json", "with --column: (.*), (.*)", "+ --column {}"),
+    (f"{READ} wide.csv", "with --column: (.*), (.*)", "+ --column {}"),
+    (f"{READ} wide.csv --column x", r"only (.*), (.*);.* to (\d)",
+     f"{READ} wide.csv --column {{}}"),
+    (f"{READ} wide.csv --column 1", r"other column \((.*b)\)", f"{READ} wide.csv --column {{}}"),
+    (f"{READ} both.csv", "choose (.*) or (.*) with --column", "+ --column {}"),
+    (f"{READ} bare.csv", "choose one with (--column)", "+ {} 2"),
+    (f"{READ} constant.csv", "--column to choose it or (.*)", "+ --column {}"),
+    (f"{READ} count.csv", "confirm it with @"),
+    (f"{READ} clock.csv", "rise steadily.* with @"),
+    (f"{READ} clocks.csv", "two readings.* with @"),
+    (f"{READ} bins.csv", "confirm column (.*) with --column", "+ --column {}"),
+    (f"{READ} small.csv", "like seconds.*(--unit)", "+ {} s"),
+    (f"{READ} large.csv", "implausible.*(--unit)", "+ {} us"),
+    (f"{READ} minus.csv", "-1 is no time.*add @"),
+    (f"{READ} zero.csv", "cannot take 0.*add @.*add @"),
+    (f"{READ} pandas.csv", "pandas writes.*add @"),
+    (f"{READ} status.csv", "may mark.*add @.*add @"),
+    (f"{READ} quorum.csv", "seems to mark.*add @"),
+    (f"{READ} quorum.csv --failed-if x=1", "for the rule.*give @", f"{READ} quorum.csv {{}}"),
+    (f"{READ} gap.csv", "left out 1 empty.*add @"),
+    (f"{READ} gaps.csv", "to skip them, add @"),
+    (f"{READ} tally.csv", "may count failed.*add @"),
+    (f"{READ} remark.csv", "may stand for.*add @"),
+    (f"{READ} sum.csv", "to count the row.*add @"),
+    (f"{READ} a.txt --failed-if x=1", "for a rule; use @", f"{READ} a.txt {{}}"),
+    (f"{READ} a.txt --column laps", "set one with (--unit)", "+ {} ms"),
+    (f"{READ} long.txt --column x", "only .*, (.*)", f"{READ} long.txt --column {{}}"),
+    (f"{READ} zero.txt", "run of 0.*add @"),
+
+    ("compare a.csv long.txt", "with --column: (.*), (.*)", "+ --column {}"),
+    ("compare a.txt other.txt --unit ms", "of both with (--column)", "+ {} laps"),
+    ("compare paper -n 50 --measured long.txt", "with --column: .*, (.*)", "+ --column {}"),
+    ("compare alike.csv --by 'disk type'", "use @", "compare alike.csv {}"),
+    ("compare s.db", "add (--by) KEY", "+ {} nodes"),
+    ("compare s.db paper", "alone, with (--by) KEY", "compare s.db {} nodes"),
+    ("compare -n 20", "vary a key with (-L)", "+ {} nodes=3,5"),
+    ("compare paper -n 20", "vary a key with (-L)", "+ {} nodes=3,5"),
+    ("compare paper etcd -n 20 --max-trials 40", "needs @"),
+    ("compare paper etcd --by p99", "use (--metrics)", "compare paper etcd -n 20 {} p99"),
+
+    ("check a.csv", "use @, and .* such as @"),
+    ("check rule.json", "is a baseline; use @", "check minus.csv {}"),
+    ("check a.csv --against x.json", "with @ instead of --against", "check a.csv {}"),
+    ("check a.csv --against paper.json", "with @ instead of --against", "check a.csv {}"),
+    ("check etcd --against paper.json", "with @ instead of --against", "check etcd -n 20 {}"),
+    ("check paper -n 30 --against paper.json", "add (--allow-changed)"),
+    ("check b.txt --against a.txt", "add (--allow-changed)"),
+    ("check other.txt --against a.txt", "add (--allow-changed)"),
+    ("check a.txt --against ab.txt", "add (--allow-missing)"),
+    ("check alike.csv --against groups.json", "without a name; use @"),
+    ("check long.txt --against a.csv", ", (Bench.*); choose one with --column", "+ --column {}"),
+    ("check long.txt --against ab.txt", "; save .* with @ instead", "check long.txt {}"),
+    ("check zero.csv --against rule.json --failed-if none", "is read without @"),
+    (f"{READ} a.csv --allow-changed", "needs (--against)", "+ {} a.csv"),
+    (f"{READ} a.csv --allow-missing", "needs --measured and (--against)", "+ {} a.csv"),
+    ("check --save x.json --unit ms", "needs (--measured)", "+ {} a.csv"),
+    ("check", "`raftfast (init --check)`", "{}"),
+    ("check a.csv -o x.json", "baseline with (--save)", "check a.csv {} x.json"),
+    (f"{READ} a.csv --format junit", "did you mean @", f"{READ} a.csv {{}}"),
+
+    ("history a.txt b.txt --metrics terms.mean", "with (--metrics)", "history a.txt b.txt {} p50"),
+
+    (SWEEP, "not be saved; add @"),
+    (f"{SWEEP} -o t.csv", r"mean @, .* with @", f"{SWEEP} {{}}"),
+    (f"{SWEEP} -s 9 -o s.db", "another file with (-o)", f"{SWEEP} -s 9 {{}} t.db"),
+    ("sweep -n 5 -j 1", "keys with -P or (-L)", "+ {} nodes=3,5"),
+    ("sweep sweep.toml -p nodes=7", r"use (-L \S+=)", "sweep sweep.toml -j 1 {}7"),
+    (f"{SWEEP} --preset paper --preset etcd", r"write (-L \w+=)", f"{SWEEP} {{}}paper,etcd"),
+    ("sweep paper etcd", r"as in (-L \w+=)", f"{SWEEP} {{}}paper,etcd"),
+    ("resume", "run raftfast (sweep) RESULTS.db", "{} s.db"),
+    (f"{SWEEP} --by p99", "raftfast (top) RESULTS.db --by", "{} s.db --by p99"),
+    ("top s.db --sort p99", r"did you mean (\S+)\?", "top s.db {} p99"),
+    ("export s.db -o t.xyz", "or give (--format)", "+ {} csv"),
+
+    ("run s.db", "with (--point) N", "+ {} 1"),
+    ("run etcdd", "did you mean @", "run -n 5 {}"),
+    ("run sweep.toml", r"use raftfast (\w+) FILE", "{} sweep.toml -j 1"),
+    ("run checks.toml", r"use raftfast (\w+) FILE", "{} checks.toml -n 20 --save x.json"),
+    ("run paper etcd", r"use raftfast (\w+)", "{} paper etcd -n 20"),
+    ("run paper nodes=3", "write (-p) before", "run paper -n 5 {} nodes=3"),
+    ("run --heartbeat 20", r"mean (-p \S+=)VALUE", "run -n 5 {}20"),
+    ("run --trails 5", r"mean (\S+)\?", "run {} 5"),
+    ("run -p zzzzzz=1", "`raftfast (.*)`", "{}"),
+]  # fmt: skip
+
+
+def run(command, folder):
+    return raftfast(*shlex.split(command), cwd=folder)
+
+
+@pytest.fixture(scope="module")
+def prepared(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("advice")
+    for name, text in FILES.items():
+        (folder / name).write_text(text)
+    with pytest.MonkeyPatch.context() as patch:
+        shorten_turns(patch)
+        for command in PREPARATION:
+            assert run(command, folder).returncode == 0
+        yield folder
+
+
+@pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0].removeprefix(READ).strip())
+def test_advice_gets_past_its_message(prepared, tmp_path, row):
+    command, pattern, following = (*row, "+ {}")[:3]
+    message = re.compile(pattern.replace("@", OPTION))
+    folder = shutil.copytree(prepared, tmp_path / "copy")
+    stderr = run(command, folder).stderr
+    match = message.search(stderr)
+    assert match and match.groups(), stderr
+    for advice in match.groups():
+        done = run(following.replace("+", command).format(advice), folder)
+        assert done.returncode in (0, 3), done.stderr
+        assert not message.search(done.stderr)
+        assert "seems to mix" not in done.stderr

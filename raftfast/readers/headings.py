@@ -292,10 +292,10 @@ def why_no_time(table: TextTable, name: str) -> str:
     return ""
 
 
-def may_hold_elections(name: str) -> bool:
+def may_hold_elections(name: str, *, unit_suffices: bool = True) -> bool:
     words = {*words_of(name)}
     is_time = words & (_OF_DURATIONS | _OF_LISTS) or any(map(_OF_ELECTIONS.fullmatch, words))
-    return bool(is_time or unit_words(name)) and not words & _OF_SETTINGS
+    return bool(is_time or (unit_suffices and unit_words(name))) and not words & _OF_SETTINGS
 
 
 def _is_count(name: str) -> bool:

@@ -80,7 +80,8 @@ def joined_lists(file: TextFile, document: Any) -> list[TextTable]:
         found[path].append((items, outer))
     tables = []
     for path, lists in found.items():
-        records, around = [], []
+        records: list[dict[str, Any]] = []
+        around = []
         for items, outer in lists:
             unit = {key: outer[key] for key in _UNIT_KEYS if is_unit(outer.get(key, ""))}
             records += (unit | (x if isinstance(x, dict) else {path[-1]: x}) for x in items)

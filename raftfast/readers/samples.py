@@ -159,7 +159,9 @@ def _choose_lists(
         with suppress(InputError):
             _, column = _choose([table], _within(table, wanted) or wanted)
             column = column._replace(is_named=column.is_named or bool(_within(table, wanted)))
-            is_time = column.is_named or (not wanted.column and may_hold_elections(column.name))
+            # A short list such as rpc_ms, which is no table of its own, may describe one election.
+            is_likely = may_hold_elections(column.name, unit_suffices=len(tables) > 1)
+            is_time = column.is_named or (is_likely and not wanted.column)
             if is_time and table.rows[0].cell(column.at) != LIST and _separating(table):
                 found.append((table, column))
     if not found:

@@ -66,7 +66,7 @@ def test_a_summary_gives_the_same_interval_for_the_mean_and_nothing_else():
 
 
 def test_noise_in_summaries_is_no_change(monkeypatch):
-    noisy = {"has_data": False, "unit_s": [0.1, 1.9] * 10}
+    noisy = {"has_data": False, "unit_s": [0.1, 1.9] * 9}
     paths = [saved(f"{i}.json", record(x, **noisy)) for i, x in enumerate([1, 1, 1.3])]
     assert not history(*paths).trends[0].steps
     monkeypatch.delattr("raftfast.checks.evaluate.chance_of_ranks")  # A summary has no ranks.

@@ -107,10 +107,11 @@ def test_records_with_lists_of_times_are_groups(tmp_path, layout, size):
         assert [groups[f"nodes={n}"].times_ms for n in times_ms] == [*times_ms.values()]
 
 
-def test_a_record_with_its_own_time_is_one_election(tmp_path):
-    lines = [json.dumps({"n": n, "took_ms": 99 * n, "rpc_ms": [30, 50]}) for n in (3, 5)]
+@pytest.mark.parametrize(("own", "other"), [("took_ms", "samples"), ("value", "rpc_ms")])
+def test_a_record_with_its_own_time_is_one_election(tmp_path, own, other):
+    lines = [json.dumps({"n": n, own: 99 * n, other: [30, 50]}) for n in (3, 5)]
     assert read(tmp_path, *lines, per="n")["n=3"].times_ms == [297]
-    assert read(tmp_path, *lines, per="n", column="rpc_ms")["n=3"].times_ms == [30, 50]
+    assert read(tmp_path, *lines, per="n", column=other)["n=3"].times_ms == [30, 50]
 
 
 def test_lists_without_times_are_not_dropped_in_silence(tmp_path):

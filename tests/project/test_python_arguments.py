@@ -55,7 +55,7 @@ def test_errors_name_the_argument_in_every_supported_function():
 
 
 def test_a_remedy_names_an_argument_in_python_and_an_option_in_the_shell(capsys):
-    with pytest.raises(RaftfastError, match=r"save one with save='x--save\.json'$"):
+    with pytest.raises(RaftfastError, match=r"save='x--save\.json' instead of against$"):
         raftfast.check(measured="a.csv", against="x--save.json")
     assert main(["check", "--measured=a.csv", "--against=x.json"]) == 4
     assert "save one with --save x.json" in capsys.readouterr().err

@@ -21,11 +21,12 @@ KEYWORDS = "replace"
 
 def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[str, Any]:
     """Expand the parameters of the formulas, and apply `keyword_value`."""
-    last = {settings.whole_key(key): key for key in keys}
-    for key in keys:
+    values = {as_parameter(key, formulas): keyword_value(key, x) for key, x in keys.items()}
+    last = {settings.whole_key(key): key for key in values}
+    for key in values:
         if (later := last[settings.whole_key(key)]) != key:
             warnings.warn(f"{key} has no effect: {later} sets the same key", Notice, stacklevel=5)
-    return {as_parameter(key, formulas): keyword_value(key, value) for key, value in keys.items()}
+    return values
 
 
 def keyword_value(key: str, value: object) -> object:

@@ -20,7 +20,7 @@ _UNITLESS = ("count", "faster", "hazard_ratio")
 _STATISTICS = ("mean", "restricted_mean", "sd", "min", "max", "faster", "hazard_ratio")
 _RATES = (
     "split_first_term", "contested_first_term", "multi_term", "censored", "availability",
-    "leader_changed", "rivals", "forced_timeouts", "restarts", "unplanned",
+    "leader_changed", "rivals", "forced_timeouts", "restarts", "unplanned", "reclaims",
 )  # fmt: skip
 _SYNONYMS = {"median": "p50", "p999": "p99.9", "std": "sd", "split_votes": "split_first_term"}
 

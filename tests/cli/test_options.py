@@ -135,7 +135,7 @@ CALLS = [
      {"paths": ("b", "a"), "metrics": ["x", "y"], "checks": "c.toml", "column": "2",
       "unit": "seconds", "per": "host"}),
     (MEASURE, "measure a.toml",
-     {"trials": None, "servers": 3, "clusters": 1, "fault": None, "band": 0.01, "vary": {}}),
+     {"trials": None, "servers": 3, "clusters": None, "fault": None, "band": 0.01, "vary": {}}),
     (MEASURE, "measure a.toml b.toml -n 9 --servers 5 --clusters 2 --fault pause --stall-ms 1..2s "
      "-p 'x =a=b' -L y=1,2 --until decided --max-trials 70 --band 4 -o t.csv --logs kept",
      {"systems": ("a.toml", "b.toml"), "trials": 9, "servers": 5, "clusters": 2, "fault": "pause",

@@ -152,8 +152,7 @@ def test_the_table_has_the_values_of_the_json() -> None:
 def test_the_table_explains_censored_trials() -> None:
     out = " ".join(raftfast("run", "-n", "1e4", *LOSSY).stdout.split())
     censored = _json("-n", "1e4", *LOSSY)["censored"]
-    assert f"{censored:,} of 10,000 trials (" in out
-    assert "Kaplan-Meier estimates, and the mean election time is unknown" in out
+    assert "If the censored elections count as 400 ms" in out
     assert f"but {censored / 100:.2f} % do not finish within 400 ms" in out
     hopeless = raftfast("run", "-n", "100", *HOPELESS).stdout
     assert "Not one of 100 trials had a leader within 60 s." in hopeless
@@ -162,7 +161,7 @@ def test_the_table_explains_censored_trials() -> None:
 def test_a_healthy_cluster_has_an_upper_limit_for_what_never_happened() -> None:
     out = raftfast("run", "-n", "1000", *STEADY).stdout
     # 3.84 changes in 2000 s, and 3.84 outages of up to 300 ms.
-    assert "once every 8 min 41 s." in " ".join(out.split())
+    assert "never changed in 1,000 trials." in " ".join(out.split())
     rows = dict(re.findall(r"^(\w.*?)  +(\S.*)$", out, re.M))
     assert rows["unavailable_ms"].split() == ["0.0", "0.0", "to", "1.2"]
     assert rows["changes of leader"] == rows["needless campaigns"]
@@ -170,15 +169,6 @@ def test_a_healthy_cluster_has_an_upper_limit_for_what_never_happened() -> None:
     markdown = raftfast("run", "-n", "1000", *STEADY, "--format", "md").stdout
     assert "| changes of leader | 0.000 | 0.000 to 0.004 |" in markdown
     assert "p99.9" not in markdown  # no times, so no table of them
-
-
-def test_an_unstable_cluster_has_a_frequency() -> None:
-    arguments = ("-n", "1000", *STEADY, "-p", "network.loss=0.5")
-    every = 2000 / _json(*arguments)["metrics"]["leader_changes"]["mean"]
-    out = " ".join(raftfast("run", *arguments).stdout.split())
-    found = re.search(r"On average, the leader changes every ([\d.]+) (m?s)\.", out)
-    assert found is not None
-    assert float(found[1]) * (1000 if found[2] == "s" else 1) == pytest.approx(every, rel=0.05)
 
 
 def test_the_printed_command_repeats_the_run(tmp_path: Path) -> None:

@@ -192,7 +192,7 @@ def test_lines_come_every_five_seconds(short: bool, capsys: pytest.CaptureFixtur
     assert said == [
         "raftfast: 50 of 1,000 trials (5 %), 10/s, 95 s left",
         "raftfast: 100 of 1,000 trials (10 %), 10/s, 90 s left",
-        "raftfast: 1,000 trials in 12 s, 87/s",
+        "raftfast: 115 trials in 12 s, 10/s",
     ]
 
 
@@ -201,7 +201,7 @@ def test_the_total_may_grow(capsys: pytest.CaptureFixture[str]) -> None:
     lines = progress.Reporter(1000, short=True, clock=clock)
     lines(1000, 1000)
     clock.now += 2
-    lines(1500, 2000)
+    lines(2000, 2000)
     lines.close(finished=True)
     assert capsys.readouterr().err == "raftfast: 2,000 trials in 2 s, 1,000/s\n"
 

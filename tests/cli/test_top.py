@@ -272,11 +272,11 @@ def test_a_table_has_the_columns_that_fit_the_terminal(
 def test_the_best_point_in_a_sentence():
     best = "Smallest election time (p99): 100.0 ms, with key_0 = value 0, key_1 = value 0"
     assert headline(ranking(100, 120, keys=2)) == f"{best}."
-    assert headline(ranking(100, 108, keys=2)) == f"{best}; others may be as good."
+    assert headline(ranking(100, 108, keys=2)) == f"{best}; others may be as small."
     # With too few trials, the interval has no end.
     few = ranking(100, 120, keys=2)
     few.rows[0][f"{P99}.high"] = None  # type: ignore[index]
-    assert headline(few) == f"{best}; others may be as good."
+    assert headline(few) == f"{best}; others may be as small."
     assert headline(ranking(0.0125, by="rate.censored", keys=0, half=0.001)) == (
         "Smallest share of censored trials: 1.2 %."
     )

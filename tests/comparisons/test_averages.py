@@ -50,7 +50,7 @@ def test_the_output_begins_with_the_averages(compared: tuple[Path, Compared]) ->
     lines = raftfast("compare", str(path), "--by", KEY, "-q").stdout.splitlines()
     text = "With election_ms=[100, 130] instead of election_ms=[150, 300], elections are"
     assert text in " ".join(lines[:10])
-    assert "This is the average over all groups." in " ".join(lines[:15])
+    assert "These are averages over 6 groups" in " ".join(lines[:15])
     assert max(map(len, lines)) <= 80
     document = json.loads(raftfast("compare", str(path), "--by", KEY, "--format", "json").stdout)
     means = document.pop("averages")

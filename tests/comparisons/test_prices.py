@@ -133,7 +133,7 @@ def test_small_differences_do_not_add_up_to_a_defeat():
 @pytest.mark.parametrize(
     ("words", "warning"),
     [
-        (["paper", "--strategy", "0.5*uniform_ms"], "differ in their typical timeout"),
+        (["paper", "--strategy", "0.5*uniform_ms"], "The median time"),
         (["paper", "--strategy", "uniform_ms / 3"], "heartbeats come only every 75 ms"),
         (["etcd-3.5", "--strategy", "300 + 300*u"], "voters refuse them for 1 s"),
         (["etcd-3.5", "--strategy", "uniform_ms + lost"], None),

@@ -8,6 +8,7 @@ from itertools import permutations
 import pytest
 
 import raftfast
+from raftfast.output.pages.notebook import report
 
 
 def test_a_noisy_reference_does_not_hide_the_winner():
@@ -30,5 +31,7 @@ def test_every_order_gives_the_same_marks(kind):
             for i, formula in enumerate(formulas)
         ]
     for compared in every:
-        marks = re.findall(r"^(?:strategy=)?(\w+)\S* +([*~]?)[\d.]+$", str(compared), re.M)
+        values = next(x for x in report(compared).document().as_page()[2] if hasattr(x, "rows"))
+        text = "\n".join(map(" ".join, values.rows))
+        marks = re.findall(r"^(?:strategy=)?(\w+)\S* +([*~]?)[\d.]+$", text, re.M)
         assert dict(marks) == {"noisy": "", "best": "*", "worse": "", "close": "~"}

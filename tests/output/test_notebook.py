@@ -87,7 +87,7 @@ def test_a_result_becomes_a_data_frame(found: tuple[Any, str, int]) -> None:
 def test_points_of_a_sweep_are_compared() -> None:
     sweep = raftfast.sweep(SWEEP, jobs=1)
     compared = raftfast.compare(sweep, by="cluster.nodes", metrics=METRICS)
-    assert "nodes=5 compared with nodes=3" in compared._repr_html_()
+    assert "nodes=7 instead of nodes=3" in compared._repr_html_()
     assert [*compared.to_pandas()["timeouts.timer"].unique()] == ["redraw", "keep"]
     matplotlib.use("agg")
     assert compared.plot()[0].get_title("left") == "messages, mean"

@@ -141,7 +141,7 @@ def test_a_page_of_many_points_has_the_best(
     text = report(tmp_path, *PAGES["sweep"]).read_text(encoding="utf-8")
     assert "The 2 of 6 points with the smallest election_ms.p99" in text
     first, effects, environments, best, _ = text.split("<h2>")
-    assert re.search(r"<h1>.*has the largest effect.*the best point has.*</h1>", first, re.I)
+    assert re.search(r"<h1>.*is smallest with.*</h1>", first, re.I)
     assert "<svg" in first and effects.startswith("Effects of the keys")
     assert [x.count("<tr>") for x in (effects, environments, best)] == [3, 3, 3]
 

@@ -41,10 +41,10 @@ def test_no_width_hides_a_column_that_sorts_or_filters(more):
         assert ("as good" in cells) == any(str(x).startswith('"as good"') for x in items)
 
 
-def test_p_values_are_explained_only_beside_their_table():
+def test_verdicts_are_explained_only_beside_their_table():
     sides = [{"name": f"{n} servers", "nodes": n} for n in range(3, 12)]
-    assert "p-values" in str(raftfast.compare(*sides[:2], trials=50))
-    assert "p-values" not in str(raftfast.compare(*sides, trials=50))
+    assert "The verdicts" in str(raftfast.compare(*sides[:2], trials=50))
+    assert "The verdicts" not in str(raftfast.compare(*sides, trials=50))
 
 
 def test_a_doubtful_row_of_latencies_can_be_counted(tmp_path):

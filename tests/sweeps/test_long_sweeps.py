@@ -67,9 +67,9 @@ def test_a_lucky_run_of_points_is_no_safe_range():
 
 def test_a_grid_of_environments_gets_the_best_setting_for_each():
     words = "sweep -L network.latency_ms=1,90 -L timeouts.election_ms.low=100,400 -n 200 -j 1"
-    first, second = command(*words.split()).stdout.split("for each network.latency_ms")
-    assert "has the largest effect" in first
-    assert second.index("[100, 200]") < second.index("[400, 800]")
+    text = " ".join(command(*words.split()).stdout.split())
+    assert "[100, 200] for network.latency_ms = 1, " in text
+    assert "[400, 800] for network.latency_ms = 90" in text
 
 
 def test_exports_have_the_names_of_points(tmp_path):

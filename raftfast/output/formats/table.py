@@ -46,9 +46,7 @@ def _lines(item: Item, width: int) -> list[str]:
     if isinstance(item, Lines):
         return [_styled(f"{'':{item.indent}}{line}", type(line)) for line in item.lines]
     words, kind = (item.text, Strong) if isinstance(item, Heading) else (item, type(item))
-    lines = textwrap.wrap(
-        words, min(width, _PROSE_MAX), break_on_hyphens=False, break_long_words=False
-    )
+    lines = textwrap.wrap(words, min(width, _PROSE_MAX), break_on_hyphens=False)
     return [_styled(line, kind) for line in lines]
 
 

@@ -21,6 +21,7 @@ from .cumulative import draw_curve, set_axes
 from .style import draw_interval, line_style, new_figure, style
 
 _NAME_MAX, _INSIDE_MAX = 40, 3
+_LOSSES = CHANGES, "faults that cost the leadership (%)"
 
 
 @style()
@@ -39,7 +40,10 @@ def draw_measured(
     stalls = [side for side in sides.values() if side.are_stalls]
     lacks_lengths = any(side.stalls_ms is None for side in stalls)
     if lacks_lengths or (stalls and all(side.method.for_ms for side in stalls)):
-        _draw_shares(axes, sides)
+        _draw_estimates(axes, [*sides], [*sides.values()], *_LOSSES)
+        return figure
+    if any(side.method.is_summary for side in sides.values()):  # These have no distribution.
+        _draw_estimates(axes, [*sides], [*sides.values()], "election_ms.mean", "mean time (ms)")
         return figure
     if stalls:
         _draw_stalls(axes, sides)
@@ -69,21 +73,12 @@ def draw_faults(
 ) -> Figure:
     """Draw a panel for each fault, with the main result of each of the variants in `names`."""
     height_in = 4.2 + 0.5 * len(names)
-    figure = new_figure(title, f"{facts}; lines: 95 % confidence", height_in, made="Measured")
+    figure = new_figure(title, f"{facts}; shaded: 95 % confidence", height_in, made="Measured")
     grid = figure.subplots(-(-len(panels) // 2), 2, sharey=True)
     for axes, (heading, sides) in zip(grid.flat, panels.items(), strict=False):
-        metric, scale, label = "failover_ms.p50", 1, "median failover (ms)"
-        if sides[0].are_stalls:
-            metric, scale, label = CHANGES, 100, "faults that cost the leadership (%)"
-        for i, side in enumerate(sides):
-            if side.sample.size:
-                value, ends = election_estimate(metric, side.sample_of(metric))
-                middle, *both = scale * np.array([value, *ends], dtype=np.float64)
-                axes.plot(both, [-i, -i], color=line_style(i)["color"])
-                axes.plot(middle, -i, marker="o", color=line_style(i)["color"], clip_on=False)
-        axes.set_yticks(-np.arange(len(names)), shorten_all(names, _NAME_MAX))
-        axes.set(title=heading, xlabel=label, ylim=(0.5 - len(names), 0.5))
-        axes.set_xlim(0, 100 if sides[0].are_stalls else 1.05 * axes.get_xlim()[1])
+        what = _LOSSES if sides[0].are_stalls else ("failover_ms.p50", "median failover (ms)")
+        _draw_estimates(axes, shorten_all(names, _NAME_MAX), sides, *what)
+        axes.set_title(heading)
         if not axes.lines:
             axes.set(xticks=[], xlabel="")
     return figure
@@ -101,10 +96,16 @@ def _draw_stalls(axes: Axes, sides: Mapping[str, Elections]) -> None:
     axes.set_ylabel("stalls that cost the leadership (%)")
 
 
-def _draw_shares(axes: Axes, sides: Mapping[str, Elections]) -> None:
-    for i, side in enumerate(sides.values()):
-        share, least, most = (100 * x for x in wilson(side.hits(CHANGES), side.sample.size))
-        axes.barh(-i, most - least, 0.3, least, color=line_style(i)["color"], alpha=0.2)
-        axes.plot(share, -i, marker="o", **line_style(i))
-    axes.set_yticks(-np.arange(len(sides)), [*sides])
-    axes.set(xlim=(-3, 103), xlabel="faults that cost the leadership (%)")
+def _draw_estimates(
+    axes: Axes, names: Sequence[str], sides: Sequence[Elections], metric: str, label: str
+) -> None:
+    for i, side in enumerate(sides):
+        if side.sample.size:
+            value, ends = election_estimate(metric, side.sample_of(metric))
+            scale = 100 if metric == CHANGES else 1
+            middle, least, most = scale * np.array([value, *ends], dtype=np.float64)
+            axes.barh(-i, most - least, 0.3, least, color=line_style(i)["color"], alpha=0.2)
+            axes.plot(middle, -i, marker="o", **line_style(i))
+    axes.set_yticks(-np.arange(len(names)), names)
+    limits = (-3, 103) if metric == CHANGES else (0, 1.05 * axes.get_xlim()[1])
+    axes.set(xlim=limits, ylim=(0.5 - len(names), 0.5), xlabel=label)

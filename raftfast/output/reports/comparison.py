@@ -139,8 +139,9 @@ class ComparisonReport(Report):
     def _main_rows(self, pair: PairwiseResult) -> list[Comparison]:
         """Return the rows that the answer is about. The table has the others."""
         shown = self.compared.shown_rows(pair)
-        main = [row for row in shown if plain(row.metric) in _ANSWERED]
-        return shown if not main or len(shown) <= len(self.compared.asked) else main
+        wanted = {*_ANSWERED, *self.compared.asked}
+        main = [row for row in shown if plain(row.metric) in wanted]
+        return main if main and len(shown) > len(self.compared.asked) else shown
 
     def _finding(self, pair: PairwiseResult) -> str:
         clauses = metrics.verdicts(self._main_rows(pair), self.compared.band)
@@ -185,9 +186,9 @@ class ComparisonReport(Report):
     def _details(self, pair: PairwiseResult, width: int | None) -> Table:
         names = [*dict.fromkeys(side.name for side in self.compared.sides)]
         labels = [*map(self._label, names)]
-        if width and max(map(len, labels)) > (most := width // 6):
+        if width and sum(sorted(map(len, labels))[-2:]) > width // 3:
             values = [re.sub(r"[\w.-]+=", "", label) for label in labels]
-            labels = shorten_all(values if len({*values}) == len(values) else labels, most)
+            labels = shorten_all(values if len({*values}) == len(values) else labels, width // 6)
         both = [labels[names.index(name)] for name in (self.compared.reference, pair.name)]
         return metrics.details(self.compared.shown_rows(pair), both, width)
 
@@ -266,7 +267,9 @@ class ComparisonReport(Report):
             parts.append(f'"Same" means within {100 * compared.band:g} %.')
         if any(x.verdict == "undecided" and x.p < ALPHA <= x.p_corrected for x in judged):
             parts.append("The verdicts allow for the number of tests, but the intervals do not.")
-        if compared.only_shown or len(shown) < sum(len(pair.rows) for pair in pairs):
+        if compared.only_shown:
+            parts.append("Only the main metrics were compared; for all, add --metrics all.")
+        elif len(shown) < sum(len(pair.rows) for pair in pairs):
             parts.append("To see more metrics, add --metrics all.")
         return " ".join(parts)
 

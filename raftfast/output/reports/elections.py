@@ -279,10 +279,7 @@ class FilesReport(Report):
             # Mention the mean, because `raftfast check` tests it as well as the median.
             texts.insert(0, f"Measured by the mean, it is {_slower(mean.ratio)}{_range(mean)}.")
         if self.are_means:
-            texts.append(
-                "Some values are averages of several iterations, so means are compared instead of "
-                "medians. To compare percentiles, time one iteration per run (Go: -benchtime 1x)."
-            )
+            texts.append("Only means are compared, because a file lacks the individual times.")
         texts += (f"{x.metric} is {x.words}." for x in self._shown(other) if CUT_OFF in x.words)
         return texts
 
@@ -366,11 +363,16 @@ def change_cells(row: Comparison) -> list[str]:
         shares = [f"{100 * (share or 0):.1f} %" for share in (row.reference, row.value)]
         low, high = (f"{100 * (end or 0):+.1f}" for end in row.ci95)
         return [*shares, f"{100 * (row.difference or 0):+.1f} points", f"{low} to {high}"]
-    low, high = ("?" if end is None else f"{100 * (end - 1):+.1f}" for end in row.ratio_ci95)
+    low, high = ("?" if end is None else f"{100 * end:+.1f}" for end in _changes(row))
     change = "-" if row.ratio is None else f"{100 * (row.ratio - 1):+.1f} %"
     within = "too few" if low == high == "?" else f"{low} to {high} %"
     values = [row.reference, row.value]
     return [*numbers(values, _places(*values), 12), change, within]
+
+
+def _changes(row: Comparison) -> list[float | None]:
+    """Return the interval of a relative change. No time can fall by more than all of it."""
+    return [None if end is None else max(end - 1, -1.0) for end in row.ratio_ci95]
 
 
 def _places(*times_ms: float | None) -> int:
@@ -401,7 +403,7 @@ def _range(row: Comparison) -> str:
     if row.ratio_ci95 == (None, None):
         return ""
     way = -1 if (row.ratio or 1.0) < 1 else 1
-    ends = [None if end is None else way * (end - 1) for end in row.ratio_ci95][::way]
+    ends = [None if end is None else way * end for end in _changes(row)][::way]
     low, high = (
         "?" if end is None else f"{'-' if end < 0 else ''}{_digits(abs(end))}" for end in ends
     )

@@ -8,9 +8,9 @@ from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import between, counted, decimals, joined, number, numbers
-from ...comparisons.result import can_estimate
 from ...comparisons.verdicts import SIGNIFICANT, excludes_zero
 from ...readers.reading import readings
+from ...statistics.intervals import trials_for
 from .document import CodeText, Document, Item, Report, Strong, Table
 from .words import describe
 
@@ -73,7 +73,7 @@ def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
 
 def _estimable(fit: MeasuredComparison) -> list[MeasuredQuantile]:
     fewest = min(fit.measured, fit.simulated)
-    return [x for x in fit.quantiles if can_estimate(f"election_ms.{x.name}", fewest)]
+    return [x for x in fit.quantiles if x.name != "p99" or fewest >= trials_for(0.99)]
 
 
 def _to_dict(fit: Fit) -> dict[str, Any]:

@@ -98,17 +98,14 @@ class RunReport(Report):
         )
         sections: list[list[Item]] = [
             [Strong(self._partly() + self._headline()), *self._lost_quorum()],
-            leases,
+            [*self._worst(), *leases],
             [Topic("Requested metrics"), *self._estimates(self.named)],
             [Topic("Times in ms"), *self._quantiles(width)],
             [Topic("The tail"), *self._tail()],
             [Topic("Rates and counts"), self._shares()],
             [Topic("Who wins"), *self._winners()],
             histogram,
-            [
-                *filter(None, [self._remark(), scenario.strategy_note, scenario.note]),
-                *self._worst(),
-            ],
+            [*filter(None, [self._remark(), scenario.strategy_note, scenario.note])],
             [*self._long_run(), effort, *self.repeat()],
         ]
         about = about if width else [", ".join(about[:-1]), about[-1]]

@@ -65,7 +65,7 @@ Reasons for keeping the current timeout:
 """
 WITHOUT_RATES = (
     "incident", "no rate", "counters", "hidden", "misfit", "too small", "no leader",
-    "unknown timeout",
+    "unknown timeout", "unexplained",
 )  # fmt: skip
 """The reasons with which the simulated rates say nothing about the cluster."""
 

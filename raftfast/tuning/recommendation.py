@@ -248,7 +248,7 @@ class Recommendation(Displayed):
         limit = self.objective.needless_per_month * (1 if self.is_new else SLACK)
         is_rare = self.best.expectation.needless_per_month <= limit
         others = self.cluster.evidence.per_month(self.cluster.evidence.others)
-        return is_rare and self.has_rates and self.reason != "unexplained" and others <= limit
+        return is_rare and self.has_rates and others <= limit
 
     @property
     def is_new(self) -> bool:
@@ -487,7 +487,7 @@ class _Search:
         choices, value = self.choices, decision.value
         values = choices.values
         has_rates = _has_rates(self.evidence, self.objective, decision)
-        if decision.reason != "counters" and not has_rates:
+        if decision.reason not in ("counters", "unexplained") and not has_rates:
             return set()
         at = bisect_left(values, value)
         is_one_of_few = len(values) <= _FEW
@@ -515,7 +515,7 @@ def _has_rates(evidence: Evidence, objective: Objective, decision: Decision) -> 
 
 
 def _is_explained(decision: Decision) -> bool:
-    return decision.reason not in (*WITHOUT_RATES, "unexplained")
+    return decision.reason not in WITHOUT_RATES
 
 
 def _expect(

@@ -78,6 +78,8 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     known = sum(option.timeout_ms <= advice.longest_stall_ms for option in options)
     if known < len(options):
         facts += "; dashed: extrapolated to longer stalls than in the logs"
+    if advice.cluster.evidence.others:
+        facts += "; the rates leave out elections that followed no logged stall"
     if advice.counted_per_month:
         facts += "; thin line: 95 % interval"
     lowest = min([*x, *(advice.counted_per_month or ())])

@@ -44,7 +44,7 @@ def remarks(advice: Recommendation) -> list[str]:
     """Return paragraphs on how reliable the answer is and how to apply it."""
     data = advice.data
     texts: list[str] = []
-    if advice.has_rates and advice.reason != "unexplained":
+    if advice.has_rates:
         texts += (remark(advice) for remark in (_leader_lease, _lost_leases, _price))
     if data is not None:
         texts.append(" ".join([*basis(advice, data), *data.notes]))
@@ -157,7 +157,7 @@ def _price(advice: Recommendation) -> str:
 
 def check(advice: Recommendation, saved: str | None) -> list[Item]:
     """Return a command that checks the answer. `saved` is the cluster's scenario file."""
-    if advice.reason == "unexplained" or not advice.has_rates:
+    if not advice.has_rates:
         return []
     best, now = advice.best.settings, advice.current.settings
     names = [name for name in best if best[name] != now[name]] or advice.varied[-1:]

@@ -1,0 +1,61 @@
+"""Each option or command that `raftfast tune` suggests gets past the message that suggests it."""
+
+import re
+import shlex
+
+import pytest
+
+from validation.cluster_files import History, write_ping
+
+from ..support.command import raftfast as command
+from .test_cases import stalls, started
+from .test_evidence import text
+
+pytestmark = pytest.mark.usefixtures("rough_rates")
+STALLS = stalls("1/day", "200..3000")
+
+
+def follow(pattern, *arguments, values=()):
+    """Add the options that a message suggests, and check that the message is gone."""
+    done = command("tune", *map(str, arguments), "-q")
+    shown = " ".join((done.stdout + done.stderr).split())
+    match = re.search(pattern, shown)
+    assert match, shown
+    assert not re.search(pattern, text(*arguments, *(values or shlex.split(match[1]))))
+
+
+@pytest.mark.parametrize("preset", ["etcd", "consul", "paper"])
+def test_the_current_timeout(tmp_path, preset):
+    follow(r"in the form (-p \S+)\.", preset, write_ping(tmp_path, 1))
+
+
+def test_an_estimate_of_the_stalls(tmp_path):
+    follow("with --stalls and --stall-ms", write_ping(tmp_path, 1), values=STALLS)
+    follow("needs --stalls and --stall-ms", "consul", values=STALLS)
+
+
+def test_the_other_goal():
+    follow(r"add (--goal \w+)", "etcd", *STALLS, "--crashes", "5/day")
+
+
+def test_another_platform():
+    follow(r"add (--for \w+)", "etcd", *STALLS)
+
+
+def test_a_limit_on_lost_leases():
+    cluster = ["etcd", "--clients", "kubernetes", *stalls("1/day", "200..9000")]
+    follow(r"try (--lost-leases \S+)\.", *cluster, "--crashes", "1/week")
+
+
+def test_the_preset_of_pd(tmp_path):
+    follow(r"add (--preset \w+)", *started().write_logs(tmp_path, 0.1), "-p", "lease=5")
+
+
+def test_the_number_of_members(tmp_path):
+    log = History().write_logs(tmp_path, 0.1)[0]
+    follow(r"\(-p cluster.nodes\)", log, values=["-p", "cluster.nodes=5"])
+
+
+def test_the_command_for_a_log_that_cannot_be_read(tmp_path):
+    (log := tmp_path / "a.log").write_text("kafka has started\n")
+    text(*shlex.split(command("tune", str(log)).stderr.partition(": raftfast tune ")[2]))

@@ -10,7 +10,7 @@ from itertools import pairwise
 from typing import Literal
 
 Cause = Literal[
-    "first", "transfer", "restart", "stall", "rejoin", "quorum", "connection", "unknown"
+    "first", "transfer", "restart", "stall", "rejoin", "quorum", "connection", "error", "unknown"
 ]
 HEARTBEAT_MS = 100.0
 _PERCENTILE_COUNT = 10_000
@@ -91,6 +91,7 @@ class Election:
     - "rejoin": A follower came back with a higher term.
     - "quorum": The leader stepped down because it had lost contact with a majority.
     - "connection": Members lost their connection to a leader that kept running.
+    - "error": The leader logged an error, such as a failed write, and stepped down.
     - "unknown": No other cause applies. The cause may be an unlogged stall or the network.
     """
     timeout_ms: float
@@ -101,7 +102,7 @@ class Election:
     @property
     def is_unexplained(self) -> bool:
         """Whether the election was needless and was not caused by a logged stall."""
-        return self.cause in ("rejoin", "quorum", "connection", "unknown")
+        return self.cause in ("rejoin", "quorum", "connection", "error", "unknown")
 
 
 @dataclass(frozen=True)
@@ -116,6 +117,35 @@ class Outage:
     """Whether the outage lasted until the end of the data."""
 
 
+@dataclass(frozen=True)
+class Shutdown:
+    """A period in which a majority of the members, or every member with a log, had stopped."""
+
+    start_s: float
+    end_s: float
+    """The Unix time at which enough members ran again. It equals `start_s` if it is unknown."""
+    members: tuple[str, ...]
+    size: int
+    """The number of members in the cluster."""
+    is_ongoing: bool
+    is_timed: bool
+    """Whether the data show the times. Otherwise, the period is a silence in the logs."""
+    error: str = ""
+
+    @property
+    def is_majority(self) -> bool:
+        return len(self.members) > self.size // 2
+
+
+@dataclass(frozen=True)
+class LoggedFailure:
+    """An error in a leader's log at the Unix time at which it stepped down or crashed."""
+
+    at_s: float
+    member: str
+    error: str
+
+
 def needless(elections: Sequence[Election]) -> tuple[int, int]:
     """Return how many needless elections a known stall explains, and how many are unexplained."""
     explained = sum(election.cause == "stall" for election in elections)
@@ -126,7 +156,7 @@ def changes(elections: Sequence[Election]) -> dict[str, int]:
     """Count the changes of leader by cause. A broken connection does not show why it broke."""
     count: Counter[str] = Counter(election.cause for election in elections)
     known = {cause: count[cause] for cause in ("stall", "restart", "transfer", "rejoin", "quorum")}
-    return {**known, "unknown": count["unknown"] + count["connection"]}
+    return {**known, "unknown": count["unknown"] + count["connection"], "error": count["error"]}
 
 
 @dataclass(frozen=True)
@@ -218,6 +248,8 @@ class ClusterData:
         slowest_trips_ms: The highest 99th percentile of the round trips between two members.
         outages: The periods without a leader that were much longer than an election.
         lost_leases: The number of times that a Kubernetes controller logged the loss of its lease.
+        shutdowns: The periods in which a majority, or every member with a log, had stopped.
+        leader_errors: The errors that leaders logged as they stepped down or crashed.
     """
 
     members: tuple[Member, ...]
@@ -252,6 +284,8 @@ class ClusterData:
     slowest_trips_ms: float = 0.0
     outages: tuple[Outage, ...] = ()
     lost_leases: int = 0
+    shutdowns: tuple[Shutdown, ...] = ()
+    leader_errors: tuple[LoggedFailure, ...] = ()
 
     @property
     def interval_ms(self) -> float:
@@ -261,7 +295,7 @@ class ClusterData:
     @property
     def lacks_leader(self) -> bool:
         """Whether the cluster, or one of its members, has no leader at the end of the data."""
-        return any(outage.is_ongoing for outage in self.outages)
+        return any(x.is_ongoing for x in self.outages) or any(x.is_ongoing for x in self.shutdowns)
 
     @property
     def needless(self) -> tuple[int, int]:

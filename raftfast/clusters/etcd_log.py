@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any, Literal
 
 from .._util.units import DAY_MS, compound_ms
 from .cluster_data import HEARTBEAT_MS, Stall
-from .log_lines import LogEntry, entries
+from .log_lines import LogEntry, entries, line_at, line_starts
 from .log_times import LogClock
+from .process_log import ProcessLog
 
 _HEX = rb"([0-9a-f]{1,16})"
 _LOST_LEASE = b"leaderelection lost"
@@ -126,7 +126,6 @@ _FAILED_PROBE = re.compile(
     % {b"id": _HEX}
 )
 _NEW_ELECTION = re.compile(_HEX + rb" is starting a new election")
-_STOP = re.compile(rb"received (?:\w+ )?signal[;,] shutting down")
 _VERSION = re.compile(
     rb"(?:(?:etcd|local-server)-version\W{1,8}|etcd Version: |\[version: )"
     rb"(\d{1,3}\.\d{1,3}\.\d+[\w.+-]*)"
@@ -220,7 +219,6 @@ class EtcdLog:
     """The Unix time and the peer's id for each broken connection to another member."""
     failed_probes: list[tuple[float, str]] = field(default_factory=list)
     """The Unix time and the peer's id for each report that a peer is unreachable."""
-    stops_s: list[float] = field(default_factory=list)
     voters: tuple[float, frozenset[str]] | None = None
     """The Unix time of the latest membership configuration, and the ids of its voting members."""
     all_voters: set[str] = field(default_factory=set)
@@ -251,6 +249,9 @@ class EtcdLog:
     _previous_s: float = 0.0
     _undated: tuple[float, float] | None = None
 
+    def __post_init__(self) -> None:
+        self.process = ProcessLog("etcd", self._clock)
+
     @property
     def of_leader(self) -> bool:
         """Whether the log reports late heartbeats, which proves that its member was once leader."""
@@ -274,13 +275,11 @@ class EtcdLog:
         for match in own_line.finditer(block, max(0, len(block) - _LINE_MAX)):
             self._add_sample(block, match)
         if not self.own_ids and (own := _OWN_ID.search(block)):
-            for entry in entries(_line_at(block, own.start())[:_SAMPLE], self._clock):
+            for entry in entries(line_at(block, own.start())[:_SAMPLE], self._clock):
                 if own := _OWN_ID.search(entry.text):
                     self._writers.setdefault(entry.writer, own[1].decode())
                     self.own_ids.add(own[1].decode())
-        for line in _marked_lines(block, _MARKS if self.has_info else _MARKS + _PROBE_MARKS):
-            for entry in entries(line, self._clock):
-                self._add_entry(entry)
+        self._add_marked_lines(block)
         if b">\n" in block:
             for match in _CUT_OFF.finditer(block):
                 if not any(mark in match[0] for mark in _MARKS):
@@ -299,7 +298,6 @@ class EtcdLog:
         self.pauses = [replace(pause, end_s=settled(pause.end_s)) for pause in self.pauses]
         self.lost_peers = [(settled(at_s), peer) for at_s, peer in self.lost_peers]
         self.failed_probes = [(settled(at_s), peer) for at_s, peer in self.failed_probes]
-        self.stops_s = [*map(settled, self.stops_s)]
         self.step_downs = [(settled(at_s), member) for at_s, member in self.step_downs]
         self.campaigns_s = [(settled(at_s), member) for at_s, member in self.campaigns_s]
         self.lost_leases_s = [*map(settled, self.lost_leases_s)]
@@ -308,6 +306,17 @@ class EtcdLog:
             self.voters = (settled(self.voters[0]), self.voters[1])
         for name, values in self.settings.items():
             self.settings[name] = [(settled(at_s), value) for at_s, value in values]
+
+    def _add_marked_lines(self, block: bytes) -> None:
+        """Read the lines in one pass, because the clock infers missing years from their order."""
+        own = line_starts(block, _MARKS if self.has_info else _MARKS + _PROBE_MARKS)
+        of_process = self.process.wanted(block)
+        for at in sorted(own | of_process):
+            if at in own:
+                for entry in entries(line_at(block, at), self._clock):
+                    self._add_entry(entry)
+            if at in of_process:
+                self.process.add(block, at)
 
     def _recognise(self, start: bytes) -> None:
         """Use the start of a block to detect the program, platform and host that wrote the log."""
@@ -323,7 +332,7 @@ class EtcdLog:
         """Extend the period that the log covers to include the time of the matched line."""
         if match:
             self.is_etcd = self.is_etcd or match.re is _ETCD
-            line = _line_at(block, match.start())
+            line = line_at(block, match.start())
             if len(line) < _SAMPLE:  # A longer line holds many messages, which `add` reads anyway.
                 for entry in entries(line, self._clock):
                     if entry.time:
@@ -435,8 +444,6 @@ class EtcdLog:
     def _add_absence(self, line: bytes, at_s: float) -> None:
         if peer := _FAILED_PROBE.search(line):
             self.failed_probes.append((at_s, _id(peer)))
-        elif _STOP.search(line):
-            self.stops_s.append(at_s)
 
     def _add_settings(self, entry: LogEntry, line: bytes, at_s: float) -> None:
         if match := _VERSION.search(line):
@@ -495,21 +502,3 @@ def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
     text = _MICRO.sub(b"u", match[1] or match[2]).decode(errors="replace")
     duration_ms = compound_ms(text) or 0.0
     return duration_ms if duration_ms < DAY_MS else 0.0
-
-
-def _marked_lines(block: bytes, marks: tuple[bytes, ...]) -> Iterator[bytes]:
-    """Yield the lines that contain any of the marks, in their original order."""
-    starts = set()
-    for mark in marks:
-        at = block.find(mark)
-        while at >= 0:
-            starts.add(block.rfind(b"\n", 0, at) + 1)
-            end = block.find(b"\n", at)
-            at = block.find(mark, end) if end >= 0 else -1
-    for start in sorted(starts):
-        yield _line_at(block, start)
-
-
-def _line_at(block: bytes, at: int) -> bytes:
-    end = block.find(b"\n", at)
-    return block[block.rfind(b"\n", 0, at) + 1 : len(block) if end < 0 else end]

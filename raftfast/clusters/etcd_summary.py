@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import os
 import re
-from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -17,7 +16,17 @@ from .._util.units import DAY_S
 from .._util.wording import counted, joined
 from ..scenarios import preset
 from ..scenarios.scenario import Scenario
-from .cluster_data import ClusterData, Election, Histogram, Member, Outage, Stall, needless
+from .cluster_data import (
+    ClusterData,
+    Election,
+    Histogram,
+    LoggedFailure,
+    Member,
+    Outage,
+    Shutdown,
+    Stall,
+    needless,
+)
 from .etcd_log import EtcdLog, Pause
 from .etcd_metrics import HAS_LEADER, LATE, LEADERS, MEMBER, STARTED, Page
 from .member_facts import described, with_logs, with_metrics
@@ -28,14 +37,15 @@ from .outages import (
     GAP_S,
     MEMBERS_MIN,
     Sign,
-    cold_starts_s,
     distinct,
+    down_periods,
     in_history,
     in_last_pages,
     of_probes,
     outages,
-    while_down,
 )
+from .process_log import ProcessEvent
+from .shutdowns import Downtime, Events, as_outages, crashes, overlapping, shutdowns, with_files
 from .term_history import TermHistory
 
 _ETCD = "etcd-3.5"
@@ -174,7 +184,10 @@ class EtcdSummary:
         logged = Spans(chain(*self.covered.values()))
         leader, days = timeline.leader_at(math.inf), _days(logged.spans)
         leader_days = timeline.leader_seconds(self.covered) / DAY_S
-        found = self._outages(elections, current_ms)
+        events = self._process_events()
+        found, stopped = self._outages(elections, events, current_ms)
+        errors = _leader_errors(events, timeline)
+        elections = _after_crashes(elections, errors)
         quiet_s = logged.end_s - Spans(self.covered.get(leader or "", ())).end_s
         if leader_days and quiet_s < COLLECTED_S and not found:
             leader_days += quiet_s / DAY_S  # A healthy leader logs little.
@@ -227,31 +240,37 @@ class EtcdSummary:
             expired_leases=len({at_s for log in self.logs for at_s in log.expiries_s}),
             slowest_trips_ms=max((x.quantile_ms(0.99) for x in trips if x), default=0.0),
             outages=found,
+            shutdowns=stopped,
+            leader_errors=errors,
             lost_leases=len(exits.spans),
         )
         return replace(data, notes=(*data.notes, *self._missing(data)))
 
-    def _outages(self, elections: Sequence[Election], timeout_ms: float) -> tuple[Outage, ...]:
-        """Return the outages in the logs, and the further outages that only metrics show."""
-        signs, downs, size = [*self._signs()], [*self._downs()], self._size
+    def _outages(
+        self, elections: Sequence[Election], events: Events, timeout_ms: float
+    ) -> tuple[tuple[Outage, ...], tuple[Shutdown, ...]]:
+        """Return the outages and shutdowns in the logs, and the others that only metrics show."""
+        size = self._size
         covered = {x: Spans(spans) for x, spans in self.covered.items() if x not in self.removed}
         pages = [x for x in self.all_pages if x.member not in self.removed]
-        logged = [*outages(signs, covered, size, timeout_ms), *while_down(downs, size, timeout_ms)]
-        found = distinct(logged, in_history(pages, size, timeout_ms))
+        logged = [*outages(self._signs(), covered, size, timeout_ms)]
+        voters = size if self.is_size_known else max(size, MEMBERS_MIN)
+        stopped = shutdowns(events, voters, timeout_ms, logged)
+        series = by_member([page for page in pages if page.has_history])
+        downs = (Downtime(*span, x) for x in series for span in down_periods(series[x]))
+        gaps = [*overlapping(downs, voters, voters, timeout_ms)]
+        found = distinct(
+            [*logged, *as_outages(stopped, timeout_ms)],
+            [*in_history(pages, size, timeout_ms), *as_outages(gaps, timeout_ms)],
+        )
+        known = Spans((x.start_s - GAP_S, x.end_s + GAP_S) for x in stopped)
+        stopped += tuple(x for x in gaps if not known.between(x.start_s, x.end_s).spans)
         # Leave out the time for which the first member of a new cluster waited for the others.
         first_s = min((x.at_s for x in elections if x.cause == "first"), default=-math.inf)
         found = [outage for outage in found if outage.start_s > first_s]
-        began_s = min((log.span[0] for log in self.logs if log.span), default=0.0)
-        known = [(0.0, max(first_s, began_s)), *downs, *((x.start_s, x.end_s) for x in found)]
-        if unexplained_s := [*cold_starts_s(signs, size, known)]:
-            day = datetime.fromtimestamp(unexplained_s[-1], UTC).date()
-            self.notes.append(
-                f"A majority of the members started again on {day}. No shutdown was logged, so the "
-                "time without a leader before that is unknown."
-            )
         if not any(outage.is_ongoing for outage in found):
             found += in_last_pages(pages, size, max((x.at_s for x in elections), default=0.0))
-        return tuple(found)
+        return tuple(found), tuple(x for x in stopped if x.end_s > first_s or x.is_ongoing)
 
     def _signs(self) -> Iterator[Sign]:
         for log in self.logs:
@@ -274,20 +293,22 @@ class EtcdSummary:
                 failed = [x for x in log.failed_probes if x[1] not in self.removed]
                 yield from of_probes(min(log.own_ids), failed, self._size, log.span[1])
 
-    def _downs(self) -> Iterator[tuple[float, float]]:
-        """Yield the Unix times of each logged shutdown and of the member's next start."""
-        for member in self.ids:
-            own = [log for log in self.logs if log.own_ids == {member}]
-            stops_s = sorted(at_s for log in own for at_s in log.stops_s)
-            since_s, term = -math.inf, math.inf
-            for event in sorted((x for log in own for x in log.raft), key=lambda x: x.at_s):
-                if event.kind == "started":
-                    last = bisect_left(stops_s, event.at_s) - 1
-                    # A higher term shows that the member ran in between, but that log is missing.
-                    if last >= 0 and stops_s[last] > since_s and event.term <= term + 1:
-                        yield stops_s[last], event.at_s
-                    since_s = event.at_s
-                term = event.term
+    def _process_events(self) -> Events:
+        """Return the starts, exits and signs of life of each current member that has a log."""
+        events: dict[str, list[ProcessEvent]] = {}
+        for log in (log for log in self.logs if log.own_ids):
+            own = log.process.events()
+            ids = {event.host: event.member for event in reversed(own) if event.member}
+            is_single = len(log.own_ids) == 1 and (ids or len({x.host for x in own}) == 1)
+            for event in own:
+                member = event.member or ids.get(event.host, event.host)
+                events.setdefault(min(log.own_ids) if is_single else member, []).append(event)
+        unnamed = [(log.source, log.process.events()) for log in self.logs if not log.own_ids]
+        events = with_files(events, self.covered, unnamed)
+        for page in self.pages:
+            if page.member in events and page.taken_s:
+                events[page.member].append(ProcessEvent(page.taken_s, "alive"))
+        return {member: own for member, own in events.items() if member not in self.removed}
 
     def _assumed_ms(self, heartbeat_ms: float) -> float:
         is_default = heartbeat_ms == self.default_heartbeat_ms
@@ -509,6 +530,24 @@ class EtcdSummary:
             tuple(0.0 if a == b else known.get(frozenset((a, b)), ping_ms) for b in ids)
             for a in ids
         )
+
+
+def _leader_errors(events: Events, timeline: TermHistory) -> tuple[LoggedFailure, ...]:
+    own = (x for x in crashes(events) if timeline.leader_at(x.start_s) == x.member)
+    return tuple(LoggedFailure(x.start_s, x.member, x.error) for x in own)
+
+
+def _after_crashes(
+    elections: Iterable[Election], errors: Iterable[LoggedFailure]
+) -> tuple[Election, ...]:
+    """Give the cause "restart" to unexplained elections that followed the crash of a leader."""
+    crashed = Spans((x.at_s, x.at_s + GAP_S) for x in errors)
+    return tuple(
+        replace(x, cause="restart")
+        if x.cause in ("connection", "unknown") and crashed.has(x.at_s)
+        else x
+        for x in elections
+    )
 
 
 def version_numbers(version: str) -> tuple[int, ...]:

@@ -15,7 +15,7 @@ import json
 import math
 import os
 import re
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
@@ -24,10 +24,21 @@ from typing import NamedTuple
 from .._util.units import DAY_S, compound_ms
 from ..errors import InputError
 from ..scenarios.scenario import Scenario
-from .cluster_data import Cause, ClusterData, Election, Histogram, Member, Outage, Stall
+from .cluster_data import (
+    Cause,
+    ClusterData,
+    Election,
+    Histogram,
+    LoggedFailure,
+    Member,
+    Outage,
+    Stall,
+)
 from .log_times import LogClock
 from .member_series import Spans
-from .outages import GAP_S, Sign, outages
+from .outages import GAP_S, Sign, distinct, outages
+from .process_log import ProcessLog, quote
+from .shutdowns import Events, as_outages, crashes, shutdowns, with_files
 
 # Identifies the system by the name of its logger or, in older versions, by its port.
 _SYSTEM = re.compile(
@@ -47,6 +58,14 @@ _CONTACT = re.compile(
 )
 # Matches the peer that has a newer term, in text, in JSON and in versions without server ids.
 _NEWER = re.compile(rb'oter ([^\s}]+) [^\s}]+\}|\bID\W+([^\s"\\]+)|peer (\S+) has newer')
+_ERROR = re.compile(rb"\[ERR(?:OR)?\] +(?:[\w.]+: )*|@level\W+error")
+_ABOUT_PEER = re.compile(rb"heartbeat to|appendentries|requestvote|pipeline|decode incoming", re.I)
+"""Matches errors that a leader repeats while a follower is down, and that do not depose it."""
+_ERROR_S = 1.0
+"""An error is quoted if the leader steps down within this many seconds."""
+_FIRST_TIMEOUTS = {"consul": 3, "nomad": 3, "vault": 7}
+"""A member that starts without a leader campaigns within this many election timeouts. Vault
+triples its timeouts at first."""
 _FOLLOWER_TIMEOUTS = 4
 """A follower without a leader campaigns within this many election timeouts."""
 _NS_PER_MS = 1e6
@@ -81,11 +100,18 @@ class HashicorpLog:
     has_info: bool = False
     unread: int = 0
     """The number of lines about contacts or leaders whose timestamp or duration is unreadable."""
+    process: ProcessLog | None = None
+    voters: int = 0
+    """The number of voters when the member last started, or 0 if it is unknown."""
+    errors: list[tuple[float, str]] = field(default_factory=list)
+    """The Unix time and the text of each error just before the member became a follower."""
+    _error_line: bytes = b""
 
     def add(self, block: bytes) -> None:
         if self.system is None and (named := _SYSTEM.search(block)):
-            self.system = named.lastgroup
-        if self.system is None:
+            self.system = str(named.lastgroup)
+            self.process = ProcessLog(self.system, self._clock)
+        if self.process is None:
             return
         self.has_info = self.has_info or b"INFO" in block or b'"info' in block
         lines = block.strip().splitlines()
@@ -95,11 +121,16 @@ class HashicorpLog:
         for line in lines:
             if b"raft" in line and (match := _EVENT.search(line)):
                 self._add_event(match.lastgroup or "", line)
+            elif _is_own_error(line):
+                self._error_line = line
+        for at in sorted(self.process.wanted(block)):
+            self.process.add(block, at)
 
     def finish(self) -> None:
         """Add the year to timestamps that lack it. Call this after the last block."""
         settled = self._clock.settled
         self.events = sorted({x._replace(at_s=settled(x.at_s)) for x in self.events})
+        self.errors = [(settled(at_s), error) for at_s, error in self.errors]
         self.times_s = [*map(settled, self.times_s), *(event.at_s for event in self.events)]
 
     def _add_event(self, kind: str, line: bytes) -> None:
@@ -113,6 +144,24 @@ class HashicorpLog:
             self.unread += 1
         else:
             self.events.append(_Event(time.at_s, kind, peer, silent_ms))
+            if kind == "start":
+                self.voters = line.count(b"Suffrage:Voter")
+            elif kind == "follower":
+                self._add_error(time.at_s)
+
+    def _add_error(self, at_s: float) -> None:
+        line, self._error_line = self._error_line, b""
+        time, level = self._clock.read(line), _ERROR.search(line)
+        if time and level and abs(at_s - time.at_s) <= _ERROR_S:
+            self.errors.append((at_s, quote(line, level.end())))
+
+    def leader_errors(self) -> Iterator[LoggedFailure]:
+        """Yield the errors that the member logged just before it stepped down."""
+        ends_s = {end.at_s for _, end in self.reigns() if end.kind == "follower"}
+        for at_s, error in self.errors:
+            # Only a leader commits, so this error counts even if the log begins during its term.
+            if at_s in ends_s or "failed to commit" in error.lower():
+                yield LoggedFailure(at_s, os.path.basename(self.source), error)
 
     def reigns(self) -> Iterator[tuple[_Event, _Event]]:
         """Yield each event by which the member became leader, and the event that ended its term."""
@@ -153,6 +202,11 @@ class HashicorpLog:
             if length_ms > _LATE * lease_ms:
                 stalls.append(Stall(check[0].at_s, length_ms, self.source, "lease"))
         return stalls, [event.at_s for event in self.events if event.kind == "quorum"]
+
+
+def _is_own_error(line: bytes) -> bool:
+    is_relevant = b"raft" in line or b"establish leadership" in line
+    return is_relevant and bool(_ERROR.search(line)) and not _ABOUT_PEER.search(line)
 
 
 def _contact(line: bytes) -> tuple[str, float]:
@@ -206,13 +260,20 @@ def summarise(
         stalls += own_stalls
         downs_s += own_downs_s
     stalls = sorted({stall.end_s: stall for stall in stalls}.values(), key=lambda x: x.end_s)
-    elections = _elections(logs, stalls, sorted({*downs_s}), logged_ms)
+    errors = {error.at_s: error for log in logs for error in log.leader_errors()}
+    elections = _elections(logs, stalls, sorted({*downs_s}), [*errors], logged_ms)
     peers = max(len({x.peer for x in log.events if x.kind == "contact"}) for log in logs)
     nodes = max(_MEMBERS_MIN, peers + 1) | 1
     if len(logs) < nodes:
         notes.append("A log shows only its own member's stalls; give the logs of all members.")
     days = logged.seconds / DAY_S
     measured = sum(election.cause == "stall" for election in elections)
+    files = ((log.source, log.process.events()) for log in logs if log.process)
+    events = with_files({}, {}, files)
+    size = max(nodes, len(events), *(log.voters for log in logs))
+    found = [*_outages(logs, nodes, logged_ms)]
+    patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
+    stopped = shutdowns(events, size, logged_ms, found, patience_s)
     return ClusterData(
         members=tuple(Member(f"server {i + 1}", None, None) for i in range(nodes)),
         leader=None, version=None, preset=preset, heartbeat_ms=None, election_ms=election_ms,
@@ -222,8 +283,20 @@ def summarise(
         share_at_timeout=float(logged_ms >= current_ms), timeout_changed=logged_ms != current_ms,
         lease_ms=lease_ms, unmeasured_stalls=len({*downs_s}) - measured,
         hides_elections=not any(log.has_info for log in logs),
-        outages=(*_outages(logs, nodes, logged_ms),),
+        outages=(*distinct([*found, *as_outages(stopped, logged_ms)]),), shutdowns=stopped,
+        leader_errors=(*errors.values(), *_leader_crashes(events)),
     )  # fmt: skip
+
+
+def _leader_crashes(events: Events) -> Iterator[LoggedFailure]:
+    """Yield the first crash of each elected member before the next election."""
+    elected = sorted((x.at_s, name) for name in events for x in events[name] if x.kind == "found")
+    leaders = {number: name for number, (_, name) in enumerate(elected, 1)}
+    for crash in crashes(events):
+        number = bisect_right(elected, (crash.start_s, crash.member))
+        if leaders.get(number) == crash.member:
+            del leaders[number]
+            yield LoggedFailure(crash.start_s, crash.member, crash.error)
 
 
 def _outages(logs: Sequence[HashicorpLog], nodes: int, timeout_ms: float) -> Iterator[Outage]:
@@ -261,7 +334,11 @@ def _logged_timeout_ms(
 
 
 def _elections(
-    logs: Sequence[HashicorpLog], stalls: Sequence[Stall], downs_s: list[float], timeout_ms: float
+    logs: Sequence[HashicorpLog],
+    stalls: Sequence[Stall],
+    downs_s: list[float],
+    errors_s: list[float],
+    timeout_ms: float,
 ) -> tuple[Election, ...]:
     """Return an election for each step-down, and for each new leader without a nearby step-down."""
     ends_s = Spans((stall.end_s - 1, stall.end_s + 1) for stall in stalls)
@@ -277,8 +354,10 @@ def _elections(
     reigns = {event: end for log in logs for event, end in log.reigns()}
     rejoins = [x for x in _rejoins(logs) if not (quorums.has(x.at_s) or transfers.has(x.at_s))]
     causes += ((x.at_s, "rejoin", x.peer or "a follower") for x in rejoins)
+    errors_s = [at_s for at_s in errors_s if not (quorums.has(at_s) or transfers.has(at_s))]
+    causes += ((at_s, "error", "") for at_s in errors_s)
     elected = sorted(reigns)
-    rejoined_s = {bisect_left(elected, (x.at_s,)): x.at_s for x in rejoins}
+    deposed_s = {bisect_left(elected, (s,)): s for s in (*errors_s, *(x.at_s for x in rejoins))}
     # The leader at the beginning of the logs is the first member that is deposed or restarted.
     end = next((x for x in events if x.kind in ("start", "newer")), None)
     for index, event in enumerate(elected):
@@ -291,8 +370,8 @@ def _elections(
             cause = "transfer"
         elif end and end.kind in ("start", "end") and -_FOLLOWS_S < end.at_s - event.at_s < _DOWN_S:
             cause = "restart"
-        follows_rejoin = event.at_s < rejoined_s.get(index, -math.inf) + _FOLLOWS_S
-        if not (quorums.has(event.at_s) or follows_rejoin):
+        is_counted = event.at_s < deposed_s.get(index, -math.inf) + _FOLLOWS_S
+        if not (quorums.has(event.at_s) or is_counted):
             causes.append((event.at_s, cause, ""))
         end = reigns[event]
     return tuple(

@@ -159,3 +159,20 @@ def _context(fields: dict[str, Any], time: Time | None, writer: bytes) -> tuple[
             name = value.get("name") if isinstance(value, dict) else value
             writer += f"{name} ".encode() if isinstance(name, str) else b""
     return next(filter(None, times), time), writer
+
+
+def line_starts(block: bytes, marks: tuple[bytes, ...]) -> set[int]:
+    """Return the offsets of the lines that contain any of the marks."""
+    starts = set()
+    for mark in marks:
+        at = block.find(mark)
+        while at >= 0:
+            starts.add(block.rfind(b"\n", 0, at) + 1)
+            end = block.find(b"\n", at)
+            at = block.find(mark, end) if end >= 0 else -1
+    return starts
+
+
+def line_at(block: bytes, at: int) -> bytes:
+    end = block.find(b"\n", at)
+    return block[block.rfind(b"\n", 0, at) + 1 : len(block) if end < 0 else end]

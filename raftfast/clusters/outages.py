@@ -2,8 +2,8 @@
 
 A member without a leader keeps saying so, because it campaigns again after each election timeout.
 A single such member may merely be cut off. The whole cluster had no leader if a majority of its
-members were campaigning or down. Members that are all down report nothing, so such an outage is
-found from the times at which they stopped and started.
+members were campaigning or down. Members that are all down report nothing, so `shutdowns.py`
+finds such an outage from the times at which they stopped and started.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import math
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import chain, pairwise
+from itertools import pairwise
 from typing import Literal, NamedTuple
 
 from .cluster_data import Outage
@@ -81,7 +81,7 @@ def _majority(size: int) -> int:
     return max(size, MEMBERS_MIN) // 2 + 1
 
 
-def _shortest_s(timeout_ms: float) -> float:
+def shortest_outage_s(timeout_ms: float) -> float:
     return max(_SHORTEST_S, _SHORTEST_TIMEOUTS * timeout_ms / 1000)
 
 
@@ -93,7 +93,7 @@ def outages(
     gap_s: float = GAP_S,
 ) -> Iterator[Outage]:
     """Yield the outages of a cluster of `size` members, whose data cover the given periods."""
-    shortest_s, majority = _shortest_s(timeout_ms), _majority(size)
+    shortest_s, majority = shortest_outage_s(timeout_ms), _majority(size)
     for search in _searches((x for x in signs if x.member in covered), gap_s):
         end_s = search.end_s
         since_s = {x: at_s for x, at_s in search.since_s.items() if x not in search.restarted}
@@ -114,36 +114,6 @@ def outages(
             yield Outage(start_s, end_s, (), is_ongoing)
         else:
             yield Outage(min(since_s.values()), end_s, (*members,), is_ongoing)
-
-
-def while_down(
-    downs: Iterable[tuple[float, float]], size: int, timeout_ms: float
-) -> Iterator[Outage]:
-    """Yield the outages in which a majority was down, given when each member was down."""
-    majority, shared = _majority(size), []
-    ends_s: list[float] = []
-    for start_s, end_s in sorted(downs):
-        ends_s = sorted(x for x in (*ends_s, end_s) if x > start_s)
-        if len(ends_s) >= majority:
-            shared.append((start_s, ends_s[-majority]))
-    for start_s, end_s in Spans(shared).spans:
-        if end_s - start_s >= _shortest_s(timeout_ms):
-            yield Outage(start_s, end_s, (), is_ongoing=False)
-
-
-def cold_starts_s(
-    signs: Iterable[Sign], size: int, known: Iterable[tuple[float, float]]
-) -> Iterator[float]:
-    """Yield each time by which a majority had started anew, unless a `known` period explains it."""
-    explained = Spans((start_s, end_s + GAP_S) for start_s, end_s in known)
-    started: set[str] = set()
-    for at_s, member, kind in sorted(signs):
-        if kind == "found":
-            started.clear()
-        elif kind == "start":
-            started.add(member)
-            if len(started) == _majority(size) and not explained.has(at_s):
-                yield at_s
 
 
 def distinct(*sources: Iterable[Outage]) -> list[Outage]:
@@ -179,7 +149,6 @@ def in_history(pages: Sequence[Page], size: int, timeout_ms: float) -> Iterator[
     covered, gap_s = {}, GAP_S
     pages = [page for page in pages if page.has_history]
     members = by_member(pages)
-    yield from while_down(chain(*map(_downs, members.values())), size, timeout_ms)
     for member, series in members.items():
         own = (page for page in pages if page.member == member)
         points = sorted(x for page in own for x in page.kept.get(HAS_LEADER, ()))
@@ -191,7 +160,7 @@ def in_history(pages: Sequence[Page], size: int, timeout_ms: float) -> Iterator[
     yield from outages(signs, covered, size, timeout_ms, gap_s)
 
 
-def _downs(series: MemberSeries) -> Iterator[tuple[float, float]]:
+def down_periods(series: MemberSeries) -> Iterator[tuple[float, float]]:
     """Yield each gap that ends with the member's start. Other gaps may be those of Prometheus."""
     times_s = sorted({at_s for step in series.late for at_s in (step.start_s, step.end_s)})
     for last_s, next_s in pairwise(times_s):

@@ -9,8 +9,10 @@ from dataclasses import dataclass
 from typing import Literal
 
 from .._util.units import MONTH_DAYS
-from ..clusters.cluster_data import ClusterData, Histogram, Member, Outage, changes
+from ..clusters.cluster_data import ClusterData, Histogram, LoggedFailure, Member, Outage, changes
 from ..clusters.etcd_summary import version_numbers
+from ..clusters.member_series import Spans
+from ..clusters.outages import GAP_S
 from ..readers.pings import PingedHost
 from ..statistics.counts import binomial_tail
 
@@ -40,7 +42,7 @@ _LOST_PINGS_MIN, _LOST_SHARE_MIN = 2, 0.001
 Kind = Literal[
     "slow disk", "slow syncs", "member stalls", "member loses leader", "no pre-vote", "crashes",
     "members differ", "expired leases", "slow link", "lost quorum", "no leader", "lost leases",
-    "lost pings",
+    "lost pings", "stopped", "leader error",
 ]  # fmt: skip
 
 
@@ -50,6 +52,12 @@ class Finding:
 
     The keys of `evidence` depend on the kind of finding:
 
+    - "stopped": Members were down together `count` times. In the current shutdown (`is_ongoing` is
+      1), or else in the longest, `stopped` of the `size` members were down from the Unix time
+      `start_s`, for `longest_ms` if that is known. If `is_timed` is 0, the times are those of the
+      nearest log lines.
+    - "leader error": Leaders logged an error as they stepped down or crashed `total` times. The
+      most frequent error occurred `count` times, most recently at the Unix time `last_s`.
     - "no leader": The cluster, or only the members, had no leader `count` times, for `total_ms` in
       all. The longest outage began at the Unix time `start_s`, and lasted `longest_ms`. These three
       keys are missing if they are unknown. `is_ongoing` is 1 if the data end without a leader.
@@ -74,12 +82,14 @@ class Finding:
         members: The names of the affected members. It is empty if no member stands out.
         evidence: The numbers that support the finding.
         seen_on: The members that logged slow syncs, unless all members did.
+        error: The error that the logs give for the kinds "stopped" and "leader error", or "".
     """
 
     kind: Kind
     members: tuple[str, ...]
     evidence: Mapping[str, float]
     seen_on: tuple[str, ...] = ()
+    error: str = ""
 
 
 def findings(
@@ -89,7 +99,8 @@ def findings(
     if data is None:
         return (*_lost_pings(links), *_slow_disks((), disk))
     return (
-        *_outages(data), *_mixed_timeouts(data.timeouts_ms), *_lost_leaders(data), *_rejoins(data),
+        *_shutdowns(data), *_outages(data), *_leader_errors(data),
+        *_mixed_timeouts(data.timeouts_ms), *_lost_leaders(data), *_rejoins(data),
         *_lone_losses(data.members), *_stalling(data.members), *_lost_pings(links),
         *_slow_links(data),
         *_slow_disks(data.members, data.fsyncs), *([*_slow_syncs(data)] or _slow_buckets(data)),
@@ -111,6 +122,37 @@ def incidents(times_s: Iterable[float]) -> list[tuple[float, float]]:
 def _labels(data: ClusterData, ids: Iterable[str]) -> tuple[str, ...]:
     labels = {member.id: member.label for member in data.members}
     return tuple(labels.get(id_, id_) for id_ in ids)
+
+
+def _shutdowns(data: ClusterData) -> Iterator[Finding]:
+    if not data.shutdowns:
+        return
+    worst = max(data.shutdowns, key=lambda x: (x.is_ongoing, x.end_s - x.start_s))
+    evidence = {
+        "count": len(data.shutdowns), "stopped": len(worst.members), "size": worst.size,
+        "start_s": worst.start_s, "is_ongoing": int(worst.is_ongoing),
+        "is_timed": int(worst.is_timed),
+    }  # fmt: skip
+    if worst.end_s > worst.start_s:
+        evidence["longest_ms"] = 1000 * (worst.end_s - worst.start_s)
+    members = () if worst.is_majority else _labels(data, worst.members)
+    yield Finding("stopped", members, evidence, error=worst.error)
+
+
+def _leader_errors(data: ClusterData) -> Iterator[Finding]:
+    """Yield the most frequent error of leaders, apart from the errors during a shutdown."""
+    down = Spans(
+        (x.start_s - GAP_S, math.inf if x.is_ongoing else x.end_s + GAP_S) for x in data.shutdowns
+    )
+    groups: dict[str, list[LoggedFailure]] = {}
+    for failure in data.leader_errors:
+        if not down.has(failure.at_s):
+            groups.setdefault(failure.error, []).append(failure)
+    if groups:
+        same, total = max(groups.values(), key=len), sum(map(len, groups.values()))
+        evidence = {"count": len(same), "total": total, "last_s": max(x.at_s for x in same)}
+        members = _labels(data, sorted({x.member for x in same}))
+        yield Finding("leader error", members, evidence, error=same[0].error)
 
 
 def _outages(data: ClusterData) -> Iterator[Finding]:

@@ -66,6 +66,8 @@ _FAR_FEWER = 10
 """With only a few days of logs, the timeout is shortened if that divides lost leases by this."""
 _WITHOUT_FIGURES = ("too small", "no leader", "unknown timeout")
 """The reasons with which not even the simulated failovers say anything about the cluster."""
+_ALL_CLEAR = ("keep", "lower bound", "chance")
+"""The reasons that tell the user that nothing needs to be done."""
 _NOTHING = Expectation(math.nan, math.nan, math.nan, math.nan)
 
 
@@ -286,7 +288,8 @@ class Recommendation(Displayed):
             lost = self.current.expectation.lost_leases_per_month
             return self.has_rates and not self.cluster.loses_more_leases(lost)
         if name == "outage_ms_per_month" and self.data:
-            return self.has_rates and all(outage.members for outage in self.data.outages)
+            was_down = self.data.shutdowns or not all(x.members for x in self.data.outages)
+            return self.has_rates and not was_down
         return self.has_rates
 
     @property
@@ -429,6 +432,8 @@ class _Search:
             return Decision(self.start, self.choices.must_change, lack)
         if decision.reason == "no rate" and data and data.has_only_counters:
             return Decision(self.start, "counters")
+        if decision.reason in _ALL_CLEAR and data and (data.shutdowns or data.leader_errors):
+            return Decision(self.start, "cause")
         return decision
 
     def _most_available(self, jobs: int | None) -> int:

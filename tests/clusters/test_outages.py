@@ -87,7 +87,7 @@ def test_logs_show_for_how_long_a_majority_was_shut_down(tmp_path, form):
         history.term += missed_terms
         history.start(DAY_S + 900)
         files = history.write_logs(tmp_path, 9, form)
-        return outages(files), "No shutdown was logged" in str(read_cluster(files).notes)
+        return outages(files), any(not x.is_timed for x in read_cluster(files).shutdowns)
 
     assert read(0, 100, 200) == ([(800, (), False)], False)
     assert read(0, 895, 895) == ([], False)
@@ -148,6 +148,9 @@ def test_a_gap_in_the_metrics_is_an_outage_if_a_majority_starts_at_its_end(tmp_p
     assert outages(edited(history, tmp_path, lambda *_: None)) == []
     history.start(1.5 * DAY_S + 60)
     assert outages(edited(history, tmp_path, lambda *_: None)) == [(43_260, (), False)]
+    (shutdown,) = read_cluster([tmp_path / "prometheus.json"]).shutdowns
+    assert shutdown.members == IDS
+    assert len(read_cluster([tmp_path, *history.write_logs(tmp_path, 3)]).shutdowns) == 1
     assert outages(edited(history, tmp_path, lambda _, m, x: None if m == "m1" else x)) == []
 
 

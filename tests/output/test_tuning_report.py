@@ -43,8 +43,8 @@ def report(reason, best=1000, data=None, evidence=None, **limits):
 
 
 def test_a_change_has_its_gain_its_price_and_a_check():
-    shorter = """to 500 ms, and expect 9.0 needless elections a month ... in 600 ms instead of
-        1.2 s. No timeout was tried below 500 ms, because ... at least 5 heartbeat ... | needless
+    shorter = """to 500 ms, and expect 9.0 needless elections a month.
+        No timeout was tried below 500 ms, because ... at least 5 heartbeat ... | needless
         elections | lost leases | / 500 | 600 ms | 1 s | 9.0 a month | hardly ever | best /
         1000 | 1.2 s | 2 s | 6.0 a month | 6.0 a year | now / ... is 1000, as you specified ...
         one by one, the leader last. ... raftfast run cluster.toml -p election-timeout=500 /"""
@@ -58,7 +58,7 @@ def test_a_change_has_its_gain_its_price_and_a_check():
 
 
 def test_lost_leases_limit_the_timeout():
-    assert_says(report("leases"), "Keep 1000 ms, and fix ... only 3.0 a month ... lose 3.0 leases")
+    assert_says(report("leases"), "Keep 1000 ms, and fix ... lose 3.0 leases")
     assert_says(report("leases", 500), "Use 500 ms: with 2000 ms and ... estimate is 9.0 needless")
     for reason, end in (("leases", "longest"), ("longer for leases", "shortest")):
         limited = report(reason, 2000, lost_leases_per_month=0.5)
@@ -68,7 +68,7 @@ def test_lost_leases_limit_the_timeout():
 @pytest.mark.parametrize(
     ("reason", "limit", "expected"),
     [
-        ("keep", 5.9, "Keep 1000 ms: it meets your limit of 5.9 needless ... a third shorter"),
+        ("keep", 5.9, "Keep 1000 ms: it meets your limit of 5.9 needless"),
         ("keep", 5.8, "long enough for an election in 7 days ... estimate is 6.0 needless"),
         ("lower bound", 7, "No timeout was tried below 500 ms"),
         ("few days", 0.3, "only 7 days of logs ... limit of 0.30 ... again with 47 days of logs"),
@@ -76,7 +76,7 @@ def test_lost_leases_limit_the_timeout():
         ("stalls", 1, "cause 6.0 ... of 9 s, the longest ... leave 3.0 a month. 1 other election"),
         ("stalls", 5, "would leave 3.0 a month. election-timeout |"),
         ("leases", 5, "Stalls of 1.3 to 1.7 s caused 2 elections."),
-        ("unexplained", 1, "In 1 election, connections ... and clocks. In 7 days of logs"),
+        ("unexplained", 1, "In 1 election, connections ... broke. In 7 days of logs"),
         ("misfit", 1, "It gives 6.0 needless elections a month ... the logs show 13 a month"),
         ("counters", 1, "The counters show 13 leader changes a month and 0 late heartbeats"),
         ("incident", 1, "began on 1970-01-01 at 01:00 UTC"),
@@ -144,3 +144,9 @@ def test_rates_have_a_convenient_unit():
     }  # fmt: skip
     for words, ms in lengths.items():
         assert rates.stalls_text(1, ms) == f"30 stalls a month {words}"
+
+
+@pytest.mark.parametrize("others", [0, 1])
+def test_the_plot_marks_rates_that_leave_out_elections(others):
+    figure = report("longer", 2000, evidence=Evidence(others=others)).figure()
+    assert ("leave out elections" in figure.get_supxlabel()) == bool(others)

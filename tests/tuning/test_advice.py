@@ -90,7 +90,7 @@ def check_table(advice):
         return option.expectation.needless_per_month
 
     assert named(advice, best) in answer(advice)
-    assert advice.is_new != bool(re.search("Keep |You already have", answer(advice)))
+    assert advice.is_new != bool(re.search("Keep ", answer(advice)))
     is_met = [option for option in advice.options if needless(option) <= 0.9 * limit]
     if advice.reason == "longer":
         assert best.timeout_ms > now.timeout_ms and needless(now) > 0.9 * limit

@@ -95,7 +95,7 @@ def test_openshift_gets_one_of_its_profiles():
     assert advice["recommended"]["settings"] == slower and "Slower" in advice["text"]["openshift"]
     given = ["-p", "heartbeat-interval=500", "-p", "election-timeout=2500", "--for", "openshift"]
     text = command("tune", *given, *stalls("1/day", "1000..6000")).stdout
-    assert text.startswith("You already have the Slower profile") and "oc patch" not in text
+    assert text.startswith("Keep the Slower profile") and "oc patch" not in text
 
 
 @pytest.mark.parametrize("options", [[], ["--preset", "pd"]])

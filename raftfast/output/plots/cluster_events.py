@@ -17,6 +17,10 @@ def draw_events(data: ClusterData | None, title: str, facts: str) -> Figure:
     """Draw a row for each kind of dated event. `title` and `facts` are passed to `new_figure`."""
     rows = {}
     if data is not None:
+        if data.shutdowns:
+            rows["members stopped"] = [
+                (x.start_s if x.is_timed else x.end_s, x.end_s) for x in data.shutdowns
+            ]
         rows["no leader"] = [(x.start_s, x.end_s) for x in data.outages if x.start_s < x.end_s]
         if data.stalls_from == "logs":
             rows["change of leader"] = [(x.at_s, x.at_s) for x in data.elections]

@@ -73,6 +73,7 @@ class TuningReport(Report):
                     "members": finding.members,
                     **diagnosis(finding)._asdict(),
                     "values": finding.evidence,
+                    "error": finding.error or None,
                 }
                 for finding in advice.findings
             ],
@@ -112,8 +113,11 @@ class TuningReport(Report):
 
 def _causes(advice: Recommendation) -> list[str]:
     """Return paragraphs on the outages, the changes of leader and the other findings."""
-    outages = [finding for finding in advice.findings if finding.kind == "no leader"]
+    outages = [finding for finding in advice.findings if finding.kind in ("stopped", "no leader")]
     others = [finding for finding in advice.findings if finding not in outages]
+    # Omit an outage that only repeats the shutdown.
+    lengths_ms = [x.evidence.get("longest_ms") for x in outages if x.kind == "stopped"]
+    outages = [x for x in outages if x.evidence.get("total_ms", 0) not in lengths_ms]
     changed = account(advice.data) if advice.data and not advice.cluster.is_too_small else ""
     return [*_paragraphs(outages), *filter(None, [changed]), *_paragraphs(others)]
 

@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from ...tuning.recommendation import Option, Recommendation
 
 NEEDLESS = "needless election"
-_CHECK_OTHERS = "check the network, restarts and clocks"
 _UNKNOWN_RATE = (
     "Nothing shows how often leaders stall; add two weeks of logs and the /metrics pages of all "
     "members, or give an estimate with --stalls and --stall-ms."
@@ -151,11 +150,8 @@ def _longer(advice: Recommendation) -> str:
 
 
 def _shorter(advice: Recommendation) -> str:
-    best, now = (time(x.expectation.failover_ms) for x in (advice.best, advice.current))
-    text = (
-        f"You can shorten the election timeout to {named(advice, advice.best)}, and expect "
-        f"{_rate(advice.best)}. A crashed leader is then replaced in {best} instead of {now}."
-    )
+    value = named(advice, advice.best)
+    text = f"You can shorten the election timeout to {value}, and expect {_rate(advice.best)}."
     if advice.is_shortest:
         text += f" {_lowest(advice)}"
     return text
@@ -219,9 +215,8 @@ def _leases(advice: Recommendation) -> str:
     choice = f"Use {named(advice, best)}, and expect {_rate(best)}"
     choice = choice if advice.is_new else f"{_keep(advice)}, and fix the stalls"
     return (
-        f"{_trouble(advice)} {choice}. With {named(advice, wanted)} "
-        f"there would be only {_rate(wanted, '')}, but Kubernetes would lose {lost}, and a "
-        "controller that loses its lease exits."
+        f"{_trouble(advice)} {choice}. With {named(advice, wanted)}, Kubernetes would lose {lost}, "
+        "and a controller that loses its lease exits."
     )
 
 
@@ -245,12 +240,6 @@ def _meets(advice: Recommendation) -> str:
     return f"{_keep(advice)}: it meets your limit of {_limit(advice)}."
 
 
-def _kept(advice: Recommendation) -> str:
-    if _is_over(advice):
-        return _meets(advice)
-    return f"{_meets(advice)} A timeout that is a third shorter would exceed the limit."
-
-
 def _lower_bound(advice: Recommendation) -> str:
     return f"{_meets(advice)} {_lowest(advice)}"
 
@@ -269,14 +258,8 @@ def _few_days(advice: Recommendation) -> str:
 
 
 def _stalls(advice: Recommendation) -> str:
-    cause = "" if advice.findings else ", which often come from a slow disk"
-    remain = f"They cause {_rate(advice.best)}"
-    if advice.highest == (advice.best.timeout_ms, "profiles") and advice.present is not None:
-        return (
-            f"You already have {named(advice, advice.best)}, the longest that OpenShift offers, so "
-            f"fix the stalls{cause}. {remain}."
-        )
-    return f"{_keep(advice)}, and fix the stalls{cause}. {remain}. {_longest(advice)}"
+    rate = _rate(advice.best)
+    return f"{_keep(advice)}, and fix the stalls. They cause {rate}. {_longest(advice)}"
 
 
 def _unexplained(advice: Recommendation) -> str:
@@ -284,8 +267,6 @@ def _unexplained(advice: Recommendation) -> str:
     causes = [election.cause for election in advice.data.elections] if advice.data else []
     if broken := causes.count("connection"):
         text += f" In {counted(broken, 'election')}, connections to a running leader broke."
-    if broken or "unknown" in causes:
-        text += f" No logged stall explains them, so {_CHECK_OTHERS}."
     return text
 
 
@@ -306,7 +287,7 @@ def _changed(advice: Recommendation) -> str:
 
 
 def _cause(advice: Recommendation) -> str:
-    return f"{_keep(advice)} until the cause is fixed; a shorter timeout risks more elections."
+    return f"{_keep(advice)} until the cause is fixed."
 
 
 def _unseen(advice: Recommendation) -> str:
@@ -327,8 +308,7 @@ def _incident(advice: Recommendation) -> str:
         return (
             f"{_keep(advice)} for now. In {recorded(advice)}, the only incident with a stall that "
             f"was long enough for an election began on {start}{length}. One incident gives no "
-            "rate. "
-            "Find out what happened then, and run this again if it recurs."
+            "rate. Find out what happened then, and run this again if it recurs."
         )
     if not long and any(finding.kind == "no pre-vote" for finding in advice.findings):
         return _unexplained(advice)
@@ -435,13 +415,13 @@ def _other_elections(advice: Recommendation) -> str:
         return ""
     return (
         f" {counted(evidence.others, 'other election')} followed no logged stall, and that rate "
-        f"leaves such elections out: {_CHECK_OTHERS}."
+        f"leaves such elections out."
     )
 
 
 _ANSWERS: Mapping[str, Callable[[Recommendation], str]] = {
     "longer": _longer, "shorter": _shorter, "chosen": _chosen, "round trips": _round_trips,
-    "profiles": _profiles, "leases": _leases, "longer for leases": _leases, "keep": _kept,
+    "profiles": _profiles, "leases": _leases, "longer for leases": _leases, "keep": _meets,
     "lower bound": _lower_bound, "few days": _few_days, "stalls": _stalls,
     "unexplained": _unexplained, "chance": _chance, "changed": _changed, "cause": _cause,
     "unseen": _unseen, "incident": _incident, "no rate": _no_rate, "counters": _counters,

@@ -16,7 +16,7 @@ _FASTER_DISK = "Move the data to a faster disk, or to one that nothing else writ
 _CAUSES = {
     "stall": "after a stall", "restart": "after a crash or restart", "transfer": "by a transfer",
     "rejoin": "when a follower returned", "quorum": "after losing its quorum",
-    "unknown": "for an unknown reason",
+    "unknown": "for an unknown reason", "error": "after an error",
 }  # fmt: skip
 _WHOLE_DAY = 0.95
 
@@ -46,11 +46,32 @@ def _outage(finding: Finding) -> Diagnosis:
         else:
             text += f" {times(round(facts['count']))}, for {total} in all. The longest outage began"
             text += f" on {start}, and lasted {time(facts['longest_ms'])}."
-    if members:
-        return Diagnosis(text, "Check the network, and whether the other members were running.")
+    if members or facts["is_ongoing"]:
+        return Diagnosis(text, "Make sure that the members run and reach each other.")
+    return Diagnosis(text, "Find out why no majority could vote.")
+
+
+def _shutdown(finding: Finding) -> Diagnosis:
+    facts, start = finding.evidence, moment(finding.evidence["start_s"])
+    who = f"At least {facts['stopped']} of the {facts['size']} members"
+    who = "All members" if facts["stopped"] >= facts["size"] else who
+    text = f"{joined(finding.members or [who])} stopped"
     if facts["is_ongoing"]:
-        return Diagnosis(text, "Make sure that a majority of the members run and reach each other.")
-    return Diagnosis(text, "Find out why no majority could vote; check for crashes and partitions.")
+        when = start if facts["is_timed"] else f"{start} or later"
+        text += f" on {when}, and the logs show no recovery."
+    elif "longest_ms" not in facts:
+        text += f" for an unknown time, around {start}."
+    elif facts["is_timed"]:
+        text += f" on {start}, for {time(facts['longest_ms'])}."
+    else:
+        text += f" on {start} or later; the logs resume after {time(facts['longest_ms'])}."
+    if finding.error:
+        text += f' The logged error is "{finding.error}".'
+    if facts["count"] > 1:
+        text += f" The data show {counted(facts['count'] - 1, 'other shutdown')}."
+    if finding.members:
+        return Diagnosis(text, "Add the logs of the other members, which may have stopped too.")
+    return Diagnosis(text, "No election timeout prevents this.")
 
 
 def _slow_syncs(finding: Finding) -> Diagnosis:
@@ -71,7 +92,7 @@ def _slow_syncs(finding: Finding) -> Diagnosis:
     )
 
 
-def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911 - one for each kind
+def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911, PLR0912 - one for each kind
     facts, names = finding.evidence, joined(finding.members) if finding.members else ""
     count = round(facts.get("count", 0))
     if finding.kind == "slow disk":
@@ -87,6 +108,14 @@ def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911 - one for each ki
         return _slow_syncs(finding)
     if finding.kind == "no leader":
         return _outage(finding)
+    if finding.kind == "stopped":
+        return _shutdown(finding)
+    if finding.kind == "leader error":
+        return Diagnosis(
+            f'A leader stepped down or crashed {times(count)} with the error "{finding.error}", '
+            f"most recently on {moment(facts['last_s'])}.",
+            f"Fix this error on {names}.",
+        )
     if finding.kind == "lost pings":
         return Diagnosis(
             f"The link{names and f' to {names}'} loses packets: {count:,} of {facts['total']:,.0f} "
@@ -116,7 +145,7 @@ def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911 - one for each ki
     if finding.kind == "crashes":
         return Diagnosis(
             f"The leader crashed or was restarted {count} times in {period}.",
-            "Unless that was planned, look for out-of-memory kills and failed liveness probes.",
+            "Unless that was planned, find out why.",
         )
     if finding.kind == "lost quorum":
         return Diagnosis(
@@ -127,8 +156,7 @@ def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911 - one for each ki
         return Diagnosis(
             f"PD's leader stepped down {times(count)} in {period} because its lease had "
             "expired, which the election timeout does not prevent.",
-            'Look for slow requests ("kv gets too slow") and a slow disk, or raise PD\'s setting '
-            "`lease` (give raftfast its value with -p lease=SECONDS).",
+            "If you raise PD's setting `lease`, give raftfast its value with -p lease=SECONDS.",
         )
     if finding.kind == "lost leases":
         return Diagnosis(
@@ -178,15 +206,15 @@ def account(data: ClusterData) -> str:
         return text + shown if counts else text
     if data.stall_threshold_ms is None or data.days is None:
         return ""
-    if data.outages and not counts:
+    if (data.outages or data.shutdowns) and not counts:
         return f"In {period_of(data.days)} of {data.stalls_from}, no new leader took over."
     happened = f"changed {causes}" if counts else "did not change"
     return f"In {period_of(data.days)} of {data.stalls_from}, the leader {happened}."
 
 
-_RHYTHMS = ((DAY_S, 900, "day", "%H:%M UTC"), (3_600, 90, "hour", "minute %M"))
+_RHYTHMS = ((DAY_S, 900, "%H:%M UTC"), (3_600, 90, "minute %M of the hour"))
 """The daily and hourly patterns to look for. Each has a period, a window within which stalls count
-as simultaneous, a name and a time format. The period and the window are in seconds."""
+as simultaneous, and a time format. The period and the window are in seconds."""
 _LONG = 1 / 3
 """A stall counts as long if it lasts at least this fraction of the longest stall."""
 _STALLS_MIN = 4
@@ -198,7 +226,7 @@ def habit(stalls: Sequence[Stall]) -> str:
     occur, or "" if there is no such pattern."""
     longest_ms = max((stall.length_ms for stall in stalls), default=0.0)
     ends = [stall.end_s for stall in stalls if stall.length_ms >= _LONG * longest_ms]
-    for period_s, window_s, name, form in _RHYTHMS:
+    for period_s, window_s, form in _RHYTHMS:
         phases = sorted(at_s % period_s for at_s in ends)
         twice = [*phases, *(phase + period_s for phase in phases)]
         counts = [bisect_right(twice, phase + window_s) - i for i, phase in enumerate(phases)]
@@ -209,8 +237,5 @@ def habit(stalls: Sequence[Stall]) -> str:
         if times >= _STALLS_MIN and len(near) >= _SHARE_MIN * len(ends):
             at = datetime.fromtimestamp(first_s, UTC).strftime(form)
             share = "All" if len(near) == len(ends) else f"{len(near)} of the"
-            return (
-                f"{share} {len(ends)} longest stalls came at about {at}: look for a job "
-                f"that runs then each {name}, such as a backup."
-            )
+            return f"{share} {len(ends)} longest stalls came at about {at}."
     return ""

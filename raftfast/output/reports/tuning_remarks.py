@@ -118,23 +118,14 @@ def _lost_leases(advice: Recommendation) -> str:
     accepted = advice.objective.lost_leases_per_month
     lease = advice.cluster.scenario.clients.in_force
     holder = "OpenShift" if advice.cluster.place == "openshift" else lease.system
-    if not max(lost):
-        return f"With these timeouts, no {holder} client lost its lease."
     texts = [f"The table counts the leases that {holder} loses."]
     if best.lost_leases_per_month > accepted:
         texts.append(f"No election timeout meets your limit of {yearly(accepted, 'lost lease')}.")
     elif accepted == math.inf and best.lost_leases_per_month > max(_YEARLY, _CLEAR * min(lost)):
         texts.append("Another timeout would lose far fewer leases; try --lost-leases 1/year.")
-    always = 0.0
     if lease.holder != "client":
         always = advice.objective.crashes_per_month
         texts.append(f"Every crash of a leader costs the lease (--crashes: {yearly(always)}).")
-    is_wide = advice.options[-1].timeout_ms >= _CLEAR * advice.options[0].timeout_ms
-    if min(lost) > max(lost) / _CLEAR and min(lost) > _CLEAR * always and is_wide:
-        texts.append(
-            "The election timeout hardly matters to clients with a lease: they lose it when "
-            "leaders stall, often on a slow disk."
-        )
     if 12 * best.lost_leases_per_month >= RARE:
         away = time(best.leaseless_ms_per_month / best.lost_leases_per_month)
         value = named(advice, advice.best)

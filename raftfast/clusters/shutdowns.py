@@ -1,0 +1,225 @@
+"""Finds the periods in which a cluster was down because its members had stopped.
+
+A member is down from a logged exit until its next start. A power failure leaves no such line, but
+the members then start without finding a leader, which does not happen in a rolling restart.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
+from typing import NamedTuple
+
+from .cluster_data import Outage, Shutdown
+from .member_series import Spans
+from .outages import GAP_S, shortest_outage_s
+from .process_log import EXIT_STATUS, ProcessEvent
+
+_AT_ONCE_S = 10.0
+"""A member that exits within this many seconds of its start has not recovered. Crashes that are
+this close together count as simultaneous, unless the logs show a start between them."""
+_REBOOT_S = 600.0
+"""A rolling restart keeps a member down for less than this many seconds."""
+
+Events = Mapping[str, Sequence[ProcessEvent]]
+"""The events of each member."""
+
+
+class Downtime(NamedTuple):
+    """A period in which one member was down. It has an infinite end if the member stayed down."""
+
+    start_s: float
+    end_s: float
+    member: str
+    error: str = ""
+    is_timed: bool = True
+
+
+def with_files(
+    known: Events,
+    covered: Mapping[str, list[tuple[float, float]]],
+    files: Iterable[tuple[str, Sequence[ProcessEvent]]],
+) -> dict[str, list[ProcessEvent]]:
+    """Add the events of files that do not name their member, given as pairs of path and events.
+
+    Each host counts as one member. A file without hosts is taken for a rotated log of the nearest
+    member whose `covered` periods it does not overlap. A wrong choice of member hardly changes how
+    many members were down.
+    """
+    events = {member: [*own] for member, own in known.items()}
+    spans = {member: [*covered.get(member, [_span(own)])] for member, own in known.items()}
+    hosts = {x.host: member for member, own in known.items() for x in own}
+    for path, own in sorted((x for x in files if x[1]), key=lambda file: _span(file[1])):
+        if own[0].host:
+            for event in own:
+                host = event.host or own[0].host
+                events.setdefault(hosts.get(host, host), []).append(event)
+            continue
+        first_s, last_s = _span(own)
+        gaps = ((min(max(first_s - b, a - last_s) for a, b in spans[x]), x) for x in spans)
+        name = path if os.path.basename(path) in events else os.path.basename(path)
+        _, member = min((gap for gap in gaps if gap[0] > 0), default=(0.0, name))
+        events.setdefault(member, []).extend(own)
+        spans.setdefault(member, []).append((first_s, last_s))
+    return events
+
+
+def _span(events: Sequence[ProcessEvent]) -> tuple[float, float]:
+    return min(x.at_s for x in events), max(x.at_s for x in events)
+
+
+def downtimes(events: Events) -> list[Downtime]:
+    return sorted(down for member, own in events.items() for down in _downtimes(member, own))
+
+
+def _downtimes(member: str, events: Sequence[ProcessEvent]) -> Iterator[Downtime]:
+    ordered = sorted(events, key=lambda event: event.at_s)
+    lives_s = [x.at_s for x in ordered if x.kind not in ("start", "exit")]
+    changes = [x for x in ordered if x.kind in ("start", "exit")]
+    # A higher term shows that the member ran before this start, but that log is missing.
+    terms = pairwise((x.term, x) for x in ordered if x.term is not None)
+    after_gap = {event for (old, _), (new, event) in terms if new > old + 1}
+    exits: list[ProcessEvent] = []
+    for event, following in pairwise([*changes, ProcessEvent(math.inf, "start")]):
+        if event.kind == "exit":
+            exits.append(event)
+            # A process also logs while it shuts down and while it starts.
+            first = bisect_left(lives_s, event.at_s + GAP_S)
+            if first < bisect_left(lives_s, following.at_s - GAP_S) or following in after_gap:
+                if error := _error(exits):
+                    yield Downtime(exits[0].at_s, event.at_s + _AT_ONCE_S, member, error, False)
+                exits = []
+        elif exits and not (following.error and following.at_s < event.at_s + _AT_ONCE_S):
+            yield _downtime(member, exits, event.at_s)
+            exits = []
+    if exits:
+        yield _downtime(member, exits, math.inf)
+
+
+def _downtime(member: str, exits: Sequence[ProcessEvent], end_s: float) -> Downtime:
+    first = next((x for x in exits if x.is_timed), exits[0])
+    return Downtime(first.at_s, end_s, member, _error(exits), first.is_timed)
+
+
+def _error(exits: Sequence[ProcessEvent]) -> str:
+    """Return the error that ended a process. A requested shutdown has none, even if it fails."""
+    reasons = (x.error for x in exits if x.error and EXIT_STATUS not in x.error)
+    return exits[0].error and next(reasons, exits[0].error)
+
+
+def shutdowns(
+    events: Events, size: int, timeout_ms: float, outages: Iterable[Outage], patience_s: float = 0.0
+) -> tuple[Shutdown, ...]:
+    """Return the shutdowns in the logs of a cluster of `size` members.
+
+    If followers do not log that they have found a leader, `patience_s` is the time within which a
+    member campaigns if it starts without a leader.
+    """
+    downs = downtimes(events)
+    if sum(x.end_s == math.inf for x in downs) < len(events):
+        # If other members carried on, a member may have been replaced, or its next log is missing.
+        alive_s = max(x.at_s for own in events.values() for x in own)
+        downs = [x for x in downs if x.end_s < math.inf or alive_s < x.start_s + GAP_S]
+    # An exit without a timestamp shows only that the member was down just before its next start.
+    starts_s = {x.at_s for own in events.values() for x in own if x.kind == "start"}
+    downs = [
+        x._replace(start_s=x.end_s) if not x.is_timed and x.end_s in starts_s else x for x in downs
+    ]
+    found = [*overlapping(downs, len(events), size, timeout_ms)]
+    known = Spans((x.start_s, x.end_s + GAP_S) for x in found)
+    leaderless = Spans((x.start_s, x.end_s) for x in outages)
+    by_end = {(x.member, x.end_s): x for x in downs}
+    began_s = {member: min(x.at_s for x in own) for member, own in events.items()}
+    # Without lines about the leader, a quick rolling restart can resemble the start of a majority.
+    needed = max(2, size // 2 + 1, len(events) if patience_s else 0)
+    for starts in _leaderless_starts(events, patience_s):
+        if len(starts) < needed:
+            continue
+        first_s = min(x.at_s for x in starts.values())
+        own = [by_end[key] for m, x in starts.items() if (key := (m, x.at_s)) in by_end]
+        is_new = all(x.at_s < began_s[member] + GAP_S for member, x in starts.items())
+        is_logged = sum(x.is_timed for x in own) > size // 2
+        if not (is_new or is_logged or known.has(first_s) or leaderless.has(first_s)):
+            found.append(_unlogged([*starts.values()], size, _commonest_error(own)))
+    return tuple(sorted(found, key=lambda shutdown: shutdown.start_s))
+
+
+def overlapping(
+    downs: Iterable[Downtime], observed: int, size: int, timeout_ms: float
+) -> Iterator[Shutdown]:
+    """Yield the periods in which a majority, or each of the `observed` members, was down."""
+    needed = min(observed, size // 2 + 1)
+    is_minority = needed <= size // 2
+    shortest_s = _REBOOT_S if is_minority else shortest_outage_s(timeout_ms)
+    for start_s, end_s, group in _overlaps(downs, needed):
+        error, is_ongoing = _commonest_error(group), end_s == math.inf
+        if end_s - start_s >= shortest_s or (error and EXIT_STATUS not in error):
+            is_timed = all(x.is_timed for x in group)
+            yield Shutdown(
+                start_s, end_s if is_timed and not is_ongoing else start_s,
+                tuple(sorted(x.member for x in group)), size, is_ongoing, is_timed, error,
+            )  # fmt: skip
+
+
+def _overlaps(downs: Iterable[Downtime], needed: int) -> list[tuple[float, float, list[Downtime]]]:
+    """Return each period with at least `needed` members down, and the most that were at once."""
+    periods: list[tuple[float, float, list[Downtime]]] = []
+    group: list[Downtime] = []
+    for down in sorted(downs):
+        group = [*(x for x in group if x.end_s > down.start_s), down]
+        if len(group) >= needed:
+            start_s, largest = down.start_s, group
+            if periods and start_s < periods[-1][1]:
+                start_s, _, largest = periods.pop()
+            end_s = sorted(x.end_s for x in group)[-needed]
+            periods.append((start_s, end_s, max(largest, group, key=len)))
+    return periods
+
+
+def _leaderless_starts(events: Events, patience_s: float) -> Iterator[dict[str, ProcessEvent]]:
+    """Yield the first start of each member between one sign of a leader and the next."""
+    ordered = sorted(
+        (x._replace(member=member) for member, own in events.items() for x in own),
+        key=lambda event: event.at_s,
+    )
+    voting = Spans(
+        (x.at_s - patience_s, x.at_s) for x in ordered if x.kind in ("campaign", "found")
+    )
+    starts: dict[str, ProcessEvent] = {}
+    for event in ordered:
+        if event.kind == "start" and (not patience_s or voting.has(event.at_s)):
+            starts.setdefault(event.member, event)
+        elif event.kind == "found":
+            yield starts
+            starts = {}
+    yield starts
+
+
+def _unlogged(starts: Sequence[ProcessEvent], size: int, error: str) -> Shutdown:
+    """Return a shutdown from the time at which the logs fell silent until the first start."""
+    end_s = starts[0].at_s
+    silences_s = (x.at_s - x.silent_s for x in starts)
+    start_s = max((at_s for at_s in silences_s if at_s < end_s - _AT_ONCE_S), default=end_s)
+    members = tuple(sorted(x.member for x in starts))
+    return Shutdown(start_s, end_s, members, size, is_ongoing=False, is_timed=False, error=error)
+
+
+def _commonest_error(downs: Iterable[Downtime]) -> str:
+    errors = Counter(x.error for x in downs if x.error)
+    return max(errors, key=errors.__getitem__, default="")
+
+
+def as_outages(found: Iterable[Shutdown], timeout_ms: float) -> Iterator[Outage]:
+    """Yield an outage for each long shutdown of a majority whose two ends are known."""
+    for x in found:
+        if x.is_timed and x.is_majority and x.end_s - x.start_s >= shortest_outage_s(timeout_ms):
+            yield Outage(x.start_s, x.end_s, (), is_ongoing=False)
+
+
+def crashes(events: Events) -> Iterator[Downtime]:
+    """Yield the crashes for which a log gives a reason."""
+    return (x for x in downtimes(events) if x.error and EXIT_STATUS not in x.error)

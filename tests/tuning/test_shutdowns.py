@@ -69,6 +69,7 @@ def test_a_refuted_rate_is_in_no_format(tmp_path, level):
     assert found["reason"] == "unexplained" and found["others"]
     assert found["recommended"]["needless_per_month"] is found["counted_per_month_ci95"] is None
     assert {row[header.index("needless_per_month")] for row in rows} == {None}
-    assert report.figure().axes[0].get_xlabel() == "time (UTC)"
+    (axes,) = report.figure().axes
+    assert axes.get_xlabel() == "time (UTC)" and len(axes.lines[1].get_xdata()) == 6
     quoted = [x["error"] for x in found["findings"] if f'6 times with the error "{FULL}' in str(x)]
     assert (quoted, found["changes"]["error"]) == (([FULL], 6) if level == "error" else ([], 0))

@@ -23,7 +23,8 @@ def draw_events(data: ClusterData | None, title: str, facts: str) -> Figure:
             ]
         rows["no leader"] = [(x.start_s, x.end_s) for x in data.outages if x.start_s < x.end_s]
         if data.stalls_from == "logs":
-            rows["change of leader"] = [(x.at_s, x.at_s) for x in data.elections]
+            changes = (x for x in data.elections if x.cause != "first")
+            rows["change of leader"] = [(x.at_s, x.at_s) for x in changes]
             rows["stall"] = [(x.start_s, x.end_s) for x in data.stalls]
     figure = new_figure(title, facts, height_in=3.0, made="Read")
     axes = figure.subplots()

@@ -52,6 +52,7 @@ def followed(seed: int, folder: Path, *, has_logs: bool) -> tuple[int, int]:
     lengths_ms = LAWS[seed % len(LAWS)](rng, rng.poisson(DAYS * rng.uniform(1, 5)))
     history, timeouts_ms = History(), [1000]
     for month in range(2):
+        history.shut_down(month * DAYS * DAY_S)
         history.start(month * DAYS * DAY_S + 1, timeouts_ms[-1])
         add_stalls(history, rng, month * DAYS * DAY_S, lengths_ms)
         write = history.write_logs if has_logs else history.write_prometheus

@@ -55,6 +55,11 @@ class History:
             self._log(member, at_s, f"newRaft {id_} {state}")
         self.elect(at_s + 1, self.leader, has_pre_vote=version >= "3.5")
 
+    def shut_down(self, at_s: float) -> None:
+        """Stop all members, as an operator does."""
+        for member in MEMBERS:
+            self._log(member, at_s, "received signal; shutting down")
+
     def elect(
         self, at_s: float, leader: int, *, has_pre_vote: bool = True, absent: int | None = None
     ) -> None:

@@ -235,6 +235,14 @@ def test_a_start_in_whole_seconds_follows_the_exit(tmp_path):
     assert cluster.shutdowns(wrap=lambda line: line.replace(".500000", "")) == []
 
 
+def test_failed_starts_of_a_new_cluster_are_no_shutdown(tmp_path):
+    history = History()
+    history.term = 1
+    history.shut_down(1)
+    history.start(900)
+    assert not read_cluster(history.write_logs(tmp_path, 1)).shutdowns
+
+
 def test_restarts_during_an_outage_are_no_shutdown(tmp_path):
     history = History()
     history.start(0)

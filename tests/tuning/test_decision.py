@@ -175,11 +175,11 @@ def test_stalls_that_no_timeout_survives():
     [
         (
             [86_400 * day + 14_400 + 7 * day for day in range(6)],
-            "All 6 longest stalls .* 04:00 UTC: .*",
+            "All 6 longest stalls .* 04:00 UTC.",
         ),
         (
             [3_600 * hour + 300 for hour in (1, 2, 5, 9, 30)],
-            ".* minute 05: .* each hour.*",
+            ".* minute 05 of the hour.",
         ),
         ([14_400 + 10 * i for i in range(9)], ""),  # one bad moment
         ([86_400 * day + 20_011 * day**2 for day in range(8)], ""),

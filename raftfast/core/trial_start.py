@@ -79,6 +79,9 @@ class TrialStart:
             self.start_with_leader()
         else:
             self.start_cold()
+        if unlikely(self.raft.waits_after_start):
+            for i in range(self.nodes):
+                self.raft.set_start(i, -NEVER if self.crash or self.steady else 0)
 
     def start_cold(self) -> None:
         """Start all servers as followers that have not voted, and start their timers at t = 0."""
@@ -87,9 +90,6 @@ class TrialStart:
         if self.ranked:
             self.rank_logs(NONE)
         self.first_timers.start_all()
-        if self.uses_leases:
-            for i in range(self.nodes):
-                self.leases.renew(i, 0)
 
     def start_with_leader(self) -> None:
         """Start a trial with a leader, which crashes at t = 0 unless the trial is `steady`.

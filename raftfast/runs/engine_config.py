@@ -279,6 +279,9 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
     # With Dynatune, check the quorum by the age of the latest responses. Periodic checks are
     # counted in heartbeats, and Dynatune changes the heartbeat interval.
     by_age = protocol.check_quorum and timeouts.detector == "dynatune"
+    # With these options, a server in a higher term can rejoin only by responding to the old leader
+    # (raft-rs, `step`).
+    needs_response = protocol.pre_vote != "off" or protocol.check_quorum
     return VotingConfig(
         voters=[int(i in voters) for i in range(nodes)],
         quorum=cluster.votes_needed,
@@ -298,6 +301,10 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
         pre_votes_own_term=int("pre-vote-own-term" in protocol.quirks),
         pre_votes_any_log=int("pre-vote-any-log" in protocol.quirks),
         ignores_shorter_logs=int("ignore-shorter-log" in protocol.quirks),
+        waits_after_start=int("wait-after-start" in protocol.quirks),
+        remembers_leader=int("remember-leader" in protocol.quirks),
+        ignores_old_leaders=int("ignore-old-leader" in protocol.quirks and not needs_response),
+        repeats_no_vote=int("no-repeated-vote" in protocol.quirks),
         reports_outdated_log=int(protocol.outdated_wait_ms > 0),
         checks_quorum=_QUORUM_CHECKS[True if by_age else protocol.check_quorum],
         **_voting_times(timeouts, protocol, nodes),
@@ -311,6 +318,7 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
 
 def _voting_times(timeouts: Timeouts, protocol: Protocol, nodes: int) -> dict[str, Any]:
     has_leases = protocol.pre_vote != "off" or protocol.sticky != "off" or protocol.check_quorum
+    has_leases = has_leases or "wait-after-start" in protocol.quirks
 
     # Each server uses its own election timeout, as each is configured separately
     # (hashicorp/consul#9135).
@@ -372,6 +380,7 @@ def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
         fast_forward=_in_timer_units(timeouts.fast_forward_ms, timeouts),
         start_factor=timeouts.start_factor,
         rank_delay=_in_timer_units(timeouts.rank_ms, timeouts),
+        runs_while_leading=int("leader-keeps-timer" in protocol.quirks),
         has_backoff=int(timeouts.backoff != "none"),
         timeout_max=_in_timer_units(timeouts.backoff_max_ms, timeouts),
     )

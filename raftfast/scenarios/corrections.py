@@ -15,6 +15,8 @@ _OF_OUTAGES = ("unavailable_ms", "longest_outage_ms", "rate.availability", "lost
 
 def corrected_rules(scenario: Simulated, version: str, metric: str = "digest") -> Iterator[str]:
     """Yield the name of each rule that was corrected after `version`, and can change the metric."""
+    if is_before(version, "0.6.0") and scenario.protocol.pre_vote == "on":
+        yield "pre-votes, which a server now grants if it knows no leader"
     if not is_before(version, "0.5.0"):
         return
     timeouts, has_faults = scenario.timeouts, bool(scenario.scenario.event)

@@ -266,6 +266,11 @@ Quirk = Literal[
     "persist-pre-vote",
     "pre-vote-any-log",
     "ignore-shorter-log",
+    "wait-after-start",
+    "remember-leader",
+    "leader-keeps-timer",
+    "ignore-old-leader",
+    "no-repeated-vote",
 ]
 
 
@@ -273,9 +278,9 @@ class Protocol(Struct, frozen=True, kw_only=True, cache_hash=True):
     """[protocol]: the variant of Raft's election rules.
 
     pre_vote: Whether a server asks for pre-votes before it starts an election. With `"on"`, a voter
-        refuses if it has heard from a leader within the lowest timeout. With `"heartbeat-dead"`, it
-        refuses as long as it knows a leader. With `"log"` and `"dry-run"` (MongoDB), it does not
-        consider whether there is a leader. `"off"` disables pre-vote.
+        refuses if it has heard from the leader of its term within the lowest timeout. With
+        `"heartbeat-dead"`, it refuses as long as it knows a leader. With `"log"` and `"dry-run"`
+        (MongoDB), it does not consider whether there is a leader. `"off"` disables pre-vote.
     check_quorum: With `true`, a leader steps down if no quorum has responded to it within
         `check_quorum_ms`. With `"periodic"` (etcd), the leader checks this only once per
         `check_quorum_ms`.

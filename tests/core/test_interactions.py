@@ -153,8 +153,7 @@ class Servers:
             case ["restarts", *without_disk]:
                 if without_disk:
                     raft.lose_state(server)
-                term, voted_for = raft.term[server], raft.voted_for[server]
-                raft.set_follower(server, term, voted_for, constants.NONE, self.now)
+                raft.restart(server, self.now)
             case ["skips", "its", "campaign"]:
                 raft.forget_leader(server)
             case ["leads", "term", term]:
@@ -198,7 +197,8 @@ def test_the_table_of_options_names_a_method_and_a_script_for_each() -> None:
     from raftfast.scenarios.schema import Quirk
 
     rows = re.findall(r"^ *(\S+) .* (\w+) +(\w+)\.txt$", raft.__doc__, re.MULTILINE)
-    assert {*get_args(Quirk)} < {option for option, *_ in rows}
+    of_timers = {"leader-keeps-timer"}  # The state machine has no timers; see test_voting.py.
+    assert {*get_args(Quirk)} - of_timers < {option for option, *_ in rows}
     scripts = {path.stem: path.read_text() for path in SCRIPTS}
     for option, method, script in rows:
         assert hasattr(raft.RaftServers, method) and option.removesuffix("_ms") in scripts[script]

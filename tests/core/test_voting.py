@@ -41,3 +41,27 @@ def test_a_witness_votes_and_never_leads():
     assert raftfast.run(Scenario.from_dict(tables), 2).samples["censored"].all()
     with pytest.raises(InputError, match="one must be able to lead"):
         scenario.replace(**{"cluster.down": [2, 3, 4]})
+
+
+@pytest.mark.parametrize(("quirks", "expected"), [([], 140.0), (["wait-after-start"], 1040.0)])
+def test_servers_that_have_just_started_grant_pre_votes_unless_they_wait(quirks, expected):
+    tables = {**ONE_CANDIDATE, "protocol": {"pre_vote": "on", "quirks": quirks}}
+    tables["cluster"] = {"witnesses": [1, 2, 3, 4]}
+    assert (raftfast.run(tables, 2).samples["election_ms"] == expected).all()
+
+
+@pytest.mark.parametrize(
+    ("quirks", "candidate_ms", "expected_ms"),
+    [([], 100, 420), (["leader-keeps-timer"], 100, 320), (["leader-keeps-timer"], 500, 600)],
+)
+def test_when_a_leader_campaigns_after_stepping_down(quirks, candidate_ms, expected_ms):
+    """Server 0 campaigns at 100 ms, wins at 120 ms, is cut off, and steps down at 320 ms."""
+    tables = {
+        **ONE_CANDIDATE,
+        "protocol": {"check_quorum": True, "check_quorum_ms": 190, "quirks": quirks},
+        "scenario": {"event": [{"do": "isolate", "who": 0, "at_ms": 121}]},
+        "stop": {"on": "duration"},
+    }
+    for duration_ms, campaigns in ((expected_ms - 1, 1), (expected_ms + 1, 2)):
+        result = raftfast.run(tables, 2, duration_ms=duration_ms, candidate_ms=candidate_ms)
+        assert (result.samples["campaigns"] == campaigns).all()

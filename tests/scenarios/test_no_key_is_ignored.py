@@ -226,6 +226,13 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
         ({**ASKED, "node.persist_ms": 5}, [["persist-pre-vote"]]),
         ({**ASKED, **DISTINCT}, [["pre-vote-any-log"]]),
         (DISTINCT, [["ignore-shorter-log"]]),
+        ({"timeouts.first_ms": [20, 40]}, [["wait-after-start"]]),
+        (
+            {**event("crash", who=[0, 1, 2, 3, 4], for_ms=10), **ASKED, **TICKS},
+            [["remember-leader"]],
+        ),
+        (event("isolate", who=0, for_ms=400), [["leader-keeps-timer"], ["ignore-old-leader"]]),
+        ({**LOSSY, "protocol.repoll_ms": 25}, [["no-repeated-vote"]]),
     ],
     "protocol.outdated_wait_ms": [({**DISTINCT, "timeouts.timer": "keep"}, [20, 500])],
     "network.latency_ms": [({}, [2, 3, {"uniform": [1, 6]}])],

@@ -278,7 +278,7 @@ class Voting(Timers):
         refuses = self.refuses_votes(server)
         if mode == "heartbeat-dead":
             refuses = refuses or server.leader is not None
-        elif mode == "on":
+        elif mode == "on" and server.leader is not None:
             refuses = refuses or server.role == LEADER
             refuses = refuses or not self.is_ago(server, server.heard, server.ranges.low)
         if refuses:

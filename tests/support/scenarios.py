@@ -156,6 +156,8 @@ def protocols(draw: st.DrawFn, nodes: int) -> dict[str, Any]:
                     ["pre-vote-own-term"],
                     ["vote-for-leader", "persist-pre-vote"],
                     ["ignore-shorter-log", "pre-vote-any-log"],
+                    ["wait-after-start", "ignore-old-leader"],
+                    ["remember-leader", "leader-keeps-timer", "no-repeated-vote"],
                 ]
             )
         ),

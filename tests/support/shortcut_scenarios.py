@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import itertools
 import random
+from typing import get_args
 
 from raftfast import Scenario
 from raftfast.scenarios import preset
+from raftfast.scenarios.schema import Quirk
 from raftfast.scenarios.timer_policies import ALWAYS_REDRAW, TIMER_EVENTS
 
 STRATEGIES = [
@@ -106,8 +108,6 @@ def election(rng: random.Random) -> dict:
         {"from": i, "to": j, "latency_ms": scale_ms * choice([0.5, 1, 2, 3])}
         for i, j in itertools.combinations(range(nodes), 2)
     ]
-    quirks = ["restart-on-response", "deaf-to-responses", "pre-vote-own-term", "vote-for-leader"]
-    quirks += ["pre-vote-any-log", "ignore-shorter-log", "refuse-new-term"]
     ranges = [[150, 155], [150, 300], [500, 1000], [200, 3000], [3000, 9000], [200, 200.00001]]
     ranges += [[150, 165], [1000, 1100], [1000, 1300]]
     own = {"id": rng.randrange(nodes), choice(["election_ms", "candidate_ms"]): choice(ranges)}
@@ -130,7 +130,7 @@ def election(rng: random.Random) -> dict:
         "protocol.on_rejection": (0.3, choice(["wait", "follower"])),
         "protocol.step_down_timer": (0.3, choice(["keep", "redraw"])),
         "protocol.redraw_on_precandidate": (0.2, choice([True, False])),
-        "protocol.quirks": (0.2, rng.sample(quirks, choice([1, 2]))),
+        "protocol.quirks": (0.2, rng.sample(get_args(Quirk), choice([1, 2]))),
         "protocol.repoll_ms": (0.1, choice([10, 40, 500])),
         "protocol.outdated_wait_ms": (0.05, 300),
         "protocol.catch_up_ms": (0.05, 2000),
@@ -213,6 +213,7 @@ def running_cluster(rng: random.Random) -> dict:
         "protocol.check_quorum": (0.25, choice([True, "periodic"])),
         "protocol.check_quorum_ms": (0.25, beat_ms * choice([1, 2, 2.5, 3, 4])),
         "protocol.pre_vote": (0.15, choice(["off", "on", "log"])),
+        "protocol.quirks": (0.2, rng.sample(get_args(Quirk), 3)),
         "timeouts.timer": (0.2, choice(["redraw", "keep", "poll", "poll-own-draw", "jitter"])),
         "timeouts.tick_ms": (0.1, beat_ms / choice([1, 2])),
         "timeouts.first_ms": (0.05, [low_ms / 4, low_ms / 2]),

@@ -150,6 +150,7 @@ class FirstTimers:
     def start_leader(self, server: int, at: int) -> None:
         """Start a leader's timer. On an exact clock, its next heartbeat would be due at `at`."""
         self.start_stopped(server)
+        self.timeouts.kept_due[server] = 0
         self.timeouts.was_refused[server] = 0
         self.timeouts.timeout_kind[server] = DRAW_ELECTION
         self.timeouts.start_number[server] = server

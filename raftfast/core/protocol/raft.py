@@ -44,6 +44,10 @@ quirks:
   pre-vote-any-log    NuRaft                answer_pre_vote              quirks.txt
   persist-pre-vote    RabbitMQ's ra         become_pre_candidate         quirks.txt
   ignore-shorter-log  openraft              ignores_log                  quirks.txt
+  wait-after-start    TiKV                  is_starting                  leases.txt
+  remember-leader     CockroachDB           stop                         leases.txt
+  ignore-old-leader   raft-rs               on_lower_term                quirks.txt
+  no-repeated-vote    PySyncObj             refuses_by_option            quirks.txt
 """
 
 from __future__ import annotations
@@ -165,7 +169,7 @@ class RaftServers:
 
         Return whether the message is still handled.
         """
-        if kind == PACKET_APPEND_REQUEST:
+        if kind == PACKET_APPEND_REQUEST and not self.ignores_old_leaders:
             self.send(PACKET_APPEND_RESPONSE, server, sender, self.term[server], 0)
         elif kind == PACKET_VOTE_REQUEST and not self.silent_refusals:
             self.send(PACKET_VOTE_RESPONSE, server, sender, self.term[server], 0)
@@ -299,9 +303,8 @@ class RaftServers:
 
     def answer_pre_vote(self, server: int, sender: int, term: int, log: int) -> int:
         """Return how `server` answers a pre-vote request, as an ANSWER_ constant."""
-        if (
-            self.in_leader_lease(server) or self.in_pre_vote_lease(server)
-        ) and not self.is_own_leader(server, sender):
+        in_lease = self.in_leader_lease(server) or self.in_pre_vote_lease(server)
+        if (in_lease and not self.is_own_leader(server, sender)) or self.is_starting(server):
             return ANSWER_SILENT if self.silent_refusals else ANSWER_REFUSED
         is_new_term = term > self.term[server] or self.takes_own_term(server, term)
         is_up_to_date = log >= self.log[server] or self.pre_votes_any_log
@@ -357,6 +360,7 @@ class RaftServers:
         return (
             self.protects_leader(server, sender, log)
             or self.refuses_when_stepping_down(server, term)
+            or (self.repeats_no_vote and self.voted_for[server] == sender)
             or self.outranks(server, sender, log & (TRANSFER_FLAG - 1))
         )
 
@@ -367,9 +371,19 @@ class RaftServers:
         `refusals = "silent"`, such a voter does not respond at all, nor does any voter to a vote
         request of a lower term.
         """
+        if self.is_starting(server):
+            return 1
         if log & TRANSFER_FLAG:
             return 0
         return self.in_leader_lease(server) and not self.is_own_leader(server, sender)
+
+    @inline
+    def is_starting(self, server: int) -> int:
+        """Return whether `server` still honours a lease that it may have given before its start.
+
+        TiKV drops vote and pre-vote requests in that time (`maybe_in_unsafe_vote_period`).
+        """
+        return unlikely(self.waits_after_start) and self.now < self.starting_until[server]
 
     def in_leader_lease(self, server: int) -> int:
         """Return whether `server` refuses votes to protect a leader (dissertation, 4.2.3).
@@ -399,16 +413,16 @@ class RaftServers:
     def in_pre_vote_lease(self, server: int) -> int:
         """Return whether `server` refuses pre-votes to protect a leader.
 
-        With `pre_vote = "on"`, a leader refuses, and so does a server that has heard from one
-        within `lease_ns`. With "heartbeat-dead", a server refuses while it knows a leader. With
-        "log", there is no such lease. `sticky` applies to pre-votes in addition.
+        With `pre_vote = "on"`, a leader refuses, and so does a follower that has heard from the
+        leader of its term within `lease_ns`. With "heartbeat-dead", a server refuses while it knows
+        a leader. With "log", there is no such lease. `sticky` applies to pre-votes in addition.
         """
         # Even a leader grants the pre-vote, because a real vote request would make it step down.
         if self.pre_vote == PRE_VOTE_BY_LOG:
             return 0
-        if self.pre_vote == PRE_VOTE_HEARTBEAT_DEAD:
-            return self.leader[server] != NONE
-        if self.role[server] == ROLE_LEADER:
+        if self.leader[server] == NONE:
+            return 0
+        if self.pre_vote == PRE_VOTE_HEARTBEAT_DEAD or self.role[server] == ROLE_LEADER:
             return 1
         if self.explicit_leases:
             return self.now < self.lease_until[server]
@@ -718,15 +732,31 @@ class RaftServers:
         self.leader[server] = NONE
 
     def stop(self, server: int) -> None:
-        """Reset the role and leader of a crashed server. Its term, vote and log are kept."""
+        """Reset the role and leader of a crashed server. Its term, vote and log are kept.
+
+        With `remembers_leader`, a follower has also persisted its leader (CockroachDB, `newRaft`).
+        """
         self.role[server] = ROLE_FOLLOWER
-        self.leader[server] = NONE
+        if not self.remembers_leader:
+            self.leader[server] = NONE
         self.clear_outputs(self.now)
+
+    def restart(self, server: int, now: int) -> None:
+        """Start a crashed server. If it remembers another leader, its leases begin anew."""
+        if self.leader[server] == server:
+            self.leader[server] = NONE
+        self.contact[server] = now
+        self.set_start(server, now)
+
+    def set_start(self, server: int, at: int) -> None:
+        """Record when `server` started, for `is_starting`."""
+        self.starting_until[server] = at + self.lease_ns[server]
 
     def lose_state(self, server: int) -> None:
         """Clear the term and vote of a server that restarts without having persisted them."""
         self.term[server] = 0
         self.voted_for[server] = NONE
+        self.leader[server] = NONE
         self.transfer_term[server] = 0
 
     def set_lease(self, server: int, until: int, sticky_until: int) -> None:
@@ -814,6 +844,10 @@ class RaftServers:
         self.pre_votes_any_log = voting.pre_votes_any_log
         self.ignores_shorter_logs = voting.ignores_shorter_logs
         self.reports_outdated_log = voting.reports_outdated_log
+        self.waits_after_start = voting.waits_after_start
+        self.remembers_leader = voting.remembers_leader
+        self.ignores_old_leaders = voting.ignores_old_leaders
+        self.repeats_no_vote = voting.repeats_no_vote
         # Whether a vote request has more to check than the paper's rules.
         self.has_vote_options = int(
             self.tie_break > 0
@@ -821,6 +855,8 @@ class RaftServers:
             or self.sticky > 0
             or self.silent_refusals > 0
             or self.ignores_shorter_logs > 0
+            or self.waits_after_start > 0
+            or self.repeats_no_vote > 0
             or voting.transfers > 0
         )
         self.priority = integers(voting.priorities)
@@ -860,6 +896,7 @@ class RaftServers:
         self.transferring_in: array[int] = integers([NO_TERM] * nodes)
         self.lease_until = integers(nodes)
         self.sticky_until = integers(nodes)
+        self.starting_until = integers(nodes)
 
         # The outputs of the last handler, which the module's docstring describes.
         self.clear_outputs(0)

@@ -86,6 +86,7 @@ class Timeouts:
         self.candidacy_draws = [0] * SERVERS_SIZE
         # The due times of timers that expired during a pause.
         self.suspended_due = integers([NEVER] * nodes)
+        self.kept_due = integers(nodes)  # see `keep_election_timer`
         self.drawn_at = integers(nodes)
         self.rank = integers(nodes)
         self.scale = floats(nodes)
@@ -117,6 +118,7 @@ class Timeouts:
         self.free_running = options.free_running
         self.each_tick = options.each_tick
         self.rank_delay = options.rank_delay
+        self.runs_while_leading = options.runs_while_leading
         self.has_backoff = options.has_backoff
         self.timeout_max = options.timeout_max
 
@@ -464,6 +466,19 @@ class Timeouts:
         self.draw_pending[server] = 0
         at = now + to_int(wait_ns * self.clock.rate[server])
         self.set_due(server, self.clock.next_poll(server, at, now))
+
+    def keep_election_timer(self, server: int) -> None:
+        """Record when the election timer of a new leader expires (`runs_while_leading`).
+
+        PySyncObj ignores that timer while it leads, and does not restart it when it steps down.
+        """
+        due = self.deadline(server)
+        self.kept_due[server] = 0 if due == NEVER else due  # A stopped timer has already expired.
+
+    def restore_election_timer(self, server: int, now: int) -> None:
+        """Replace the new timer of a leader that has stepped down with the timer that it kept."""
+        self.draw(server)
+        self.set_due(server, max(now, self.kept_due[server]))
 
     def stop(self, server: int) -> None:
         """Stop the timer of `server`."""

@@ -23,7 +23,7 @@ class LaneRules:
         if config.steps_down_on_rejection:
             self.rejections = config.nodes - config.quorum + 1
         self.silent_refusals = config.silent_refusals
-        self.lease_ns = config.lease_ns
+        self.starting_until = config.starting_until
         self.sticky_ns = config.sticky_ns
         self.pre_vote_sticky_ns = config.pre_vote_sticky_ns
         self.earliest: list[Ints] = [0] * LANE_SERVERS
@@ -32,12 +32,10 @@ class LaneRules:
     def refuses_until(self, kind: int, heard: Ints, forgets_at: Ints) -> Ints:
         """Return the time until which a server refuses requests to protect the old leader.
 
-        The server's leases began at `heard`. Only the lease for pre-votes still holds once the
-        server has forgotten the old leader.
+        The server's leases began at `heard`, and end early if it forgets the old leader.
         """
-        if kind == PACKET_VOTE_REQUEST:
-            return earlier(heard + self.sticky_ns, forgets_at)
-        return later(heard + self.lease_ns, earlier(heard + self.pre_vote_sticky_ns, forgets_at))
+        lease_ns = self.sticky_ns if kind == PACKET_VOTE_REQUEST else self.pre_vote_sticky_ns
+        return later(earlier(heard + lease_ns, forgets_at), self.starting_until)
 
     @inline
     def responds(self, asked_at: Ints, refuses_until: Ints) -> Mask:

@@ -364,7 +364,7 @@ class Faults:
         self.stop.record_step_down(server)
 
     def restart(self, server: int, now: int) -> None:
-        """Restart a crashed server as a follower with no known leader.
+        """Restart a crashed server as a follower.
 
         If the scenario persists nothing (`loses_state`), the server starts in term 0 with no vote
         cast.
@@ -376,8 +376,7 @@ class Faults:
             self.safety.check_change(server, 0, NONE)
         self.trace(TRACE_RESTART, server, now)
         self.network.alive[server] = 1
-        term = self.raft.term[server]
-        self.raft.set_follower(server, term, self.raft.voted_for[server], NONE, now)
+        self.raft.restart(server, now)
         if self.leases.enabled:
             self.leases.renew(server, now)
         self.first_timers.boot(server, now)

@@ -126,7 +126,7 @@ class Raft:
         seed: The random seed, from 0 to 2**64 - 1. Servers with the same seed still draw different
             timeouts, so a cluster can share a seed. A restarted server draws the same timeouts
             again unless it is given a new seed.
-        now_ns: The start time. The server starts as a follower that has just heard from a leader.
+        now_ns: The start time. The server starts as a follower that knows no leader.
             Any clock can be used. If the clock goes backwards, the server's time stands still.
         engine: "compiled" or "python". None selects the compiled engine if it is available.
 
@@ -353,9 +353,9 @@ class Raft:
         """Tell the sender whether this server would vote for it, without changing any state.
 
         The server grants the pre-vote if the proposed term is higher than its own, the sender's log
-        is at least as up to date as its own, and it has not heard from a leader within the minimum
-        election timeout (Ongaro's dissertation, sections 9.6 and 4.2.3). A leader always refuses.
-        The method works even if `pre_vote` is off.
+        is at least as up to date as its own, and it has not heard from the leader of its term
+        within the minimum election timeout (Ongaro's dissertation, sections 9.6 and 4.2.3). A
+        leader always refuses. The method works even if `pre_vote` is off.
         """
         return self._handle(message, PreVoteRequest, now_ns)
 

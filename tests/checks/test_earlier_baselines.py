@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from raftfast import check
+from raftfast import Scenario, check
+from raftfast.scenarios.corrections import corrected_rules
 
 from ..support.checks import Folder
 
@@ -42,7 +43,7 @@ def test_the_earlier_preset_is_judged_and_the_current_one_is_saved(here):
     assert "save the baseline again" in repr(check("raftfast.toml", against="b.json"))
     done = here.check("--against", "new.json")
     assert "Nothing changed" in done.out and "judged with" not in done.out
-    saved_by("0.5.1")  # That release had the corrected preset, so the user made the change.
+    saved_by("0.6.0")  # That release had the corrected preset, so the user made the change.
     assert here.check("--against", "b.json", "--allow-changed").code == 3
 
 
@@ -51,7 +52,7 @@ def test_the_earlier_preset_is_judged_and_the_current_one_is_saved(here):
     [
         ("0.4.1", "unavailable_ms", True),
         ("0.4.1", "lost", False),
-        ("0.5.1", "unavailable_ms", False),
+        ("0.6.0", "unavailable_ms", False),
     ],
 )
 def test_a_breach_names_a_corrected_rule_that_can_have_caused_it(here, version, metric, is_named):
@@ -62,3 +63,12 @@ def test_a_breach_names_a_corrected_rule_that_can_have_caused_it(here, version, 
     done = here.check("--against", "b.json", "--allow-changed")
     assert done.code == 3
     assert ("raftfast corrected availability" in " ".join(done.out.split())) == is_named
+
+
+@pytest.mark.parametrize(
+    ("version", "preset", "is_named"),
+    [("0.5.0", "etcd-3.5", True), ("0.5.0", "etcd-3.4", False), ("0.6.0", "etcd-3.5", False)],
+)
+def test_the_corrected_pre_votes_are_named_only_for_scenarios_with_them(version, preset, is_named):
+    rules = corrected_rules(Scenario.preset(preset), version)
+    assert any(rule.startswith("pre-votes") for rule in rules) == is_named

@@ -99,9 +99,12 @@ def test_a_voter_persists_a_vote_once_and_restarts_its_timer(engine: str) -> Non
 def test_a_pre_vote(engine: str) -> None:
     """Refused within the lowest timeout after the last contact (dissertation, section 9.6)."""
     raft = server(engine, pre_vote=True, log=4)
+    raft.receive(AppendRequest(2, 0, 1), 0)
     for now, granted in ((150 * MS - 1, 0), (150 * MS, 3)):
-        answer = Ready((PreVoteResponse(0, 1, 0, granted),))
+        answer = Ready((PreVoteResponse(0, 1, 1, granted),))
         assert raft.receive(PreVoteRequest(1, 0, 3, 4), now) == answer
+    raft = server(engine, pre_vote=True, log=4)  # This server knows no leader.
+    assert raft.receive(PreVoteRequest(1, 0, 3, 4), 0) == Ready((PreVoteResponse(0, 1, 0, 3),))
     asked = (PreVoteRequest(0, 1, 1, 4), PreVoteRequest(0, 2, 1, 4))
     assert expire(raft) == Ready(asked, became=Role.PRE_CANDIDATE)
     assert state(raft) == (Role.PRE_CANDIDATE, 0, None, None, 1)

@@ -179,7 +179,7 @@ def test_the_timeouts_of_settings(name, overrides, election_ms, heartbeat_ms):
 def test_a_baseline_with_a_corrected_setting_is_recognised():
     scenario = Scenario.preset("cockroachdb", [f"{TICKS}=17"])
     ranges = [identity(x)["timeouts.election_ms"] for x in scenario.with_earlier_presets()]
-    assert ranges[0] == [8500, 17_000]
+    assert ranges[:2] == [[8500, 10_500], [8500, 17_000]]  # before 0.6.0, and before 0.3.0
 
 
 def test_a_leader_of_ratis_steps_down_after_the_longest_timeout():

@@ -20,6 +20,14 @@ BASES = (
     ("network.loss=0.4", "cluster.log=distinct", "scenario.kind=leader-crash"),
     # Continues after the first leader, with equal logs.
     ("network.loss=0.6", "stop.on=duration", "stop.duration_ms=20000"),
+    # Servers restart, and candidates repeat their requests.
+    (
+        "network.loss=0.4",
+        "stop.on=duration",
+        "stop.duration_ms=3000",
+        "protocol.repoll_ms=40",
+        "scenario.event=[{do=crash, who=random, every_ms=200, for_ms=20}]",
+    ),
 )
 
 every_entry = pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: entry.name)

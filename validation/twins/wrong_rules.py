@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 from unittest.mock import patch
 
+from raftfast import Scenario
 from raftfast.core.constants import NONE, ON_TIMER_RESET, ROLE_LEADER
 from raftfast.core.protocol.raft import RaftServers
 
@@ -27,17 +28,22 @@ class WrongRule(NamedTuple):
     overrides: tuple[str, ...] = ()
     method: Callable[..., None] | None = None
 
-    def simulate(self, seed: int) -> Columns:
-        scenario = LIBRARIES[self.library].script(seed).scenario().overridden(self.overrides)
+    def simulate(self, scenario: Scenario) -> Columns:
         if self.method is None:
-            return simulate(scenario)
+            return simulate(scenario.overridden(self.overrides))
         with patch.object(RaftServers, self.method.__name__, self.method):
             return simulate(scenario, _INTERPRETED_TRIALS, "python")
 
     def caught_by(self) -> int | None:
-        """Return the seed of the first recorded script with an unexplained difference."""
+        """Return the seed of the first recorded script that only the right rule passes."""
         for seed, records in read_records(self.library).items():
-            if verdict(records, self.simulate(seed)).is_unexplained:
+            scenario = LIBRARIES[self.library].script(seed).scenario()
+            wrong = self.simulate(scenario)
+            right = simulate(scenario, len(wrong["campaigns"]))
+            if (
+                verdict(records, wrong).is_unexplained
+                and not verdict(records, right).is_unexplained
+            ):
                 return seed
         return None
 
@@ -66,7 +72,7 @@ RULES = {
     "voters do not protect their leader": WrongRule("hashicorp", ("protocol.sticky=off",)),
     "heartbeats restart a free-running timer": WrongRule("hashicorp", ("timeouts.timer=redraw",)),
     "a refused vote restarts the timer": WrongRule("hashicorp", method=on_vote_request),
-    "a stale log can win": WrongRule("etcd", method=append_entry),
+    "a stale log can win": WrongRule("pysyncobj", method=append_entry),
     "a restart forgets the vote": WrongRule("etcd", method=restart),
 }
 

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import math
 import os
 import sys
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from numbers import Integral
 from typing import TypeVar
 
 from ..errors import InputError
+from .cgroups import folders, kernel_text
 from .interrupts import in_threads
 
 Task = TypeVar("Task")
@@ -23,11 +25,19 @@ def usable() -> int:
     """Return the number of cores that this process may run on.
 
     `taskset`, a cpuset or a batch system such as Slurm can restrict a process to some of the
-    machine's cores.
+    machine's cores. A container's CPU quota counts as the number of cores that can use it up.
     """
-    if hasattr(os, "sched_getaffinity"):
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
+    allowed = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
+    return min([allowed or 1, *_quotas()])
+
+
+def _quotas() -> Iterator[int]:
+    for folder in folders("cpu"):
+        # Version 2 has both numbers in one file. Without a limit, the quota is "max" or -1.
+        names = ("cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us")
+        match [word for name in names for word in kernel_text(folder / name).split()]:
+            case [quota_us, period_us] if quota_us.isdigit():
+                yield math.ceil(int(quota_us) / int(period_us))
 
 
 def workers(jobs: int | None = None) -> int:

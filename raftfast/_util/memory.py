@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 import os
 from collections.abc import Iterator
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
-_PROCESS = Path("/proc/self")
-_CGROUPS = Path("/sys/fs/cgroup")
-_CGROUP_NAMES = {"": ("memory.max", "anon"), "memory": ("memory.limit_in_bytes", "total_rss")}
+from .cgroups import PROCESS, folders, kernel_text
+
+_CGROUP_NAMES = (("memory.max", "anon"), ("memory.limit_in_bytes", "total_rss"))
 """For the controllers of cgroup versions 2 and 1: the file with the limit, and the entry of
 memory.stat with the memory that the system cannot release."""
 _STACK_BYTES = 8 << 20
@@ -37,16 +37,9 @@ def physical_bytes() -> float:
 
 
 def _left_by_cgroups() -> Iterator[int]:
-    for line in _text(_PROCESS / "cgroup").splitlines():
-        _, controller, path = line.split(":", 2)
-        if controller not in _CGROUP_NAMES:
-            continue
-        limit_file, used = _CGROUP_NAMES[controller]
-        own = PurePosixPath(path.lstrip("/"))
-        # The limits of all parents apply as well. A container sees its own group as the root.
-        for group in (own, *own.parents):
-            folder = _CGROUPS / controller / group
-            if (limit := _text(folder / limit_file).strip()).isdigit():
+    for folder in folders("memory"):
+        for limit_file, used in _CGROUP_NAMES:
+            if (limit := kernel_text(folder / limit_file).strip()).isdigit():
                 yield int(limit) - _entry(folder / "memory.stat", used)
 
 
@@ -61,17 +54,10 @@ def _left_by_ulimit(threads: int) -> Iterator[int]:
     ):
         limit, _ = resource.getrlimit(kind)
         if limit != resource.RLIM_INFINITY:
-            yield limit - 1024 * _entry(_PROCESS / "status", used) - threads * thread_bytes
+            yield limit - 1024 * _entry(PROCESS / "status", used) - threads * thread_bytes
 
 
 def _entry(path: Path, name: str) -> int:
     """Return the number that follows a name in one of the kernel's tables, or 0."""
-    words = _text(path).split()
+    words = kernel_text(path).split()
     return int(words[words.index(name) + 1]) if name in words else 0
-
-
-def _text(path: Path) -> str:
-    try:
-        return os.fsdecode(path.read_bytes())
-    except OSError:
-        return ""

@@ -12,11 +12,30 @@ from raftfast._util.interrupts import Background
 from raftfast.cli import main
 from raftfast.sweeps import executors
 
+from ..support.cgroups import use_cgroups
+
 
 @pytest.fixture
-def three_of_many(monkeypatch):
+def three_of_many(monkeypatch, tmp_path):
+    use_cgroups(tmp_path, monkeypatch, "", {})
     monkeypatch.setattr(os, "cpu_count", lambda: 128)
     monkeypatch.setattr(os, "sched_getaffinity", lambda process: {0, 5, 6}, raising=False)
+
+
+@pytest.mark.parametrize(
+    ("groups", "files", "expected"),
+    [
+        ("0::/", {"cpu.max": "max 100000\n"}, 3),
+        ("0::/", {"cpu.max": "800000 100000\n"}, 3),
+        ("0::/", {"cpu.max": "150000 100000\n"}, 2),
+        ("0::/job/step", {"job/cpu.max": "1000 50000", "job/step/cpu.max": "100000 50000"}, 1),
+        ("5:cpu,cpuacct:/a", {"cpu/cpu.cfs_quota_us": "2000", "cpu/cpu.cfs_period_us": "1000"}, 2),
+        ("5:cpu,cpuacct:/a", {"cpu/cpu.cfs_quota_us": "-1", "cpu/cpu.cfs_period_us": "1000"}, 3),
+    ],
+)
+def test_a_quota_limits_the_default(three_of_many, tmp_path, monkeypatch, groups, files, expected):
+    use_cgroups(tmp_path, monkeypatch, groups, files)
+    assert (cores.workers(), cores.workers(5)) == (expected, 5)
 
 
 def test_a_dry_run_counts_the_usable_cores(three_of_many, capsys):

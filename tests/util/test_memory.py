@@ -9,6 +9,7 @@ import pytest
 from raftfast._util import memory
 
 from ..conftest import HAS_COMPILED
+from ..support.cgroups import use_cgroups
 from ..support.command import COMMAND, environment
 
 
@@ -25,11 +26,7 @@ from ..support.command import COMMAND, environment
     ],
 )
 def test_the_strictest_cgroup_counts(tmp_path, monkeypatch, groups, files):
-    for name, text in {"cgroup": groups, **files}.items():
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(text)
-    monkeypatch.setattr(memory, "_PROCESS", tmp_path)
-    monkeypatch.setattr(memory, "_CGROUPS", tmp_path)
+    use_cgroups(tmp_path, monkeypatch, groups, files)
     assert memory.usable_bytes() == 700
 
 

@@ -5,11 +5,10 @@ import sys
 from setuptools import setup
 
 sys.path.insert(0, "")
-from build_support.extensions import extensions
-from build_support.reuse import BuildOnce
+from build_support.extensions import Build, extensions
 
 setup(
     ext_modules=extensions(),
-    cmdclass={"build_ext": BuildOnce},
-    options={"build_ext": {"parallel": 2}},
+    cmdclass={"build_ext": Build},
+    options={"build_ext": {"parallel": True}},
 )

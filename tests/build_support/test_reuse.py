@@ -10,21 +10,22 @@ from build_support import extensions
 from ..support.command import ROOT
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("both")
 def test_only_a_change_is_built_again(tmp_path, monkeypatch):
     for folder in ("raftfast/core", "raftfast/_compiled"):
         shutil.copytree(ROOT / folder, tmp_path / folder, ignore=shutil.ignore_patterns("*.so"))
     monkeypatch.chdir(tmp_path)
     translated = []
-    monkeypatch.setattr(extensions, "to_c", lambda name, _: translated.append(name) or "code")
+    monkeypatch.setattr(extensions, "to_c", lambda name: translated.append(name) or "code")
 
     def is_built_again():
         translated.clear()
-        made = extensions.translate("lanes", extensions.LANE_MODULES, extensions.VECTOR_FLAGS)
+        made, sources = extensions.extensions(), extensions.Sources()
+        for extension in made:
+            sources.write(extension)
         library = Path(made[0].sources[0]).with_name("library")
         is_missing = not library.exists()
-        assert translated == (["lanes"] if is_missing else [])
+        assert translated == (["simulator", "lanes"][: len(made)] if is_missing else [])
         library.touch()
         return is_missing
 

@@ -1,0 +1,83 @@
+"""The options with which the core is translated and compiled."""
+
+import os
+import subprocess
+import sysconfig
+
+VECTOR_FLAGS = {
+    "avx2": ["-DWIDTH=4", "-mavx2"],
+    "avx512": ["-DWIDTH=8", "-mavx512f", "-mavx512dq"],
+}
+# The two backends must agree to the last bit, so floating-point operations must not be fused or
+# reordered. The core never relies on signed wrap-around. The other flags make the simulator about a
+# tenth faster, because its loops are short.
+FLAGS = [
+    "-O3",
+    "-g0",
+    "-ffp-contract=off",
+    "-fno-wrapv",
+    "-fno-jump-tables",
+    "-fno-tree-vectorize",
+    "-w",
+    # These macros shrink the glue between Python and C, which no trial runs.
+    "-DCYTHON_INLINE=",
+    "-DCYTHON_USE_PYLONG_INTERNALS=0",
+    "-DCYTHON_USE_TP_FINALIZE=0",
+    "-DCYTHON_VECTORCALL_TPNEW=0",
+]
+# With these flags, the code is as fast as with -O3, and compiles in two thirds of the time.
+GCC_FLAGS = [
+    "-O2",
+    "--param=early-inlining-insns=14",
+    "-fno-tree-loop-distribute-patterns",
+    "-fno-split-loops",
+    "-fno-unswitch-loops",
+    "-fno-peel-loops",
+    "--param=max-inline-insns-auto=40",
+]
+# RAFTFAST_DEBUG=1 builds a slow simulator in seconds. In that build, an index out of bounds, an
+# overflow or a shift that is too wide raises an error or ends the process. RAFTFAST_SANITIZE=1,
+# which .ci/run uses, also detects every access to unallocated memory.
+DEBUG = os.environ.get("RAFTFAST_DEBUG") == "1"
+if DEBUG:
+    CHECKS = ["-fsanitize=undefined,float-cast-overflow", "-fno-sanitize-recover", "-O0", "-g1"]
+elif os.environ.get("RAFTFAST_SANITIZE") == "1":
+    CHECKS = ["-fsanitize=address,undefined", "-O1", "-g1"]
+else:
+    CHECKS = []
+IS_REQUIRED = os.environ.get("RAFTFAST_REQUIRE_COMPILED") == "1"
+DIRECTIVES = {
+    "language_level": 3,
+    "infer_types": True,
+    "annotation_typing": False,
+    "boundscheck": DEBUG,
+    "show_performance_hints": not DEBUG,  # Thousands of hints would hide an error.
+    "wraparound": False,
+    "cdivision": False,  # `//` and `%` round down, as in Python.
+    "initializedcheck": False,
+    "freethreading_compatible": True,
+    # Nothing pickles or inspects these classes, and they compile a quarter faster without support
+    # for either.
+    "auto_pickle": False,
+    "binding": False,
+    "emit_code_comments": False,
+}
+
+
+def predefined_macros() -> str | None:
+    """Return the macros that the C compiler defines, or None if the compiler cannot be run."""
+    compiler = os.environ.get("CC") or sysconfig.get_config_var("CC")
+    status, macros = subprocess.getstatusoutput(f"{compiler} -dM -E -x c /dev/null")
+    return macros if status == 0 else None
+
+
+def is_clang() -> bool:
+    """Return whether the C compiler is clang, even if it is installed as `gcc`, as on macOS.
+
+    Clang rejects GCC_FLAGS, and the installation would then continue without the compiled backend.
+    """
+    return "__clang__" in (predefined_macros() or "")
+
+
+def compiler_flags() -> list[str]:
+    return [*FLAGS, *([] if is_clang() else GCC_FLAGS), *CHECKS]

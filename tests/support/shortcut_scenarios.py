@@ -256,6 +256,31 @@ def cut_cluster(rng: random.Random) -> dict:
     return tables
 
 
+def distant_cluster(rng: random.Random) -> dict:
+    """The tables of a running cluster with long round trips or pauses, under loss and writes."""
+    choice = rng.choice
+    tables = choice([running_cluster, running_cluster, running_cluster, cut_cluster])(rng)
+    network, timeouts = tables["network"], tables.get("timeouts", {})
+    beat_ms = timeouts.get("heartbeat_ms", Scenario.preset(tables["preset"]).timeouts.heartbeat_ms)
+    network["loss"] = choice([0, 0, 0, 0.01, 0.01, 0.05, 0.15])
+    if rng.random() < 0.8:
+        high = beat_ms * choice([0.4, 0.5, 0.8, 1, 1.5, 2, 3])
+        network["latency_ms"] = choice([
+            high, {"uniform": [0, high]}, {"uniform": [high * choice([0.5, 0.75, 0.9]), high]},
+            {"mixture": [[0.5, high], [0.5, choice([0, high / 2])]]},
+        ])  # fmt: skip
+        if "election_ms" in timeouts:  # Otherwise, few of these clusters would ever be quiet.
+            longer_ms = high * choice([1, 2, 4])
+            timeouts["election_ms"] = [x + longer_ms for x in timeouts["election_ms"]]
+    if rng.random() < 0.6:
+        part_ms = tables["stop"]["duration_ms"] / choice([2, 5])
+        pause = {"do": "pause", "who": choice(["leader", "random"]), "every_ms": part_ms}
+        tables["scenario"]["event"].append({**pause, "for_ms": {"uniform": [0, part_ms]}})
+    if rng.random() < 0.3:
+        tables["scenario"]["writes_per_s"] = choice([1, 50])
+    return tables
+
+
 def _event(rng: random.Random, do: str, duration_ms: float, beat_ms: float, high_ms: float) -> dict:
     event = {"do": do, "every_ms": round(duration_ms / rng.choice([1, 3, 10]))}
     if do == "transfer":

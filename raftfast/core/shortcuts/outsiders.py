@@ -1,4 +1,4 @@
-"""Lets quiet time (quiet_time.py) continue beside servers that the leader cannot reach."""
+"""Lets quiet time (quiet_time.py) continue beside servers that do not follow the leader."""
 
 from __future__ import annotations
 
@@ -6,16 +6,18 @@ from ..constants import *
 from ..primitives.functions import *
 from ..protocol.timeouts import Timeouts
 from ..world.network import Network
+from ..world.server_queue import ServerQueue
 
 
 class Outsiders:
-    """Divides the peers of a leader into followers, servers that are down, and `size` *outsiders*.
+    """Divides the peers of a leader into followers, inactive servers, and `size` *outsiders*.
 
     An outsider gets no heartbeats, because its link is blocked or waits for a retransmission. The
     event loop still handles its events. They end quiet time only if they can affect the followers.
     """
 
-    def __init__(self, network: Network, timeouts: Timeouts) -> None:
+    def __init__(self, network: Network, timeouts: Timeouts, server_queue: ServerQueue) -> None:
+        self.server_queue = server_queue
         self.network = network
         self.connections = self.network.connections
         self.queue = self.network.queue
@@ -23,37 +25,84 @@ class Outsiders:
         self.timeouts = timeouts
         self.nodes = self.network.nodes
         self.size = 0
-        self.is_outside = [0] * SERVERS_SIZE
-        self.follows = [0] * SERVERS_SIZE
+        self.paused = 0  # the number of paused servers that the leader can reach
+        self.peer = [0] * SERVERS_SIZE  # a PEER_ constant for each server
+        # The messages that `next_delivery` has passed over, and the heartbeats to each server
+        # among them.
+        self.in_flight = 0
+        self.awaited = [0] * SERVERS_SIZE
         self.retransmissions = 0  # see `drop_heartbeats`
 
     @inline
     def classify(self, server: int, leader: int) -> int:
-        """Record what `server` is to `leader`, and return whether it is an outsider."""
-        is_outside = self.network.is_cut(leader, server) and self.network.up[server]
-        self.is_outside[server] = is_outside
-        self.follows[server] = server != leader and self.network.alive[server] and not is_outside
-        self.size += is_outside
-        return is_outside
+        """Record and return what `server` is to `leader`, assuming that followers are heard."""
+        peer = PEER_HEARD
+        if server == leader or not (self.network.alive[server] or self.network.can_restart(server)):
+            peer = PEER_ABSENT
+        elif self.network.is_cut(leader, server):
+            peer = PEER_OUTSIDE
+            self.size += 1
+        elif not self.network.alive[server]:
+            peer = PEER_DOWN
+        elif self.server_queue.paused[server]:
+            peer = PEER_PAUSED
+            self.paused += 1
+        self.peer[server] = peer
+        self.awaited[server] = 0
+        return peer
 
-    def next_delivery(self, ignores_blocked: int) -> int:
-        """Return the time of the next fault, write or retransmission, or 0 if messages travel."""
+    @inline
+    def follows(self, server: int) -> int:
+        return self.peer[server] >= PEER_UNHEARD
+
+    def next_delivery(self, leader: int, now: int, ignores_blocked_after: int) -> int:
+        """Return the time of the next fault, write or retransmission.
+
+        The result is 0 if messages travel that cannot be skipped.
+        """
         first = NEVER
+        self.in_flight = 0
         for i in range(self.queue.window_size + self.queue.size):
             packet = self.queue.packet_at(i)
+            at = self.queue.time_at(i)
             if packet & TO_SEND and packet & DUPLICATE:
                 pair = sender_of(packet) * self.nodes + receiver_of(packet)
-                if ignores_blocked and self.network.is_blocked(pair):
+                if at > ignores_blocked_after and self.network.is_blocked(pair):
                     continue
             elif self.queue.is_message(packet):
-                return 0
-            first = min(first, self.queue.time_at(i))
+                if not self.is_routine(packet, self.queue.term_at(i), at - now, leader):
+                    return 0
+                self.in_flight += 1
+                self.awaited[receiver_of(packet)] += 1
+                continue
+            first = min(first, at)
         return first
 
+    def is_routine(self, packet: int, term: int, wait_ns: int, leader: int) -> int:
+        """Return whether a message that arrives in `wait_ns` is like the ones that are skipped."""
+        sender = sender_of(packet)
+        receiver = receiver_of(packet)
+        if (
+            packet >= TO_SEND
+            or term != self.raft.term[leader]
+            or wait_ns > self.network.longest_latency(sender, receiver)
+        ):
+            return 0
+        if kind_of(packet) == PACKET_APPEND_RESPONSE:
+            return receiver == leader and self.peer[sender] == PEER_HEARD
+        is_heartbeat = kind_of(packet) == PACKET_APPEND_REQUEST and sender == leader
+        return (
+            is_heartbeat
+            and self.peer[receiver] >= PEER_DOWN
+            # The time of its arrival could begin a jitter window.
+            and not self.timeouts.jitter_window
+        )
+
     def next_expiry(self) -> int:
+        """Return when the next timer of an outsider or a paused server expires."""
         first = NEVER
         for i in range(self.nodes):
-            if self.is_outside[i]:
+            if self.peer[i] == PEER_OUTSIDE or self.peer[i] == PEER_PAUSED:
                 first = min(first, self.timeouts.deadline(i))
         return first
 
@@ -61,9 +110,9 @@ class Outsiders:
         """Return whether the outsiders can neither reach the others, nor have their own leader."""
         voters = 0
         for i in range(self.nodes):
-            if i != leader and not self.follows[i]:
+            if i != leader and not self.follows(i):
                 voters += self.raft.voter[i]
-            if not (self.is_outside[i] and self.network.alive[i]):
+            if not (self.peer[i] == PEER_OUTSIDE and self.network.alive[i]):
                 continue
             # A candidate of an earlier term may already have the votes of followers.
             is_rival = self.raft.role[i] == ROLE_CANDIDATE
@@ -72,7 +121,7 @@ class Outsiders:
             ):
                 return 0
             for j in range(self.nodes):
-                if (j == leader or self.follows[j]) and not self.network.is_cut(i, j):
+                if (j == leader or self.follows(j)) and not self.network.is_cut(i, j):
                     return 0
         return voters < self.raft.quorum
 
@@ -86,7 +135,7 @@ class Outsiders:
         dropped_at = now
         for i in range(self.nodes if self.network.tcp and self.size > 0 else 0):
             link = leader * self.nodes + i
-            if not self.is_outside[i] or self.connections.closed[link]:
+            if self.peer[i] != PEER_OUTSIDE or self.connections.closed[link]:
                 continue
             is_repeat = self.connections.is_repeat(
                 link, PACKET_APPEND_REQUEST, self.raft.term[leader]

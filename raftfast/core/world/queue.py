@@ -162,6 +162,15 @@ class Queue:
     def time_at(self, i: int) -> int:
         return self.heap_at[i] if i < self.size else self.window_at[i - self.size]
 
+    def term_at(self, i: int) -> int:
+        tag = self.heap_tag[i] if i < self.size else self.window_tag[i - self.size]
+        return tag & (TERM_LIMIT - 1)
+
+    def next_at_unless_message(self) -> int:
+        """Return `next_at`, or NEVER if the next delivery is a message that has been sent."""
+        packet = self.window_packet[self.first] if self.window_size else self.heap_packet[0]
+        return NEVER if packet < TO_SEND and self.is_message(packet) else self.next_at
+
     def is_message(self, packet: int) -> int:
         """Return whether a packet is something other than a fault or a client write."""
         kind = kind_of(packet)

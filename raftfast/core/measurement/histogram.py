@@ -156,7 +156,8 @@ class HistogramBuilder:
             at = start + step * WIDTH
             bits |= load_lanes(values, at) ^ load_lanes(values, base + at)
         for i in range(end - (end - start) % WIDTH, end):
-            bits |= values[i] ^ values[base + i]
+            if values[i] != values[base + i]:
+                return 1
         return any_lane(bits != 0)
 
     def separate(self, column: int) -> None:
@@ -215,11 +216,11 @@ class HistogramBuilder:
             vector = load_lanes(values, start + step * WIDTH)
             in_all &= vector
             in_any |= vector
-        for i in range(start + size - size % WIDTH, start + size):
-            in_all &= values[i]
-            in_any |= values[i]
         lowest = -1
         highest = 0
+        for i in range(start + size - size % WIDTH, start + size):
+            lowest &= values[i]
+            highest |= values[i]
         for lane in range(WIDTH):
             lowest &= lane_of(in_all, lane)
             highest |= lane_of(in_any, lane)
@@ -256,7 +257,7 @@ class HistogramBuilder:
             self.counts[zero + self.lowest] += end - start - self.cut_size
             self.counts[zero + HISTOGRAM_BINS + self.lowest] += self.cut_size
             return
-        while self.highest - self.lowest < 16 * WIDTH and end - start >= WIDTH:
+        while self.highest - self.lowest < 16 * min(WIDTH, 8) and end - start >= WIDTH:
             start += self.tally(zero, values, base + start, end - start)
         for i in range(base + start, base + end):
             self.counts[zero + values[i]] += 1

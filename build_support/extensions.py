@@ -1,15 +1,16 @@
 """The extensions in raftfast._compiled, and the command that builds them.
 
-The extension `simulator` contains all modules of the core. On x86-64, the extensions `avx2` and
-`avx512` contain further copies of the vector modules, compiled for those instruction sets.
-raftfast/engine.py chooses among the extensions at run time.
+The extension `simulator` contains all modules of the core. The extensions `avx2` and `avx512` on
+x86-64, and `neon` on 64-bit ARM, contain further copies of the vector modules, compiled for those
+instruction sets. raftfast/engine.py chooses among the extensions at run time.
 """
 
 import os
-import platform
+import re
 import runpy
 import subprocess
 import sys
+import sysconfig
 import tempfile
 import threading
 from pathlib import Path
@@ -55,9 +56,26 @@ def vector_paths() -> dict[str, list[str]]:
     # Build no vector extensions on Windows, because MSVC has no vector types with operators. The
     # debug build has none either, because its checks cannot return early from a function that
     # returns a vector.
-    if platform.machine() not in ("x86_64", "amd64") or sys.platform == "win32" or DEBUG:
+    if sys.platform == "win32" or DEBUG:
         return {}
-    return VECTOR_FLAGS
+    targets = architectures()
+    paths = {}
+    for target in (target for target in VECTOR_FLAGS if target in targets):
+        # A universal library for macOS is compiled for both processors by one command.
+        only_for = [f"-Xarch_{target}"] if len(targets) > 1 else []
+        for name, flags in VECTOR_FLAGS[target].items():
+            paths[name] = [word for flag in flags for word in (*only_for, flag)]
+    return paths
+
+
+def architectures() -> set[str]:
+    """Return the processors that the compiler generates code for, under Apple's names."""
+    flags = os.environ.get("ARCHFLAGS", sysconfig.get_config_var("CFLAGS") or "")
+    if sys.platform == "darwin" and (named := re.findall(r"-arch\s+(\w+)", flags)):
+        return {*named}
+    macros = (predefined_macros() or "").split()
+    names = {"__x86_64__": "x86_64", "__aarch64__": "arm64"}
+    return {name for macro, name in names.items() if macro in macros}
 
 
 def to_c(name: str) -> str:

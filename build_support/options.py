@@ -5,8 +5,8 @@ import subprocess
 import sysconfig
 
 VECTOR_FLAGS = {
-    "avx2": ["-DWIDTH=4", "-mavx2"],
-    "avx512": ["-DWIDTH=8", "-mavx512f", "-mavx512dq"],
+    "x86_64": {"avx2": ["-DWIDTH=4", "-mavx2"], "avx512": ["-DWIDTH=8", "-mavx512f", "-mavx512dq"]},
+    "arm64": {"neon": ["-DWIDTH=2"]},
 }
 # The two backends must agree to the last bit, so floating-point operations must not be fused or
 # reordered. The core never relies on signed wrap-around. The other flags make the simulator about a

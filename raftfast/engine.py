@@ -15,7 +15,7 @@ COMPILED = "compiled"
 PYTHON = "python"
 
 PORTABLE = "portable"
-VECTOR_WIDTHS = {"avx512": 8, "avx2": 4, PORTABLE: 1}
+VECTOR_WIDTHS = {"avx512": 8, "avx2": 4, "neon": 2, PORTABLE: 1}
 """The number of trials that each vector instruction set computes at once, fastest first.
 
 The lanes shortcut (core/shortcuts/lanes.py) is built once for each of these instruction sets. Each

@@ -33,6 +33,20 @@ jobs:
         env:
           RAFTFAST_REQUIRE_VALGRIND: "1"
 
+  arm:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 30
+    env:
+      RAFTFAST_REQUIRE_COMPILED: "1"
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.14"
+      - run: pip install -e '.[test]'
+      - run: python .ci/test_wheel.py
+      - run: pytest tests/core tests/runs/test_golden.py
+
   commands:
     strategy:
       fail-fast: false

@@ -27,7 +27,7 @@ def command() -> None:
     """Show the version, the backend in use and why it was chosen, the compilers, and the system.
 
     vector_path is the set of vector instructions that the engine uses to run several trials at
-    once: avx512, avx2, or portable if it uses none. All paths give the same results.
+    once: avx512, avx2, neon, or portable if it uses none. All paths give the same results.
     """
     facts = _facts()
     rows = [[name, "unknown" if value is None else str(value)] for name, value in facts.items()]

@@ -62,15 +62,16 @@ class Outsiders:
         """
         first = NEVER
         self.in_flight = 0
-        for i in range(self.queue.window_size + self.queue.size):
-            packet = self.queue.packet_at(i)
-            at = self.queue.time_at(i)
+        for i in range(self.queue.places()):
+            packet = self.queue.look_at(i)
+            at = self.queue.seen_at
             if packet & TO_SEND and packet & DUPLICATE:
                 pair = sender_of(packet) * self.nodes + receiver_of(packet)
                 if at > ignores_blocked_after and self.network.is_blocked(pair):
                     continue
             elif self.queue.is_message(packet):
-                if not self.is_routine(packet, self.queue.term_at(i), at - now, leader):
+                term = self.queue.seen_tag & (TERM_LIMIT - 1)
+                if not self.is_routine(packet, term, at - now, leader):
                     return 0
                 self.in_flight += 1
                 self.awaited[receiver_of(packet)] += 1

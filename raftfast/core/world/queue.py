@@ -7,6 +7,7 @@ from array import array
 from ..constants import *
 from ..primitives.arrays import integers
 from ..primitives.functions import *
+from .calendar import Calendar
 
 
 class Queue:
@@ -19,12 +20,15 @@ class Queue:
 
     The earliest deliveries, up to WINDOW, are kept in an unsorted array, called the window. `pop`
     scans the window without branching on the times, because a mispredicted branch costs more than
-    the scan. All deliveries from `heap_next_at` on are kept in a binary heap, which holds
-    `capacity` deliveries. A push to a full heap is ignored and sets `overflowed`.
+    the scan. All deliveries from `window_end` on are kept in a binary heap, or in a calendar once a
+    burst has filled the window. These two hold `capacity` deliveries together. A further delivery
+    is ignored and sets `overflowed`.
     """
 
     def __init__(self, capacity: int) -> None:
         self.capacity = capacity
+        self.calendar = Calendar(capacity)
+        self.latency_ns = 0  # a typical latency, which only affects the speed of the calendar
         self.clear()
         self.term = 0
         self.first = 0
@@ -38,18 +42,20 @@ class Queue:
     def clear(self) -> None:
         """Remove all deliveries, in constant time."""
         self.next_at = NEVER
-        self.heap_next_at = NEVER
+        self.window_end = NEVER
         self.window_size = 0
         self.size = 0
         self.sequence = 0
         self.overflowed = 0
+        if unlikely(self.calendar.size):
+            self.calendar.clear()
 
     @inline
     def push(self, at: int, packet: int, term: int) -> None:
         """Add a delivery at the time `at` (ns)."""
         i = self.window_size
-        if unlikely(at >= self.heap_next_at or i == WINDOW):
-            self.schedule(at, packet, term)
+        if unlikely(at >= self.window_end or i == WINDOW):
+            self.push_outside(at, packet, term)
             return
         self.window_at[i] = at
         self.window_packet[i] = packet
@@ -61,22 +67,63 @@ class Queue:
         self.first = i if at < earliest else first
         self.next_at = at if at < earliest else earliest
 
+    def push_outside(self, at: int, packet: int, term: int) -> None:
+        """Add a delivery that is too late for the window, or for which the window has no room."""
+        if self.window_size == WINDOW and self.calendar.size == 0:
+            self.open_calendar()
+        elif self.calendar.size == 0 and self.size < WINDOW:
+            self.schedule(at, packet, term)
+            return
+        is_full = self.size + self.calendar.size == self.capacity
+        if is_full or not self.calendar.add(at, packet, self.sequence + term):
+            self.push_heap(at, packet, self.sequence + term)
+        self.sequence += TERM_LIMIT
+        if unlikely(at < self.window_end):
+            self.end_window(at)
+
+    def open_calendar(self) -> None:
+        """Fit the calendar to a burst, of which the full window is a sample."""
+        last_at = self.next_at
+        for i in range(WINDOW):
+            last_at = max(last_at, self.window_at[i])
+        self.calendar.cover(last_at - self.next_at + self.latency_ns)
+
     def schedule(self, at: int, packet: int, term: int) -> None:
         """Add a delivery to the heap. Use this for distant events, which would slow every scan."""
-        if at < self.heap_next_at:
-            self.empty_window()
         self.push_heap(at, packet, self.sequence + term)
         self.sequence += TERM_LIMIT
-        self.heap_next_at = self.heap_at[0]
-        self.next_at = min(self.next_at, self.heap_next_at)
+        if at < self.window_end:
+            self.end_window(at)
 
+    def end_window(self, at: int) -> None:
+        """Let the window end at `at`, and move its deliveries from that time on to the heap."""
+        self.window_end = at
+        size = self.window_size
+        self.window_size = 0
+        for i in range(size):
+            self.put_back(self.window_at[i], self.window_packet[i], self.window_tag[i])
+        self.find_in_window()
+
+    @inline
+    def put_back(self, at: int, packet: int, tag: int) -> None:
+        """Add a delivery that already has its tag. The caller must then find the next delivery."""
+        i = self.window_size
+        if at >= self.window_end or i == WINDOW:
+            self.push_heap(at, packet, tag)
+            return
+        self.window_at[i] = at
+        self.window_packet[i] = packet
+        self.window_tag[i] = tag
+        self.window_size = i + 1
+
+    @inline
     def pop(self) -> int:
         """Remove the next delivery and return its packet. The queue must not be empty.
 
         The `term` attribute holds this delivery's term until the next call to `pop`.
         """
         if self.window_size == 0:
-            return self.pop_heap()
+            return self.pop_outside()
         i = self.first
         last = self.window_size - 1
         self.window_size = last
@@ -88,11 +135,26 @@ class Queue:
         self.find_in_window()
         return packet
 
+    def pop_outside(self) -> int:
+        """Do the work of `pop` while the window is empty."""
+        slot = self.calendar.first
+        tag = self.calendar.slots[slot + SLOT_TAG]
+        is_older = self.heap_tag[0] < tag
+        if self.size > 0 and self.heap_at[0] < self.calendar.next_at + is_older:
+            packet = self.pop_heap()
+        else:
+            packet = self.calendar.slots[slot + SLOT_PACKET]
+            self.term = tag & (TERM_LIMIT - 1)
+            self.calendar.remove_first()
+        self.window_end = self.next_outside()
+        self.next_at = self.window_end
+        return packet
+
     @inline
     def find_in_window(self) -> None:
         """Find the earliest delivery in the window."""
         first = 0
-        earliest = self.heap_next_at
+        earliest = self.window_end
         for i in range(self.window_size):
             at = self.window_at[i]
             if unlikely(at == earliest) and self.window_tag[i] < self.window_tag[first]:
@@ -108,26 +170,26 @@ class Queue:
         If `server` is NONE, this method removes the faults that are flagged in `cancelled`. Unless
         `link` is also NONE, it removes only the faults on that link (see `link_of`).
         """
-        self.empty_window()
+        self.end_window(-NEVER)
+        self.empty_calendar()
         size = self.size
         self.size = 0
         for i in range(size):
             if not self.is_removed(self.heap_packet[i], server, cancelled, link):
                 self.push_heap(self.heap_at[i], self.heap_packet[i], self.heap_tag[i])
-        self.find_next()
+        self.end_window(self.next_outside())
 
     @inline
-    def find_next(self) -> None:
-        """Find the next delivery after the heap has changed. The window must be empty."""
-        self.heap_next_at = self.heap_at[0] if self.size > 0 else NEVER
-        self.next_at = self.heap_next_at
+    def next_outside(self) -> int:
+        """Return the time of the earliest delivery outside the window."""
+        return min(self.heap_at[0] if self.size > 0 else NEVER, self.calendar.next_at)
 
     def deliver_waiting(self, link: int, at: int) -> None:
         """Deliver all messages awaiting retransmission on a link at time `at`.
 
-        `link` identifies the sender and the receiver, as returned by `link_of`.
+        `link` identifies the sender and the receiver, as returned by `link_of`. All such messages
+        are in the heap, because they were added with `schedule`.
         """
-        self.empty_window()
         size = self.size
         self.size = 0
         for i in range(size):
@@ -136,8 +198,8 @@ class Queue:
             if packet & TO_SEND and packet & DUPLICATE and link_of(packet) == link:
                 packet -= TO_SEND + DUPLICATE
                 time = at
-            self.push_heap(time, packet, self.heap_tag[i])
-        self.find_next()
+            self.put_back(time, packet, self.heap_tag[i])
+        self.end_window(self.next_outside())
 
     def is_removed(self, packet: int, server: int, cancelled: array[int], link: int) -> int:
         """Return whether `remove` removes a packet.
@@ -155,21 +217,33 @@ class Queue:
             return 0
         return packet & PROCESSED != 0 or kind_of(packet) == PACKET_LEADER_READY
 
-    def packet_at(self, i: int) -> int:
-        """Return one of the `window_size + size` packets, which are in no particular order."""
-        return self.heap_packet[i] if i < self.size else self.window_packet[i - self.size]
+    def places(self) -> int:
+        """Return the number of places that `look_at` accepts."""
+        return self.size + self.window_size + self.calendar.slots_end // SLOT_SIZE
 
-    def time_at(self, i: int) -> int:
-        return self.heap_at[i] if i < self.size else self.window_at[i - self.size]
+    @inline
+    def look_at(self, i: int) -> int:
+        """Return the packet in a place, and set `seen_at` and `seen_tag`. Places have no order."""
+        if i < self.size:
+            self.seen_at = self.heap_at[i]
+            self.seen_tag = self.heap_tag[i]
+            return self.heap_packet[i]
+        i -= self.size
+        if i < self.window_size:
+            self.seen_at = self.window_at[i]
+            self.seen_tag = self.window_tag[i]
+            return self.window_packet[i]
+        slot = (i - self.window_size) * SLOT_SIZE
+        self.seen_at = self.calendar.slots[slot + SLOT_AT]
+        self.seen_tag = self.calendar.slots[slot + SLOT_TAG]
+        return self.calendar.slots[slot + SLOT_PACKET]
 
-    def term_at(self, i: int) -> int:
-        tag = self.heap_tag[i] if i < self.size else self.window_tag[i - self.size]
-        return tag & (TERM_LIMIT - 1)
-
-    def next_at_unless_message(self) -> int:
-        """Return `next_at`, or NEVER if the next delivery is a message that has been sent."""
-        packet = self.window_packet[self.first] if self.window_size else self.heap_packet[0]
-        return NEVER if packet < TO_SEND and self.is_message(packet) else self.next_at
+    def next_scheduled_at(self) -> int:
+        """Return the time of the heap's first delivery, or NEVER if that is a message in flight."""
+        packet = self.heap_packet[0]
+        if self.size == 0 or (packet < TO_SEND and self.is_message(packet)):
+            return NEVER
+        return self.heap_at[0]
 
     def is_message(self, packet: int) -> int:
         """Return whether a packet is something other than a fault or a client write."""
@@ -182,21 +256,24 @@ class Queue:
         It becomes the leader when the write is done (PACKET_LEADER_READY).
         """
         ready = make_packet(PACKET_LEADER_READY, 0, server, 0)
-        for i in range(self.window_size + self.size):
-            if self.packet_at(i) == ready:
+        for i in range(self.places()):
+            if self.look_at(i) == ready:
                 return 1
         return 0
 
-    def empty_window(self) -> None:
-        """Move all deliveries from the window to the heap."""
-        for i in range(self.window_size):
-            self.push_heap(self.window_at[i], self.window_packet[i], self.window_tag[i])
-        self.window_size = 0
+    def empty_calendar(self) -> None:
+        """Move all deliveries from the calendar to the heap."""
+        while self.calendar.size > 0:
+            at = self.calendar.next_at
+            packet = self.calendar.slots[self.calendar.first + SLOT_PACKET]
+            tag = self.calendar.slots[self.calendar.first + SLOT_TAG]
+            self.calendar.remove_first()
+            self.push_heap(at, packet, tag)
 
     def push_heap(self, at: int, packet: int, tag: int) -> None:
         """Insert a delivery into the binary heap. If the heap is full, set `overflowed` instead."""
         i = self.size
-        if i == self.capacity:
+        if i + self.calendar.size == self.capacity:
             self.overflowed = 1
             return
         self.size = i + 1
@@ -237,5 +314,4 @@ class Queue:
         self.heap_at[i] = at
         self.heap_packet[i] = self.heap_packet[last]
         self.heap_tag[i] = tag
-        self.find_next()
         return packet

@@ -57,6 +57,7 @@ class Counters:
         self.unavailable_ns = 0
         self.longest_outage_ns = 0
 
+    @inline
     def record_campaign(self, server: int, timer_events: int, term: int, now: int) -> None:
         """Count a campaign or pre-campaign that `server` began at `now` (ns).
 

@@ -104,6 +104,7 @@ class Safety:
 
     # Checking changes of term and vote.
 
+    @inline
     def check_change(self, server: int, term: int, voted_for: int) -> None:
         """Check a new term or vote: terms never decrease, and a server votes once per term.
 
@@ -171,6 +172,7 @@ class Safety:
 
     # Checking leaders.
 
+    @inline
     def check_leader(self, server: int, term: int, votes_granted: int) -> int:
         """Check a new leader, and return 1 if it is the first in its term and 0 otherwise.
 

@@ -48,6 +48,7 @@ class FirstTimers:
         self.timeouts.first = first
         self.timeouts.first_at = earliest
 
+    @inline
     def start(self, server: int, now: int, boots: int) -> int:
         """Start a follower's timer at `now`, which may be negative, and return the time at which it
         is due.

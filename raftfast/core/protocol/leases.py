@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from ..config import EngineConfig
 from ..primitives.arrays import integers
+from ..primitives.functions import inline
 from ..world.clock import Clock
 from .dynatune import Dynatune
 from .raft import RaftServers
@@ -49,6 +50,7 @@ class Leases:
             self.clock.after_stall(server, self.raft.sticky_until[server], since),
         )
 
+    @inline
     def renew(self, server: int, contact: int) -> None:
         """Start the leases of `server` at `contact`, the time at which it heard from a leader."""
         lease = self.lease_timeout[server]

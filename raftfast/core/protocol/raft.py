@@ -65,6 +65,7 @@ class RaftServers:
 
     # AppendEntries and RequestVote. `step` has dealt with the term before it calls a handler.
 
+    @inline
     def on_append_request(self, server: int, sender: int, log: int) -> None:
         """Follow the leader of the current term (section 5.2)."""
         # A leader does not follow another leader of its term, which safety.py reports.
@@ -80,6 +81,7 @@ class RaftServers:
                 self.copy_log(server, log)
         self.send(PACKET_APPEND_RESPONSE, server, sender, self.term[server], success)
 
+    @inline
     def on_vote_request(self, server: int, sender: int, term: int, log: int) -> None:
         """Vote or refuse. `log` includes TRANSFER_FLAG if the leader asked for the campaign."""
         if unlikely(self.silent_refusals) and self.protects_leader(server, sender, log):
@@ -196,6 +198,7 @@ class RaftServers:
         else:
             self.become_candidate(server, 0)
 
+    @inline
     def on_vote_response(self, server: int, sender: int, granted: int) -> None:
         """Count one vote per sender, and become leader with the votes of a majority."""
         if self.role[server] != ROLE_CANDIDATE:
@@ -239,6 +242,7 @@ class RaftServers:
         self.leader[server] = NONE
         self.to_persist |= PERSIST_TERM
 
+    @inline
     def become_candidate(self, server: int, flag: int) -> None:
         """Enter the next term, vote for oneself, and request votes. `flag` is TRANSFER_FLAG or
         0."""
@@ -291,6 +295,7 @@ class RaftServers:
             term = self.next_term(server)
             self.send(PACKET_PRE_VOTE_REQUEST, server, self.vote_targets, term, self.log[server])
 
+    @inline
     def on_pre_vote_request(self, server: int, sender: int, term: int, log: int) -> None:
         """Tell `sender` whether it would get the vote in `term`. The voter's state stays as it is.
 
@@ -301,6 +306,7 @@ class RaftServers:
             granted_term = term if answer == ANSWER_GRANTED else 0
             self.send(PACKET_PRE_VOTE_RESPONSE, server, sender, self.term[server], granted_term)
 
+    @inline
     def answer_pre_vote(self, server: int, sender: int, term: int, log: int) -> int:
         """Return how `server` answers a pre-vote request, as an ANSWER_ constant."""
         in_lease = self.in_leader_lease(server) or self.in_pre_vote_lease(server)

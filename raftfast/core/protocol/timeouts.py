@@ -179,6 +179,7 @@ class Timeouts:
 
     # Events.
 
+    @inline
     def apply(self, server: int, timer_events: int, now: int) -> None:
         """Update the timer of `server` for the `timer_events` that a handler reported at `now`.
 
@@ -263,6 +264,7 @@ class Timeouts:
         if at != self.due[server] and self.due[server] < NEVER:
             self.set_due(server, at)
 
+    @inline
     def restart(self, server: int, timer_events: int, now: int) -> None:
         """Restart the timer of `server` with its previous timeout."""
         if self.jitter_window:
@@ -307,6 +309,7 @@ class Timeouts:
             self.election_draws[server] += 1
             self.timeout_kind[server] = DRAW_ELECTION
 
+    @inline
     def restart_by_clock(self, server: int, timer_events: int, now: int) -> None:
         """Restart the server's timer, drawing any pending timeout. Used if `fast_restart` is 0."""
         if self.draw_pending[server]:

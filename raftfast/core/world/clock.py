@@ -36,8 +36,7 @@ class Clock:
         self.end_ns = NEVER
         self.tick = integers(nodes)  # the length of each server's tick, including drift, in ns
         self.phase = integers(nodes)  # the time of one of the server's ticks
-        self.last_tick = integers(nodes)  # the last tick at or before `looked_at`
-        self.looked_at = integers(nodes)
+        self.last_tick = integers(nodes)  # the tick that `expires_at` found last
         self.rate = floats([1.0] * nodes)  # the real ns that pass per ns on the server's clock
         self.stalled_from = integers(nodes)  # the start of the last stall; see `stall`
         self.stalled_until = integers(nodes)
@@ -82,7 +81,7 @@ class Clock:
                 # Choose a tick before the start of any timer, so that `expires_at` never divides a
                 # negative number.
                 self.phase[i] = broadcast_ns + offset - self.tick[i]
-                self.looked_at[i] = NEVER
+                self.last_tick[i] = self.phase[i]
             if self.poll_high > 0:
                 self.poll_count[i] = 0
                 self.next_poll_at[i] = self.first_poll(phase_of, broadcast_ns)
@@ -133,7 +132,7 @@ class Clock:
             self.phase[i] += shift
             if self.phase[i] > at:
                 self.phase[i] -= self.tick[i]
-            self.looked_at[i] = NEVER
+            self.last_tick[i] = self.phase[i]
 
     def stall(self, server: int, start: int, end: int) -> None:
         """Make `server` miss its ticks between `start` and `end`, except for one late tick.
@@ -179,6 +178,7 @@ class Clock:
         """Return the time from a random moment to the end of its interval (see `interval`)."""
         return self.rng.below(key, 1, self.interval(key, 0, low, high))
 
+    @inline
     def expiry_seen_at(self, server: int, timeout: int, expired: int, now: int) -> int:
         """Return the time at which `server` notices the end of a timeout that starts at `now`.
 
@@ -186,6 +186,7 @@ class Clock:
         """
         return self.next_poll(server, self.expires_at(server, timeout, expired, now), now)
 
+    @inline
     def expires_at(self, server: int, timeout: int, expired: int, now: int) -> int:
         """Return the time at which a timeout that starts at `now` expires, in ns.
 
@@ -197,13 +198,12 @@ class Clock:
         if self.tick_ns == 0:
             return now + self.drifted(server, timeout)
         tick = self.tick[server]
-        # Cache the last tick. Several timeouts often start at the same time, and the division takes
-        # as long as the rest of this method.
-        if now != self.looked_at[server]:
-            self.looked_at[server] = now
-            phase = self.phase[server]
-            self.last_tick[server] = phase + (now - phase) // tick * tick
+        # Most timeouts start within a tick of the previous timeout, which saves a slow division.
         last_tick = self.last_tick[server]
+        last_tick += tick if now - last_tick >= tick else 0
+        if now < last_tick or now - last_tick >= tick:
+            last_tick += (now - last_tick) // tick * tick
+        self.last_tick[server] = last_tick
         if not expired and last_tick == now:
             last_tick -= tick
         at = last_tick + timeout * tick
@@ -234,7 +234,8 @@ class Clock:
         same meaning as in `expires_at`.
         """
         if self.tick_ns > 0:
-            return self.expires_at(server, wait_ns // self.tick_ns, expired, now)
+            ticks = 1 if wait_ns == self.tick_ns else wait_ns // self.tick_ns
+            return self.expires_at(server, ticks, expired, now)
         return self.next_poll(server, now + self.drifted(server, wait_ns), now)
 
     def next_poll(self, server: int, at: int, now: int) -> int:

@@ -20,15 +20,16 @@ class Queue:
 
     The earliest deliveries, up to WINDOW, are kept in an unsorted array, called the window. `pop`
     scans the window without branching on the times, because a mispredicted branch costs more than
-    the scan. All deliveries from `window_end` on are kept in a binary heap, or in a calendar once a
-    burst has filled the window. These two hold `capacity` deliveries together. A further delivery
-    is ignored and sets `overflowed`.
+    the scan. All deliveries from `window_end` on are kept in a binary heap, or in a calendar if
+    they are many. These two hold `capacity` deliveries together. A further delivery is ignored and
+    sets `overflowed`.
     """
 
     def __init__(self, capacity: int) -> None:
         self.capacity = capacity
         self.calendar = Calendar(capacity)
         self.latency_ns = 0  # a typical latency, which only affects the speed of the calendar
+        self.burst_ns = 0  # the estimated time between the first and last delivery of a burst
         self.clear()
         self.term = 0
         self.first = 0
@@ -70,23 +71,25 @@ class Queue:
     def push_outside(self, at: int, packet: int, term: int) -> None:
         """Add a delivery that is too late for the window, or for which the window has no room."""
         if self.window_size == WINDOW and self.calendar.size == 0:
-            self.open_calendar()
-        elif self.calendar.size == 0 and self.size < WINDOW:
-            self.schedule(at, packet, term)
-            return
-        is_full = self.size + self.calendar.size == self.capacity
-        if is_full or not self.calendar.add(at, packet, self.sequence + term):
+            self.fit_calendar()
+        suits_calendar = self.calendar.size > 0 or max(self.window_size, self.size) >= WINDOW
+        has_room = self.size + self.calendar.size < self.capacity
+        if not (
+            suits_calendar and has_room and self.calendar.add(at, packet, self.sequence + term)
+        ):
             self.push_heap(at, packet, self.sequence + term)
         self.sequence += TERM_LIMIT
         if unlikely(at < self.window_end):
             self.end_window(at)
 
-    def open_calendar(self) -> None:
+    def fit_calendar(self) -> None:
         """Fit the calendar to a burst, of which the full window is a sample."""
         last_at = self.next_at
         for i in range(WINDOW):
             last_at = max(last_at, self.window_at[i])
-        self.calendar.cover(last_at - self.next_at + self.latency_ns)
+        # The window narrows during a burst, so the earlier samples are forgotten only slowly.
+        self.burst_ns = max(last_at - self.next_at, self.burst_ns - (self.burst_ns >> 3))
+        self.calendar.cover((self.burst_ns + self.latency_ns) * 3 // 2)
 
     def schedule(self, at: int, packet: int, term: int) -> None:
         """Add a delivery to the heap. Use this for distant events, which would slow every scan."""
@@ -194,11 +197,10 @@ class Queue:
         self.size = 0
         for i in range(size):
             packet = self.heap_packet[i]
-            time = self.heap_at[i]
             if packet & TO_SEND and packet & DUPLICATE and link_of(packet) == link:
-                packet -= TO_SEND + DUPLICATE
-                time = at
-            self.put_back(time, packet, self.heap_tag[i])
+                self.put_back(at, packet - TO_SEND - DUPLICATE, self.heap_tag[i])
+            else:
+                self.push_heap(self.heap_at[i], packet, self.heap_tag[i])
         self.end_window(self.next_outside())
 
     def is_removed(self, packet: int, server: int, cancelled: array[int], link: int) -> int:
@@ -239,7 +241,9 @@ class Queue:
         return self.calendar.slots[slot + SLOT_PACKET]
 
     def next_scheduled_at(self) -> int:
-        """Return the time of the heap's first delivery, or NEVER if that is a message in flight."""
+        """Return the time of an early delivery that is not a message in flight, or NEVER."""
+        if self.window_size > 0 and self.window_packet[self.first] >= TO_SEND:
+            return self.next_at
         packet = self.heap_packet[0]
         if self.size == 0 or (packet < TO_SEND and self.is_message(packet)):
             return NEVER

@@ -71,6 +71,7 @@ class ServerQueue:
             self.write_count[i] = 0
             self.clear_server(i)
 
+    @inline
     def is_free(self, server: int, now: int) -> int:
         """Return whether `server` can run a handler at once, at `now` (ns)."""
         return (

@@ -25,4 +25,4 @@ jobs:
       - run: pip install -e '.[test]'
       - run: pytest --slow
       - run: python -m tests.support.shortcuts election 100000 "$RAFTFAST_TEST_SEED"
-      - run: python -m tests.support.shortcuts running_cluster 20000 "$RAFTFAST_TEST_SEED"
+      - run: python -m tests.support.shortcuts any_cluster 40000 "$RAFTFAST_TEST_SEED"

@@ -55,9 +55,9 @@ def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
             builder.clear()
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", range(4))
 def test_clusters_that_run_for_long(seed: int) -> None:
-    cases = shortcuts.scenarios(shortcut_scenarios.running_cluster, seed)
+    cases = shortcuts.scenarios(shortcut_scenarios.any_cluster, seed)
     for scenario, first in islice(cases, EXAMPLES // 10):
         shortcuts.compare(scenario, first, 2, 0)
 

@@ -11,8 +11,8 @@ import pytest
 from raftfast import Scenario, backend, run
 from raftfast.core.constants import LATE
 from raftfast.core.shortcuts import lane_config
-from raftfast.core.shortcuts.quiet_time import QuietTime
 from raftfast.core.shortcuts.round_election import LaneRoundElection
+from raftfast.core.shortcuts.skipped_messages import SkippedMessages
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 
@@ -105,14 +105,29 @@ def test_a_round_gives_up_if_a_refusal_could_carry_a_skipped_term():
 def test_a_skip_moves_forward():
     """A witness would never end."""
 
-    def watched(self, leader, rounds, count=QuietTime.count_heartbeats):
+    def watched(self, leader, rounds, *times, count=SkippedMessages.count):
         assert rounds > 0
-        count(self, leader, rounds)
+        return count(self, leader, rounds, *times)
 
     keys = {"scenario.kind": "steady", "network.loss": 0.1, "stop.duration_ms": 2000}
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(QuietTime, "count_heartbeats", watched)
+        patch.setattr(SkippedMessages, "count", watched)
         run(keys, 1, engine="python")
+
+
+def test_a_paused_server_queues_heartbeats_in_the_order_of_arrival():
+    """A result shows the order only if the server crashes halfway through its queue."""
+
+    def queued(shortcut, latency_ms):
+        keys = {"preset": "etcd-3.5", "scenario.kind": "steady", "stop.duration_ms": 10_000}
+        keys |= {"network.latency_ms": latency_ms, "scenario.writes_per_s": 10}
+        keys["scenario.event"] = [{"do": "pause", "who": "leader", "at_ms": 0}]
+        worker = worker_with(shortcut, engine_config(Scenario.from_dict(keys)), "python")
+        worker.run(1, 0, 1)
+        return worker.ensemble.server_queue.packets
+
+    for latency_ms in (150, {"uniform": [0, 200]}):
+        assert queued("event loop", latency_ms) == queued("none", latency_ms)
 
 
 def test_a_class_sees_every_heartbeat():

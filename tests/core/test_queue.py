@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import heapq
+import random
 
+import pytest
 from hypothesis import given, settings, strategies as st
 
 from raftfast import engine as engines
@@ -48,9 +50,26 @@ def test_deliveries_are_ordered_by_time_then_by_sequence(engine, steps):
     check_order(engine, steps)
 
 
+@pytest.mark.parametrize("spans", [[1], [3000], [10**7], [40, 40, 10**6], [10**4] * 30 + [10**9]])
+def test_a_long_burst_stays_in_order(engine, spans):
+    """The times go round the calendar, crowd into one of its lists, or lie beyond it."""
+    queue, rng = engines.load(engine).Queue(4096), random.Random(1)
+    for _ in range(2):
+        queue.clear()
+        expected, now = [], 0
+        for packet in range(6000):
+            if not expected or rng.random() < (0.8 if len(expected) < 300 else 0.4):
+                at = now + rng.randrange(rng.choice(spans))
+                queue.push(at, packet, packet % 7)
+                heapq.heappush(expected, (at, packet, packet % 7))
+            else:
+                now = queue.next_at
+                assert (now, queue.pop(), queue.term) == heapq.heappop(expected)
+
+
 def test_a_full_queue_reports_an_overflow(engine):
     queue = engines.load(engine).Queue(32)
-    for i in range(constants.WINDOW + 32):
+    for i in range(constants.WINDOW + 33):
         queue.push(i, i, 0)
     assert queue.overflowed
     queue.clear()

@@ -58,8 +58,41 @@ def test_most_heartbeats_beside_a_cut_are_skipped(name, cut):
     assert worker.ensemble.quiet_time.events > 0.94 * events
 
 
+@pytest.mark.parametrize("seed", seeds(4))
+def test_random_clusters_with_long_round_trips_and_pauses(seed):
+    cases = shortcuts.scenarios(shortcut_scenarios.distant_cluster, seed)
+    for scenario, first in islice(cases, 40):
+        shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
+
+
+@pytest.mark.parametrize(
+    "load",
+    [
+        {},
+        {"scenario.writes_per_s": 50},
+        {"network.loss": 0.01},
+        {"network.loss": 0.01, "network.transport": "datagram"},
+    ],
+    ids=str,
+)
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"network.latency_ms": {"uniform": [60, 80]}},
+        {"network.latency_ms": {"uniform": [90, 160]}},
+        {"scenario.event": [{"do": "pause", "who": "leader", "at_ms": 1000}]},
+    ],
+    ids=["distant", "overtaking", "paused"],
+)
+def test_long_round_trips_and_pauses_do_not_prevent_skipping(keys, load):
+    steady = {"preset": "etcd-3.5", "scenario.kind": "steady", "stop.duration_ms": 90_000}
+    worker = Worker(engine_config(Scenario.from_dict(steady | keys | load)), "python")
+    events = worker.run(1, 0, 1)[1]
+    assert worker.ensemble.quiet_time.events > 0.95 * events
+
+
 def test_both_backends_skip_the_same(both):
-    cases = shortcuts.scenarios(shortcut_scenarios.running_cluster, SEED)
+    cases = shortcuts.scenarios(shortcut_scenarios.any_cluster, SEED)
     short = (case for case in cases if shortcuts.trials_for(case[0], 20_000) > 10)
     for scenario, first in islice(short, examples(20)):
         shortcuts.compare(scenario, first, 1, 1)

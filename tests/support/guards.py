@@ -38,25 +38,40 @@ _NO_LANE, _ALL_LANES = "every(0) != 0", "every(0) == 0"
 _OTHERS = {
     "quiet_time.skip": {
         "self.settling_time(period)": "0",
-        "self.lost.running > 0": "0",
+        "rounds > 0 and self.lost.size > 0": "0",
         "dropped_at > now": "0",
     },
+    "quiet_time.rounds_despite_loss": {
+        "self.settling_time(period) // period": "0",
+        "self.lag(period)": "0",
+    },
     "quiet_time.next_disturbance": {
+        "self.outsiders.paused == 0": "1",
         "self.lost.size == 0": "1",
         "self.timeouts.jitter_window": "0",
         "self.timeouts.rank_delay": "0",
         "self.clock.aligned": "0",
         "self.outsiders.next_expiry()": "NEVER",
     },
-    "outsiders.next_delivery": {"self.network.is_blocked(pair)": "1"},
+    "outsiders.next_delivery": {
+        "self.network.is_blocked(pair)": "1",
+        "at > ignores_blocked_after": "1",
+    },
     "outsiders.are_sealed": {"voters < self.raft.quorum": "1"},
     "outsiders.drop_heartbeats": {
         "not self.connections.has_failed[link]": "0",
         "not is_repeat": "0",
     },
-    "quiet_time.settling_time": {"round_trip < period": "1"},
-    "quiet_time.is_in_time": {"self.fastest_ns + 1": "2 * self.fastest_ns + 1"},
-    "quiet_time.find_misses_max": {"self.timeouts.jitter_window and overlaps": "0"},
+    "quiet_time.lag": {"self.can_overtake(period)": "0"},
+    "quiet_time.is_in_time": {
+        "min(self.fastest_ns, period) + 1": "2 * self.fastest_ns + 1",
+        "min(self.fastest_ns, period)": "self.fastest_ns",
+    },
+    "quiet_time.find_misses_max": {
+        "self.timeouts.jitter_window and self.can_overtake(period)": "0",
+        "self.network.connections.timeout_ns": "NEVER",
+        "self.spread_ns": "0",
+    },
     "quiet_time.shortest_timeout": {
         "self.timeouts.has_strategy": "0",
         "self.timeouts.timeout[server] < timeout": "0",
@@ -64,8 +79,8 @@ _OTHERS = {
     "quiet_time.run_timers": {"heartbeats * period == at - now": "0"},
     "quiet_time.run_timers_on": {"span >= period": "1"},
     "lost_heartbeats.rounds_without": {"rounds - misses_max": "rounds"},
-    "lost_heartbeats.rounds_without_retransmission": {
-        "self.is_clean(rounds)": "1",
+    "lost_heartbeats.last_clean": {
+        "self.is_clean(rounds + lag)": "1",
         "self.is_clean(rounds - 1)": "1",
     },
     "network.is_reliable": {
@@ -206,10 +221,8 @@ def differs(scenario, trial, shortcut, engine="python"):
 
 if __name__ == "__main__":
     (wanted,) = (guard for name, guard in guards().items() if sys.argv[1] in name)
-    runs_long = wanted.name.startswith(("quiet", "lost"))
-    generate = shortcut_scenarios.running_cluster if runs_long else shortcut_scenarios.election
-    if "outsiders" in wanted.name:
-        generate = shortcut_scenarios.cut_cluster
+    runs_long = wanted.name.startswith(("quiet", "lost", "outsiders"))
+    generate = shortcut_scenarios.any_cluster if runs_long else shortcut_scenarios.election
     with removed(wanted):
         for one, _ in shortcuts.scenarios(generate, 1):
             # These trials are not replayed, so a difference is not merely reported as an error.

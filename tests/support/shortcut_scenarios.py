@@ -281,6 +281,10 @@ def distant_cluster(rng: random.Random) -> dict:
     return tables
 
 
+def any_cluster(rng: random.Random) -> dict:
+    return rng.choice([running_cluster, cut_cluster, distant_cluster])(rng)
+
+
 def _event(rng: random.Random, do: str, duration_ms: float, beat_ms: float, high_ms: float) -> dict:
     event = {"do": do, "every_ms": round(duration_ms / rng.choice([1, 3, 10]))}
     if do == "transfer":

@@ -1,8 +1,9 @@
 """Compares the results of the shortcuts with the results of simulating every event.
 
-    python -m tests.support.shortcuts election|running_cluster|cut_cluster SCENARIOS [SEED]
+    python -m tests.support.shortcuts GENERATOR SCENARIOS [SEED]
 
-compares as many random scenarios as you like; the tests compare a few dozen.
+compares as many random scenarios as you like; the tests compare a few dozen. GENERATOR is a
+function of shortcut_scenarios.py, such as election or distant_cluster.
 """
 
 from __future__ import annotations

@@ -28,12 +28,12 @@ from typing import Any, NamedTuple
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.commits import build_commit
-from bench.workloads import HOURS, LATER_TERMS, REALISTIC, YEAR
+from bench.workloads import HOURS, LATER_TERMS, REALISTIC, TEN_MINUTES, YEAR
 from raftfast import engine
 from raftfast._util import toml
 from raftfast._util.wording import amount
 from raftfast.output.plots.style import COLOURS, new_figure, style, write
-from raftfast.scenarios import preset
+from raftfast.scenarios import builtin, preset
 
 BENCH = Path(__file__).resolve().parent
 DOCUMENT = BENCH.parent / "docs/background/performance.md"
@@ -60,6 +60,8 @@ class Slots:
         return draw.low_ms + (draw.high_ms - draw.low_ms) * (draw.server + draw.u / 4) / draw.nodes
 if tables.get("strategy") == "class":
     tables = raftfast.Scenario.from_dict({}).with_strategy(Slots)
+elif fault := tables.pop("under", None):
+    tables = raftfast.Scenario.from_dict(tables).under(fault)
 raftfast.run(tables, 1, engine=engine)
 began = time.process_time()
 result = raftfast.run(tables, trials, jobs=1, engine=engine)
@@ -148,6 +150,10 @@ def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
     long_run = ("run", disk, "-n", "1e7", "-q", "--jobs=1")
     alone = ("-q", "--jobs=1", "--out=results.db")
     command = (sys.executable, "-m", "raftfast")
+    etcd = {"preset": "etcd-3.5"}
+    # Short trials need to be many, or the start of the run would dominate.
+    faults = {name: 3000 for name in builtin.names() if name != "leader-crash"}
+    faults |= {"flaky-link": 500, "slow-member": 1000, "slow-disk": 50_000, "site-loss": 20_000}
     crash = {"scenario": {"kind": "leader-crash"}}
     return [
         Row("first election of five servers", 1_000_000, run(1_000_000, {})),
@@ -158,7 +164,7 @@ def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
         Row(COMMAND, 10**7, (*command, "run", "-n", "1e7", "-q", "--jobs=1"), "whole"),
         Row(IN_C, 1_000_000, (program, "1000000"), "other"),
         Row(IN_SIMPY, 1000, (sys.executable, BENCH / "election.py", "1000"), "other"),
-        Row(INTERPRETED, 5000, run(5000, {}, "python"), "other"),
+        Row(INTERPRETED, 20_000, run(20_000, {}, "python"), "other"),
         *(
             Row(f"strategy {name}", 1_000_000, run(1_000_000, {"strategy": name}))
             for name in STRATEGIES
@@ -177,6 +183,19 @@ def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
             Row(f"leader crash, {name}", 1_000_000, run(1_000_000, scenario))
             for name, scenario in REALISTIC.items()
         ),
+        *(
+            Row(
+                f"leader crash, etcd with {n} servers",
+                count,
+                run(count, etcd | {"cluster.nodes": n}),
+            )
+            for n, count in ((17, 20_000), (51, 3000), (101, 1000))
+        ),
+        *(
+            Row(f"etcd under {name}", count, run(count, etcd | {"under": name}))
+            for name, count in faults.items()
+        ),
+        *(Row(f"ten minutes, {name}", 4000, run(4000, x)) for name, x in TEN_MINUTES.items()),
         *(Row(name, 200, run(200, scenario)) for name, scenario in HOURS.items()),
         *(
             Row(f"year with a stall a day, {name}", 50, run(50, {"preset": name, **YEAR}))
@@ -197,24 +216,22 @@ def rows(folder: Path, presets: Sequence[str]) -> list[Row]:
 
 def table(now: Mapping[Row, float], before: Mapping[Row, float]) -> list[str]:
     """The table in Markdown. now, before: CPU times in s, of today and of an earlier commit."""
-    first = next(iter(now.values()))
-    in_c = next((seconds for row, seconds in now.items() if row.name == IN_C), None)
+    first = next(iter(now))
     lines = []
     for row, seconds in now.items():
         unit, factor = ("s", 1) if seconds >= 1 else ("ms", 1e3) if seconds >= 1e-3 else ("us", 1e6)
-        faster = seconds / first if row.kind == "other" else before.get(row, 0.0) / seconds
-        verdict = f"{amount(faster)} times as fast" if faster else ""
-        if in_c and not before and (not lines or row.name == COMMAND):
-            verdict = f"{amount(in_c / seconds)} times as fast as C"
+        is_alike = row is first or row.kind == "other" or row.name == COMMAND
+        reference = before.get(row) if before else now[first] if is_alike else None
         lines.append(
             [
                 row.name,
                 f"{amount(factor * seconds)} {unit}",
                 amount(1 / seconds) if row.units > 1 else "",
-                verdict,
+                amount(seconds / reference) if reference else "",
             ]
         )
-    head = [["", "CPU time", "in a second", "raftfast is"], ["---", "--:", "--:", "--:"]]
+    ratio = f"times as long as {'before' if before else 'the first row'}"
+    head = [["", "CPU time", "in a second", ratio], ["---", "--:", "--:", "--:"]]
     return [f"| {' | '.join(cells)} |" for cells in (*head, *lines)]
 
 

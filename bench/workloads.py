@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 
 ENGINE = ("machine", "python", "compiler", "cython")
 INTERPRETER = ("machine", "python")
+ARRAYS = (*INTERPRETER, "numpy")
 STATISTICS = (*ENGINE, "numpy")
 HELP = (*INTERPRETER, "click")
 TABLE = (*STATISTICS, "click", "rich", "msgspec", "scipy")
@@ -102,6 +103,33 @@ HOURS: Mapping[str, Mapping[str, Any]] = {
     },
 }
 """Quiet time with TCP, with datagrams and with a formula."""
+
+
+def _ten_minutes(preset: str, do: str, for_ms: int) -> dict[str, Any]:
+    fault = {"do": do, "who": "leader", "at_ms": 10_000, "for_ms": for_ms}
+    return {**_HOUR, "preset": preset, "stop.duration_ms": 600_000, "scenario.event": [fault]}
+
+
+_DISTANT = {**_ten_minutes("etcd-3.5", "crash", 5000), "network.latency_ms": {"uniform": [60, 80]}}
+_PAUSED = _ten_minutes("vault", "pause", 40_000)
+TEN_MINUTES: Mapping[str, Mapping[str, Any]] = {
+    "long round trip": _DISTANT,
+    "long round trip, 1 % loss": {**_DISTANT, "network.loss": 0.01},
+    "long pause": _PAUSED,
+    "long pause, 1 % loss and writes": {
+        **_PAUSED,
+        "network.loss": 0.01,
+        "scenario.writes_per_s": 50,
+    },
+}
+"""Quiet time while heartbeats are in flight, and beside a paused server."""
+
+_FLAKY = {
+    **_HOUR,
+    "preset": "etcd-3.5",
+    "stop.duration_ms": 120_000,
+    "network.link": [{"from": 0, "to": [1, 2, 3, 4], "loss": 0.5}],
+}
 
 _DAY_MS = 86_400_000
 YEAR: Mapping[str, Any] = {
@@ -221,6 +249,25 @@ def _summaries() -> Callable[[int], int]:
     return run
 
 
+def _interpreted_histograms() -> Callable[[int], int]:
+    """Counting trials with the interpreted backend, which it does in every run."""
+    import numpy as np
+
+    from raftfast import Scenario
+    from raftfast.runs.engine_config import engine_config
+    from raftfast.runs.worker import Worker
+    from raftfast.statistics.histograms.histograms import count_block, new_builder
+
+    worker = Worker(engine_config(Scenario.from_dict({})), "compiled")
+
+    def run(count: int) -> int:
+        values, events = worker.run(_SEED, 0, count)
+        count_block(new_builder("python"), values, np.empty(count, dtype=np.uint64).data)
+        return events
+
+    return run
+
+
 # The start of a process varies by about 600,000 instructions, so each workload has over 35 million.
 WORKLOADS: Mapping[str, Workload] = {
     "c0": Workload("trial", 100_000, ENGINE, _trials({}, "compiled")),
@@ -253,11 +300,18 @@ WORKLOADS: Mapping[str, Workload] = {
         )
         for name, tables in HOURS.items()
     },
+    **{
+        name: Workload("trial", 600, ENGINE, _trials(tables, "compiled"))
+        for name, tables in TEN_MINUTES.items()
+    },
+    "flaky link": Workload("trial", 20, ENGINE, _trials(_FLAKY, "compiled")),
     "steady, with events": Workload("trial", 100, ENGINE, _trials(_STEADY, "compiled")),
     "a year of etcd": Workload(
         "trial", 10, ENGINE, _trials({"preset": "etcd-3.5", **YEAR}, "compiled")
     ),
-    "c0, interpreted": Workload("trial", 500, INTERPRETER, _trials({}, "python")),
+    "c0, interpreted": Workload("trial", 100, INTERPRETER, _trials({}, "python")),
+    "c0, interpreted on arrays": Workload("trial", 5_000, ARRAYS, _trials({}, "python")),
+    "histograms, interpreted": Workload("trial", 5_000, ARRAYS, _interpreted_histograms),
     "summary of a run": Workload("trial", _SUMMARISED, STATISTICS, _summaries),
     **{
         name: Workload("point", 200, STATISTICS, partial(_points, tables))

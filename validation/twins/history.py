@@ -49,6 +49,8 @@ class Cluster:
             self.terms[server] = term_or_peer
         if what in ("campaign", "follow", "crash"):
             self.leads_from.pop(server, None)
+        if what == "crash" and self.supports_until[server] > at_ms:
+            self.supports_until[server] = math.inf  # A server that is down loses no more responses.
         match what:
             case "pre-campaign" | "campaign":
                 self.supports_until[server] = at_ms

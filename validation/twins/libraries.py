@@ -90,6 +90,7 @@ def _command(driver: str) -> list[str]:
     if source.suffix == ".py":
         return [sys.executable, str(source)]
     program = str(_BUILD / source.stem)
-    build = ["go", "build", "-o", program, "world.go", driver]
+    # Omit the debug information, with which Go 1.19 cannot link the go:linkname in etcd.go.
+    build = ["go", "build", "-ldflags=-w", "-o", program, "world.go", driver]
     subprocess.run(build, cwd=_DRIVERS, env=os.environ | _GO_SETTINGS, check=True)
     return [program]

@@ -62,7 +62,7 @@ def test_a_breach_names_a_corrected_rule_that_can_have_caused_it(here, version, 
     here.write(text.replace("16000", "32000"))
     done = here.check("--against", "b.json", "--allow-changed")
     assert done.code == 3
-    assert ("raftfast corrected availability" in " ".join(done.out.split())) == is_named
+    assert ("availability, which now needs" in " ".join(done.out.split())) == is_named
 
 
 @pytest.mark.parametrize(

@@ -198,6 +198,7 @@ def test_every_key_is_followed_or_refused() -> None:
         "timeouts.tick_phase", "protocol.check_quorum_ms", "protocol.check_quorum_factor",
         "protocol.recheck_ms", "network.connection_timeout_ms",
         "protocol.priorities", "node.writes_block", "timeouts.parameters", "timeouts.code",
+        "scenario.time_unit_ms",
     }  # fmt: skip
     refused = {*live_cluster._SUPPORTED, *(f"node.{name}" for name in live_cluster._COSTS)}
     tables = ("cluster", "timeouts", "protocol", "network", "node", "scenario")

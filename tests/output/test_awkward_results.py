@@ -154,3 +154,21 @@ def test_curves_of_different_orders_of_magnitude_get_a_logarithmic_axis():
             .get_xscale()
             == scale
         )
+
+
+def test_an_answer_does_not_hide_the_opposite_result():
+    usual = [1000.0 + place for place in range(400)]
+    with_tail = [9000 if place % 10 == 0 else 0.8 * ms for place, ms in enumerate(usual)]
+    text = checked_text(raftfast.compare(usual, with_tail, names=["a", "b"]))
+    assert re.search(r"% faster .* by the mean, it is \d+ % slower", text)
+    vary = {"election-timeout": [500, 1000], "latency": [1, 400]}
+    with raftfast.sweep("etcd", vary=vary, n=100, executor="threads") as points:
+        assert "direction" in str(raftfast.compare(points, by="election-timeout"))
+
+
+def test_a_cluster_without_a_leader_never_looks_good():
+    sides = [raftfast.Scenario.of("etcd", loss=loss) for loss in (0, 0.99, 1)]
+    assert "all trials reached" in checked_text(raftfast.compare(*sides[1:], trials=10))
+    assert "changes of" not in str(raftfast.compare(sides[0], "paper", sides[2], n=60))
+    with raftfast.sweep("etcd", loss=[0, 1, 0.1], n=10, executor="threads") as points:
+        assert points.top(worst=True)[0]["point"] == 1

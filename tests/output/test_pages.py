@@ -75,10 +75,11 @@ def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
         page.keyboard.press("Tab")
         step_through(page) if name == "trace" else read_values_and_sort(page)
         assert page.locator("h2").count(), name
-        for width in (1600, 1000, 700, 400):
+        for width in (1600, 1100, 700, 400):
             page.set_viewport_size({"width": width, "height": 800})
             page.evaluate("fitTables()")
             assert page.evaluate(CLIPPED) == [], (name, width)
+            assert width < 1100 or not page.locator(".stacked").count(), name
             assert page.evaluate("document.documentElement.scrollWidth") == width, name
         page.evaluate(Axe().axe_script)
         violations = page.evaluate(AUDIT, VIOLATIONS)

@@ -31,10 +31,10 @@ def test_a_running_cluster_has_the_time_between_its_troubles():
         for x in ("leader_changes", "needless_campaigns", "lost_leases", "leaseless_ms")
     )
     _, usual, most = map(time, np.sort(result.samples["longest_outage_ms"]))
-    expected = f"""has {changes / 3:.2f} changes of leader ... its lease every
+    expected = f"""has {changes / 3:.2f} changes of leader ... median of {usual} and a maximum of
+        {most}. ... its lease every
         {duration(600 / lost)}, ... for {time(away / lost)} on average. This excludes crashes; ...
-        changes of leader | {changes / 3:.2f} | ... pre-votes | {needless / 3:.2f} | ... median of
-        {usual} and a maximum of {most}."""
+        changes of leader | {changes / 3:.2f} | ... pre-votes | {needless / 3:.2f} |"""
     assert_says(RunReport(result), expected, ["worst trial", "--preset", "No server stalls"])
 
 

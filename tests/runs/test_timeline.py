@@ -124,7 +124,8 @@ def test_any_election_is_legible(
     ("kind", "trial"), [("partition-heal", 0), ("rejoin", 0), ("rolling-restart", 1)]
 )
 def test_an_election_is_as_long_as_the_cluster_had_no_leader(kind: str, trial: int) -> None:
-    transcript = trace(Scenario.preset("raft-rs").under(kind), trial)
+    # With ignore-old-leader, the leader loses its quorum shortly before it hears of the new term.
+    transcript = trace(Scenario.of("raft-rs", kind, quirks=[]), trial)
     unavailable_ms = transcript.outcome["unavailable_ms"]
     assert f"became leader after {unavailable_ms:,.0f} ms" in timeline(transcript).finding
 

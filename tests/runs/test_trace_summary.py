@@ -97,7 +97,7 @@ REASONS: dict[str, tuple[list[dict[str, Any]], list[str]]] = {
         ["term 1   S0 waited for further answers: S0 gets 2 (S0 S1); 2 needed; S2 down"],
     ),
     "just started": (
-        [FIRST, {"protocol": {"pre_vote": "on"}}],
+        [FIRST, {"protocol": {"pre_vote": "on", "quirks": ["wait-after-start"]}}],
         [
             "term 1   S0 pre-campaigned with 1 (S0) of 2: S1 and S2 refused it (just started)",
         ],

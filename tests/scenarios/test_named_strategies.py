@@ -14,7 +14,6 @@ import raftfast
 from raftfast import InputError, Scenario
 from raftfast.output.reports import metrics
 from raftfast.output.reports.comparison import ComparisonReport
-from raftfast.output.reports.document import Table
 from raftfast.scenarios import preset
 from raftfast.scenarios.named_strategies import named
 
@@ -232,9 +231,7 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
             if cell is not None and row["metric"] not in metrics.AGAINST:
                 expected = of_run(*summaries[name], row["metric"])
                 assert float(cell) == pytest.approx(expected), (name, row["metric"])
-    # Terminals, Markdown and HTML all show this table.
-    items = (item for section in report.document(80).sections for item in section)
-    table = next(item for item in items if isinstance(item, Table))
+    table = report._sides(report.compared.pairs).items(80)[0]
     for name, *cells in table.rows:
         for metric, cell in zip(report._sides(report.compared.pairs).metrics, cells, strict=True):
             if cell != "-":

@@ -317,7 +317,8 @@ def batch(censored):
 def test_a_summary_names_every_metric_and_rate():
     metrics, rates = plain_summary(batch(censored=False), limit_ms=1000.0)
     assert strict([metrics, rates]) == [metrics, rates]
-    assert list(metrics) == [n for n in COLUMNS if n not in ("censored", "split_first_term")]
+    of_rates = ("censored", "split_first_term", "last_winner")
+    assert list(metrics) == [name for name in COLUMNS if name not in of_rates]
     assert all(set(entry) == KEYS for entry in metrics.values())
     assert metrics["election_ms"]["p50"] == 185.0
     assert metrics["followed_ms"] == EMPTY

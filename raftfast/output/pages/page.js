@@ -40,13 +40,14 @@ for (const heading of document.querySelectorAll("th")) {
 
 function fitTables() {
   for (const box of document.querySelectorAll(".table")) {
-    box.classList.remove("stacked");
-    if (innerWidth >= 800 || box.scrollWidth <= box.clientWidth) continue;
+    box.classList.remove("compact", "stacked");
+    if (box.scrollWidth > box.clientWidth) box.classList.add("compact");
+    if (box.scrollWidth <= box.clientWidth) continue;
     const [headings, ...rows] = box.querySelectorAll("tr");
     for (const cell of rows.flatMap((row) => [...row.cells])) {
       cell.dataset.heading = headings.cells[cell.cellIndex].textContent;
     }
-    box.classList.add("stacked");
+    box.classList.replace("compact", "stacked");
   }
 }
 

@@ -56,7 +56,8 @@ def headline(ranking: BestPoints) -> str:
     if ranking.per or ranking.frontier:
         return f"{_title(ranking)}."
     if ranking.rows[0][ranking.by] is None:
-        return f"{listed([ranking.by]).capitalize()}: not known for any point."
+        which = "the worst" if ranking.worst else "any"
+        return f"{listed([ranking.by]).capitalize()}: not known for {which} point."
     first = {name: texts[0] for name, texts in _columns(ranking)}
     values = ", ".join(
         f"{key.rpartition('.')[2]} = {first[key]}" for key in ranking.settings if first[key] != "-"

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ..._util.wording import counted, joined, plural, shorten_all, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.metric_rows import Comparison
-from ...comparisons.metrics import OF_LEASES, plain
+from ...comparisons.metrics import OF_LEASES
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
 from ...comparisons.sweep_points import averages, text_of
@@ -41,7 +41,8 @@ _NAME_BESIDE_PRICES = 15
 
 _ANSWERED = (
     "election_ms.mean", "election_ms.p99", "unavailable_ms.mean", "leader_changes.mean",
-    "lost_leases.mean", "rate.censored",
+    "lost_leases.mean", "rate.censored", "election_ms.restricted_mean",
+    "unavailable_ms.restricted_mean",
 )  # fmt: skip
 
 Pairs = Sequence["PairwiseResult"]
@@ -140,7 +141,7 @@ class ComparisonReport(Report):
         """Return the rows that the answer is about. The table has the others."""
         shown = self.compared.shown_rows(pair)
         wanted = {*_ANSWERED, *self.compared.asked}
-        main = [row for row in shown if plain(row.metric) in wanted]
+        main = [row for row in shown if row.metric in wanted]
         return main if main and len(shown) > len(self.compared.asked) else shown
 
     def _finding(self, pair: PairwiseResult) -> str:
@@ -168,6 +169,8 @@ class ComparisonReport(Report):
         pairs = self.compared.pairs
         if any(len(names) == len(self.compared.sides) for names in self._identical):
             return self._sameness(self._identical[0])
+        if all(side.censored == side.trials for side in self.compared.sides):
+            return "On every side, all trials reached the time limit."
         if len(pairs) == 1 or not any(map(self._main_rows, pairs)):
             return self._finding(pairs[0])
         return self._sides(pairs, only_main=True).best_sentence()
@@ -204,6 +207,10 @@ class ComparisonReport(Report):
         """Return the average effect of each value over several groups of points."""
         means, groups = self._averages, self.groups
         averaged = f"These are averages over {len(groups):,} groups of points."
+        pairs = self.compared.pairs
+        verdicts = {(x.name, row.verdict) for x in pairs for row in self._main_rows(x)[:1]}
+        if any({(x.name, "lower"), (x.name, "higher")} <= verdicts for x in means):
+            averaged += " The direction of the effect differs between the groups."
         sections: list[Section] = [[Strong(self._largest(means)), averaged]]
         sections += self._tables(means, width)
         sections.append([Topic("Groups of points"), self._verdict_counts()])

@@ -267,14 +267,13 @@ class FilesReport(Report):
         if self.are_stalls and median is not None and median.reference == 1 and texts:
             texts = [f"{self.first.path} lost its leader every time, so no rise could show."]
         mean = other.row("mean")
-        is_open = median is not None and median.verdict == "undecided"
         if (
-            is_open
+            median is not None
             and not (has_finding or other.setbacks)
             and mean in self._shown(other)
             and mean
             and mean.ratio
-            and mean.verdict in ("lower", "higher")
+            and mean.verdict in {"lower", "higher"} - {median.verdict}
         ):
             # Mention the mean, because `raftfast check` tests it as well as the median.
             texts.insert(0, f"Measured by the mean, it is {_slower(mean.ratio)}{_range(mean)}.")

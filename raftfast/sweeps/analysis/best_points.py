@@ -14,6 +14,7 @@ from ..._util.error_messages import Origin, hint, refuse_given
 from ...runs.meaning import warn_of_voids
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import key_among
+from ...statistics.columns import TIMES
 from ...statistics.intervals import trials_for
 from ...statistics.metric import Metric
 from ..columns import SweepColumns
@@ -218,6 +219,7 @@ def best_points(
             [by, *per, *compared, *timeouts], also=[*result.interval_of(by), *environment]
         )
         points = ranked(result, by, largest=largest, where=where)
+        points = _leaderless_first(result, points, by) if worst and largest else points
         groups, places = _groups(result, points, per, on_keys)
         regions = _sampled_settings(result, per) if per and not (frontier or worst) else []
         if regions and (values := result.table.numbers(by)) is not None:
@@ -294,6 +296,15 @@ def _swept(result: SweepColumns, key: str) -> str:
     if key not in keys and key not in DERIVED:
         raise Origin("per").wrong(key, f"is not swept; {hint(key, keys)} keys: {', '.join(keys)}")
     return key
+
+
+def _leaderless_first(result: SweepColumns, points: list[int], by: str) -> list[int]:
+    """Move the points to the front whose time is unknown because trials found no leader."""
+    if Metric.of(by).column not in TIMES:
+        return points
+    is_cut_off = np.isnan(result[by]) & (result["rate.censored"] > 0)
+    cut_off = {*result["point"][is_cut_off].tolist()}
+    return sorted(points, key=lambda point: point not in cut_off)
 
 
 def _second_column(result: SweepColumns, name: str, by: str) -> str:

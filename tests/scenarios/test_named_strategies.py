@@ -200,8 +200,8 @@ VARIANTS = [
 def of_run(result, summary, metric):
     """The value that `run` gives; without censored trials, a restricted mean is the mean."""
     name, _, statistic = metric.partition(".")
-    if statistic == "restricted_mean" and not name.endswith("_ms"):
-        # This is the count up to the limit. The summary has a Kaplan-Meier estimate beyond it.
+    if statistic == "restricted_mean" and (name == "unavailable_ms" or not name.endswith("_ms")):
+        # This is the total up to the limit. The summary has a Kaplan-Meier estimate beyond it.
         return result.samples[name].mean()
     if name == "rate":
         return summary["rates"][statistic]["value"]

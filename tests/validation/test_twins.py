@@ -2,7 +2,6 @@
 
 import tomllib
 from dataclasses import replace
-from itertools import islice
 
 import numpy as np
 import pytest
@@ -40,9 +39,10 @@ def test_recorded_scripts_have_no_unexplained_difference(name):
 
 @compiled
 @pytest.mark.slow
-def test_recorded_scripts_catch_nine_of_ten_wrong_rules():
-    caught = (name for name, rule in RULES.items() if rule.caught_by() is not None)
-    assert len([*islice(caught, 9)]) == 9
+@pytest.mark.parametrize("name", [name for name, rule in RULES.items() if not rule.method])
+def test_recorded_scripts_catch_a_wrong_rule(name):
+    """The rules that replace a method run interpreted, for minutes; wrong_rules.py runs all ten."""
+    assert RULES[name].caught_by() is not None
 
 
 @pytest.mark.parametrize(

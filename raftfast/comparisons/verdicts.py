@@ -135,20 +135,18 @@ def words(
     return direction(metric, difference, verdict_name)
 
 
-def direction(
-    metric: str, difference: Difference, verdict_name: str, points: str = "points"
-) -> str:
-    """Return a verdict of "lower" or "higher" as a phrase. `points` is the unit of rates."""
+def direction(metric: str, difference: Difference, verdict_name: str) -> str:
+    """Return a verdict of "lower" or "higher" as a phrase."""
     statistic = Metric.of(metric).statistic
     column = "rate" if is_rate(metric) else Metric.of(metric).column
     if statistic == "availability":
-        return f"{number(100 * abs(difference.difference or 0.0), 2)} {points} {verdict_name}"
+        return f"{number(100 * abs(difference.difference or 0.0), 2)} points {verdict_name}"
     if statistic in _SPECIAL:
         return _SPECIAL[statistic](difference, verdict_name)
     lower, higher, times_as = _WAYS.get(column, ("fewer", "more", "many"))
     if difference.ratio is not None and difference.ratio >= _DOUBLE:
         return f"{number(difference.ratio, 2)} times as {times_as}"
-    return f"{_size(metric, difference, points)} {higher if verdict_name == 'higher' else lower}"
+    return f"{_size(metric, difference)} {higher if verdict_name == 'higher' else lower}"
 
 
 def _faster(difference: Difference, verdict_name: str) -> str:
@@ -187,14 +185,14 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
     return "undecided"
 
 
-def _size(metric: str, difference: Difference, points: str) -> str:
+def _size(metric: str, difference: Difference) -> str:
     """Format the size of a difference, as a percentage of the reference if possible."""
     if difference.ratio is not None:
         return _apart(difference.ratio)
     unit = " ms" if Metric.of(metric).is_time else ""
     if difference.difference is not None:
         if is_rate(metric):
-            return f"{number(100 * abs(difference.difference), 2)} {points}"
+            return f"{number(100 * abs(difference.difference), 2)} points"
         return f"{number(abs(difference.difference), 2)}{unit}"
     nearest = min(abs(end) for end in difference.ci95 if end is not None)
     return f"at least {number(nearest, 2)}{unit}"

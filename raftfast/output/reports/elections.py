@@ -266,7 +266,7 @@ class FilesReport(Report):
                 texts = [f"{would} a slowdown of {_digits(least / median.reference)} %."]
         if self.are_stalls and median is not None and median.reference == 1 and texts:
             texts = [f"{self.first.path} lost its leader every time, so no rise could show."]
-        mean = other.row("mean")
+        mean = other.row("failover_ms.mean") or other.row("mean")
         if (
             median is not None
             and not (has_finding or other.setbacks)

@@ -20,7 +20,7 @@ from statistics import mean
 import numpy as np
 
 import raftfast
-from raftfast.clusters.cluster_files import read_cluster
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.findings import findings
 
 if __package__ in (None, ""):

@@ -9,7 +9,7 @@ from itertools import chain
 from math import factorial
 
 from raftfast import Scenario
-from raftfast.runs.convergence import NO_LEADER, Judge
+from raftfast.ranking.convergence import NO_LEADER, Judge
 
 SETTING = {
     "network.latency_ms": {"uniform": [0.1, 0.5]},

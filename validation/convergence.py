@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 from raftfast import Scenario
-from raftfast.runs.convergence import FLAPS, NO_LEADER, search
+from raftfast.ranking.convergence import FLAPS, NO_LEADER, search
 from raftfast.scenarios import preset
 
 PAGE = Path(__file__).parents[1] / "docs" / "background" / "convergence.md"

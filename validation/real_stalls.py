@@ -30,11 +30,11 @@ from real_etcd import SERVERS, Cluster, Server
 
 import raftfast
 from raftfast._util.units import DAY_MS, MONTH_DAYS
-from raftfast.clusters.cluster_data import ClusterData
-from raftfast.clusters.cluster_files import read_cluster
 from raftfast.harness.processes import ProcessGroups
 from raftfast.runs.long_run.stalls import of_scenario
 from raftfast.runs.long_run.trials import LongTrials
+from raftfast.tuning.clusters.cluster_data import ClusterData
+from raftfast.tuning.clusters.cluster_files import read_cluster
 
 HEARTBEATS = 10
 """In an election timeout, as etcd's defaults have."""

@@ -24,7 +24,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import raftfast
-from raftfast.clusters.cluster_data import changes
+from raftfast.tuning.clusters.cluster_data import changes
 
 MONTH_S = 30 * 86_400
 

@@ -35,8 +35,8 @@ import numpy as np
 import raftfast
 from raftfast import Scenario
 from raftfast._util.units import DAY_S, MONTH_DAYS
-from raftfast.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.runs.long_run.stalls import StallRate
+from raftfast.tuning.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.tuning.decision import decide
 from raftfast.tuning.inputs import evidence_of
 from raftfast.tuning.stall_rates import of_cluster

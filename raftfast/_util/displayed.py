@@ -25,13 +25,15 @@ class Displayed:
     viewer: ClassVar[partial[ModuleType]]
     """A function that imports and returns the module `output.pages.notebook`.
 
-    That module imports every result class. The package's `__init__` sets this attribute, so that no
+    That module imports the result classes. The package's `__init__` sets this attribute, so that no
     result class has to import from a higher layer. Call it on the class, because Python 3.14 would
     pass an instance as an argument.
     """
 
     _ATTRIBUTES: ClassVar[str] = "rows()"
     """What the error for an unknown attribute suggests."""
+    _REPORT: ClassVar[str] = ""
+    """The class of the report as "module:name", if that class is outside `output`."""
 
     def __str__(self) -> str:
         """Return the text that the command line prints for this result.

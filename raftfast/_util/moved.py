@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import importlib
 import importlib.machinery
+import os
 import sys
 import warnings
+from collections.abc import Callable
 from functools import partial
 from types import ModuleType
 from typing import Any
@@ -13,7 +15,8 @@ from typing import Any
 MODULES = {
     "checks.checking": "checks.runner",
     "checks.verdict": "checks.api",
-    "clusters.reading": "clusters.cluster_files",
+    "clusters": "tuning.clusters",
+    "clusters.reading": "tuning.clusters.cluster_files",
     "comparisons.bins": "sweeps.analysis.bins",
     "comparisons.compared": "comparisons.result",
     "comparisons.comparing": "comparisons.api",
@@ -21,32 +24,22 @@ MODULES = {
     "comparisons.effect_grid": "sweeps.analysis.effect_grid",
     "comparisons.importance": "sweeps.analysis.importance",
     "comparisons.leaderboard": "ranking",
-    "comparisons.leaderboard.api": "ranking.api",
-    "comparisons.leaderboard.entrants": "ranking.entrants",
-    "comparisons.leaderboard.fit": "ranking.fit",
-    "comparisons.leaderboard.result": "ranking.result",
-    "comparisons.leaderboard.search": "ranking.search",
     "comparisons.measured": "comparisons.fit",
     "comparisons.ranking": "sweeps.analysis.best_points",
     "comparisons.regions": "sweeps.analysis.regions",
     "comparisons.selection": "sweeps.analysis.selection",
     "histograms": "statistics.histograms",
-    "histograms.histograms": "statistics.histograms.histograms",
     "live": "runs.live",
-    "live.cluster": "runs.live.cluster",
-    "live.machine": "runs.live.machine",
-    "live.messages": "runs.live.messages",
     "notebook": "_util.displayed",
     "output.plots.measured": "output.plots.elections",
+    "output.reports.failovers": "harness.report",
+    "output.reports.leaderboard": "ranking.report",
     "output.reports.measured": "output.reports.elections",
     "output.reports.ranking": "output.reports.best_points",
+    "output.reports.tuning": "tuning.output.report",
+    "runs.convergence": "ranking.convergence",
     "specs": "sweeps.specs",
-    "specs.adaptive": "sweeps.specs.adaptive",
-    "specs.axes": "sweeps.specs.axes",
-    "specs.base": "sweeps.specs.base",
-    "specs.grid": "sweeps.specs.grid",
-    "specs.parser": "sweeps.specs.parser",
-    "specs.spec": "sweeps.specs.spec",
+    "sweeps.rows": "sweeps.results",
     "sweeps.store": "sweeps.storage.store",
     "sweeps.sweeping": "sweeps.runner",
     "tuning.expectation": "runs.long_run.expectation",
@@ -54,7 +47,8 @@ MODULES = {
 }
 """A map from each moved module's old path to its current path, both relative to `raftfast`.
 
-The table lists the old paths that appeared in documentation, in pickles or in public types.
+The table lists the old paths that appeared in documentation, in pickles or in public types. A
+folder stands for all its modules.
 """
 
 _NAMES = {
@@ -69,12 +63,32 @@ _NAMES = {
 """The current names of classes and functions that were renamed when their module moved."""
 
 
+def current_path(old: str) -> str | None:
+    folder, _, name = old.rpartition(".")
+    if old in MODULES or folder not in MODULES:
+        return MODULES.get(old)
+    path = f"{MODULES[folder]}.{name}"
+    file = os.path.join(os.path.dirname(os.path.dirname(__file__)), *path.split("."))
+    return path if name.islower() and os.path.isfile(f"{file}.py") else None
+
+
+def names(module: str, current: str, *moved: str) -> Callable[[str], Any]:
+    """Return the `__getattr__` of a module from which some public names have moved."""
+
+    def attribute(name: str) -> Any:
+        if name not in moved:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        return getattr(importlib.import_module(f"raftfast.{current}"), name)
+
+    return attribute
+
+
 class _Importer:
     """An import hook that redirects an old module path to the current module."""
 
     def find_spec(self, name: str, *_: object) -> importlib.machinery.ModuleSpec | None:
         package, _dot, old = name.partition(".")
-        if package != "raftfast" or old not in MODULES:
+        if package != "raftfast" or not current_path(old):
             return None
         return importlib.machinery.ModuleSpec(name, self, is_package=True)  # type: ignore[arg-type]
 
@@ -83,16 +97,16 @@ class _Importer:
 
     def exec_module(self, module: ModuleType) -> None:
         old = module.__name__.partition(".")[2]
-        message = f"{module.__name__} is now raftfast.{MODULES[old]}"
+        message = f"{module.__name__} is now raftfast.{current_path(old)}"
         warnings.warn(message, DeprecationWarning, stacklevel=2)
         vars(module)["__getattr__"] = partial(_attribute, old)
 
 
 def _attribute(old: str, name: str) -> Any:
     path = f"{old}.{name}"
-    if path in MODULES:
+    if current_path(path):
         return importlib.import_module(f"raftfast.{path}")
-    current = importlib.import_module(f"raftfast.{MODULES[old]}")
+    current = importlib.import_module(f"raftfast.{current_path(old)}")
     if name == "__all__":  # `import *` does not find the names that `__getattr__` forwards.
         names = (x for x, value in vars(current).items() if not isinstance(value, ModuleType))
         return getattr(current, name, [x for x in names if not x.startswith("_")])

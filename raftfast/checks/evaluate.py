@@ -32,17 +32,18 @@ from ..comparisons.metric_rows import Comparison, compare
 from ..comparisons.metrics import AGAINST, is_rate, plain
 from ..comparisons.sides import Trials, TwoSides
 from ..statistics.differences import UNKNOWN, Difference
+from ..statistics.histograms.on_request import Estimate
 from ..statistics.intervals import trials_for
 from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample
 from ..statistics.ranks import chance_of_ranks
 from .baseline import Record
 from .checklist import ChecklistEntry
-from .estimates import NOTHING, MetricEstimate, estimate
 from .power import is_blind, limits_by_column
 from .result import CHANGED, NO_EVIDENCE, CheckResult, as_changes
 from .thresholds import (
     ALL,
+    ALONE,
     BREACHED,
     DIGEST,
     OK,
@@ -107,7 +108,7 @@ class _Evaluation(ABC):
         """Return a metric's difference from the baseline, or None if it has none."""
 
     @abstractmethod
-    def _estimate(self, metric: str) -> MetricEstimate:
+    def _estimate(self, metric: str) -> Estimate:
         """Return a metric's value in this run, with its interval."""
 
     def _digest(self, threshold: Threshold) -> CheckResult:
@@ -204,7 +205,9 @@ class _Evaluation(ABC):
 
     def _value(self, threshold: Threshold) -> CheckResult:
         """Evaluate an absolute threshold, which needs no baseline."""
-        value, ends, exact = self._estimate(threshold.metric)
+        estimate = self._estimate(threshold.metric)
+        value, ends = estimate.value, estimate.ends
+        exact = value is not None and Metric.of(threshold.metric).statistic in ALONE
         if value and threshold.high == 0 and is_rate(threshold.metric):
             # One such event proves that the rate is not 0.
             return self._pending(threshold, status=BREACHED, value=value, ends=ends)
@@ -343,14 +346,18 @@ class Evaluation(_Evaluation):
             _exact(self.record, metric, difference.value),
         )
 
-    def _estimate(self, metric: str) -> MetricEstimate:
+    def _estimate(self, metric: str) -> Estimate:
+        named = Metric.of(metric)
         if metric in AGAINST:
-            return NOTHING
-        if Metric.of(metric).is_computable and Metric.of(metric).is_share:
-            value, low, high = self.result.estimate(metric)
-            return MetricEstimate(value, (low, high))
-        summary = {"metrics": self.record.metrics, "rates": self.record.rates}
-        return estimate(metric, Trials.of(self.result), summary)
+            return Estimate(None)
+        if named.statistic in ALONE:
+            value = self.record.metrics[named.column][named.statistic]
+            return Estimate(value, value, value)
+        entry = self.record.metrics.get(named.column, {})
+        is_complete = entry.get("mean") is not None and entry["count"] == self.trials
+        if named.is_share or (is_complete and not named.quantile):
+            return self.result.estimate(plain(metric))
+        return Trials.of(self.result).estimate(named)
 
     @cached_property
     def _sides(self) -> TwoSides:
@@ -416,8 +423,8 @@ class MeasuredEvaluation(_Evaluation):
         is_possible = is_known(metric, *self._sides)
         return election_difference(metric, before, after) if is_possible else None
 
-    def _estimate(self, metric: str) -> MetricEstimate:
-        return MetricEstimate(*election_estimate(metric, self._sides[-1].sample_of(metric)))
+    def _estimate(self, metric: str) -> Estimate:
+        return election_estimate(metric, self._sides[-1].sample_of(metric))
 
 
 def _why_undecided(

@@ -48,11 +48,13 @@ def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
 
 def _of_elections(checked: CheckedElections) -> _Values:
     if checked.elections.are_stalls:
-        yield CHANGES, "of stalls", *election_estimate(CHANGES, checked.sample)
+        changes = election_estimate(CHANGES, checked.sample)
+        yield CHANGES, "of stalls", changes.value, changes.ends
         return
     for name in ("mean",) if checked.elections.are_means else ("p50", "p99"):
         metric = f"election_ms.{name}"
-        yield metric, "ms", *election_estimate(metric, checked.sample)
+        estimate = election_estimate(metric, checked.sample)
+        yield metric, "ms", estimate.value, estimate.ends
 
 
 def _of_scenario(checked: CheckedScenario) -> _Values:

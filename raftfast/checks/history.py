@@ -363,7 +363,9 @@ def _of_measured(
         if metric == CENSORED and not has_failures:
             continue
         estimates = {i: election_estimate(metric, run.sample) for i, run in runs.items()}
-        points = [HistoryPoint(i, x, ends) for i, (x, ends) in estimates.items() if x is not None]
+        points = [
+            HistoryPoint(i, x.value, x.ends) for i, x in estimates.items() if x.value is not None
+        ]
         if not points:
             continue
         own = [timed[i] for i in places]

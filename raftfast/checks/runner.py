@@ -17,7 +17,8 @@ from .._util.wording import counted
 from ..comparisons.elections import Elections, applies_to, further_column
 from ..errors import BaselineError, InputError, Notice, RunError
 from ..readers.elections import selected
-from ..runs.result import need_samples, run
+from ..runs.api import run
+from ..runs.capacity import need_samples
 from ..scenarios.corrections import corrected_rules
 from ..statistics.quantiles import Sample
 from ..sweeps.specs.identity import KeyChange

@@ -65,7 +65,6 @@ def command(
     starts from it, by default cluster.toml. With --check, it writes a check of that scenario.
     """
     from ..checks import checklist, git
-    from ..harness import system
     from ..sweeps.specs import spec
 
     kinds = {"--check": check, "--workflow": workflow, "--measure": measure}
@@ -105,6 +104,8 @@ def command(
         named = "" if path == _CHECK else f" {quoted}"
         lines += [f"  raftfast check{named} {x} baseline.json" for x in ("--save", "--against")]
     elif measure:
+        from ..harness import system
+
         text = system.template()
         lines.append(f"  raftfast measure {quoted} -n 3")
     elif start:

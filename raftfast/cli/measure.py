@@ -208,7 +208,7 @@ def command(
 
 
 def _show_suite(result: SuiteResult, is_gate: bool) -> None:
-    from ..output.reports.fault_suite import FaultSuiteReport
+    from ..harness.suite_report import FaultSuiteReport
 
     show(FaultSuiteReport(result))
     if result.is_interrupted:
@@ -224,8 +224,7 @@ def _show_fault(
 ) -> None:
     from ..checks.api import check
     from ..comparisons.api import compare
-    from ..output.reports.elections import VariantsReport
-    from ..output.reports.failovers import FailoversReport
+    from ..harness.report import FailoversReport, VariantsReport
 
     if len(variants) == 1:
         show(FailoversReport(variants[0], is_partial))

@@ -202,7 +202,7 @@ def _write(
     board: Leaderboard, settings: RunOptions, is_whole: bool, save: str | None = None
 ) -> None:
     """Print the ranking, and write its files. After Ctrl-C, a plot has only one point per curve."""
-    from ..output.reports.leaderboard import LeaderboardReport
+    from ..ranking.report import LeaderboardReport
     from ..ranking.result import curves
     from .progress import reporting
 

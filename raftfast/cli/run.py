@@ -75,8 +75,10 @@ def command(
     missing values are left empty.
     """
     from ..output.reports.run import RunReport
+    from ..runs.api import RunInterrupted
+    from ..runs.capacity import need_samples
     from ..runs.meaning import warn_of_voids
-    from ..runs.result import RunInterrupted, checked_metrics, need_samples
+    from ..runs.result import checked_metrics
     from ..runs.sample_files import SUFFIXES
 
     if clients is not None:
@@ -115,7 +117,7 @@ def command(
 
 def simulate(scenario: Scenario, settings: RunOptions) -> Result:
     """Run a scenario, with progress and advice on stderr."""
-    from ..runs.result import run  # Imports numpy, which must not count towards the run time.
+    from ..runs.api import run
     from .progress import reporting
 
     with reporting(settings.trials or scenario.trials, scenarios=[scenario]) as progress:

@@ -147,9 +147,9 @@ def command(
 
     This command chooses its own number of trials, so it has no -n option.
     """
-    from ..output.reports.tuning import TuningReport
     from ..scenarios.scenario import Scenario
     from ..tuning.api import tune
+    from ..tuning.output.report import TuningReport
     from .progress import reporting
 
     files = (*(_stdin_path() if x == "-" and not os.path.exists(x) else x for x in files),)

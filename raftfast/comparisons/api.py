@@ -20,8 +20,10 @@ from .._util.error_messages import hint, refuse_given
 from .._util.interrupts import interruptible
 from ..callbacks import Strategy
 from ..errors import InputError, Interrupted, Notice
+from ..runs.api import run
+from ..runs.capacity import check_memory
 from ..runs.meaning import warn_of_voids
-from ..runs.result import Result, check_memory, run
+from ..runs.result import Result
 from ..scenarios import preset
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA

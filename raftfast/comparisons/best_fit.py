@@ -14,7 +14,9 @@ from .._util.toml import inline
 from ..errors import InputError, Notice
 from ..readers.elections import ElectionTimes
 from ..readers.method import Method
-from ..runs.result import Result, need_samples, run
+from ..runs.api import run
+from ..runs.capacity import need_samples
+from ..runs.result import Result
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import Difference
 from .elections import Elections, compare_benchmarks, elections

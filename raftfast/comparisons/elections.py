@@ -21,17 +21,16 @@ from ..readers.method import INCIDENTS, LATER_TIMES, Method
 from ..readers.outcomes import checked_rules
 from ..statistics.differences import (
     ALPHA,
-    UNKNOWN,
     Difference,
-    Ends,
     bursty_rate_difference,
     maximum_difference,
     rate_difference,
 )
+from ..statistics.histograms.on_request import Estimate, of_sample
 from ..statistics.means import mean_difference
 from ..statistics.metric import Metric, full_metric
 from ..statistics.quantiles import Sample, quantile_difference
-from ..statistics.summary import summarise, wilson
+from ..statistics.summary import wilson
 from .metric_rows import Comparison, Differences, judge
 from .result import Compared, PairwiseResult, Side
 
@@ -383,7 +382,7 @@ def election_difference(
     if quantile := Metric.of(metric).like_election.quantile:
         return quantile_difference(before, after, quantile, paired=False, alpha=alpha)
     if statistic == "max":
-        return maximum_difference(*(election_estimate(metric, x)[0] for x in (before, after)))
+        return maximum_difference(*(election_estimate(metric, x).value for x in (before, after)))
     if statistic == "mean":
         if not before.seen or not after.seen:
             return None
@@ -419,22 +418,13 @@ def _confirmed(difference: Difference, before: Bools, after: Bools, alpha: float
     return replace(difference, ci95=ends, p=max(p, difference.p))
 
 
-def election_estimate(metric: str, sample: Sample) -> tuple[float | None, Ends]:
+def election_estimate(metric: str, sample: Sample) -> Estimate:
     """Return a metric's value and 95 % interval for a sample of measured elections."""
-    statistic = Metric.of(metric).statistic
-    if quantile := Metric.of(metric).like_election.quantile:
-        return sample.quantile(quantile), sample.interval(quantile)
-    if statistic == "max":  # A failed election is longer than any limit.
-        return (
-            (None, (MS_MAX, None))
-            if sample.seen < sample.size
-            else (sample.limit, (sample.limit, sample.limit))
-        )
-    if statistic == "mean":
-        if not sample.seen:
-            return None, UNKNOWN
-        entry = summarise(np.minimum(sample.by_trial, sample.limit))
-        low, high = entry["ci95"]["mean"] or UNKNOWN
-        return entry["mean"], (low, high)
-    value, low, high = wilson(int(_hits(metric, sample).sum()), sample.size)
-    return float(value), (float(low), float(high))
+    named = Metric.of(metric).like_election
+    if named.quantile or named.statistic == "mean":
+        return of_sample(named, sample)
+    if named.statistic != "max":
+        return Estimate(*map(float, wilson(int(_hits(metric, sample).sum()), sample.size)))
+    if sample.seen < sample.size:  # A failed election is longer than any limit.
+        return Estimate(None, MS_MAX)
+    return Estimate(sample.limit, sample.limit, sample.limit)

@@ -13,7 +13,7 @@ import numpy as np
 from .._util.aliases import Progress
 from .._util.array_types import Floats
 from ..errors import InputError
-from ..runs.result import run
+from ..runs.api import run
 from .fit import compare_measured, delayed
 
 if TYPE_CHECKING:

@@ -13,6 +13,7 @@ from .._util.array_types import Bools, Floats
 from ..scenarios.schema import Stop
 from ..statistics.columns import TIMES
 from ..statistics.differences import ALPHA, Difference, maximum_difference, rate_difference
+from ..statistics.histograms.on_request import Estimate, of_sample
 from ..statistics.means import log_rank, mean_difference, restricted_mean_difference, superiority
 from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample, quantile_difference
@@ -40,6 +41,27 @@ class Trials:
     @classmethod
     def of(cls, result: Result) -> Trials:
         return cls(result.samples, result.scenario.stop, result.seed)
+
+    def estimate(self, metric: Metric) -> Estimate:
+        """Return a quantile or a mean, with censored trials treated as in a comparison.
+
+        A missing time counts as longer than the limit. The mean is then the restricted mean, and a
+        quantile may have only a lower bound.
+        """
+        if metric.column not in TIMES:
+            values = self.samples[metric.column]
+            column = SideColumn(values, limited=bool(np.isnan(values).any()))
+        else:
+            column = TwoSides(self, self, paired=False).column(0, metric.column)
+        limit_ms = self.stop.horizon_ms if column.limited and column.watched else np.inf
+        if metric.quantile or not column.limited:
+            return of_sample(metric, Sample.of(column.values, limit_ms))
+        if not column.watched or column.values.size < 2:
+            return Estimate(None)
+        # Get the interval of the mean by comparing the values with a sample of zeros.
+        zeros = np.zeros(column.values.size)
+        difference = restricted_mean_difference(zeros, column.values, limit_ms, paired=False)
+        return Estimate(difference.value, *difference.ci95)
 
 
 @dataclass(frozen=True)

@@ -188,6 +188,7 @@ class SuiteResult(Displayed):
         >>> measure("raft.toml", vary=builds, suite=True).assert_passed()  # doctest: +SKIP
     """
 
+    _REPORT = "raftfast.harness.suite_report:FaultSuiteReport"
     _ATTRIBUTES = "passed, faults, exit_code, rows()"
 
     def __init__(self, variants: Variants, rules: GateRules, command: Sequence[str]) -> None:

@@ -144,6 +144,7 @@ class Leaderboard(Displayed):
     def __contains__(self, name: object) -> bool:
         return any(name in (one, one.strategy) for one in self.standings)
 
+    _REPORT = "raftfast.ranking.report:LeaderboardReport"
     _ATTRIBUTES = "winners, standings, rows()"
 
     @property

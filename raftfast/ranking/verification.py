@@ -22,7 +22,6 @@ from .._util.limits import NS_PER_MS, ns
 from .._util.processes import each_result
 from ..core import constants as c
 from ..errors import InputError
-from ..runs.convergence import NO_LEADER, Fault, Judge, JudgedFault
 from ..runs.engine_config import engine_config
 from ..runs.long_run.expectation import TAIL
 from ..runs.long_run.player import episodes
@@ -34,6 +33,7 @@ from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import COLUMNS
 from ..statistics.counts import binomial_tail, poisson_tail
+from .convergence import NO_LEADER, Fault, Judge, JudgedFault
 from .fit import SCALE, Fitted
 
 _EVENTS, _EVENTS_OF_CODE = 4e7, 4e6

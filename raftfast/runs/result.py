@@ -1,10 +1,9 @@
-"""Runs a scenario (`run`) and holds the outcome (`Result`): samples, summary and digest."""
+"""The outcome of a run: its samples, summary and digest."""
 
 from __future__ import annotations
 
 import copy
 import math
-import os
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, partial
@@ -14,38 +13,38 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from msgspec.structs import replace
 
-from .. import engine as engines
-from .._util import cores, memory
+from .._util import moved
 from .._util.aliases import Progress
-from .._util.arguments import naming_arguments
 from .._util.array_types import Floats, Ints
 from .._util.displayed import Displayed
 from .._util.error_messages import Origin, hint, missing_item
 from .._util.interrupts import interruptible
 from ..core import constants
 from ..core.config import EngineConfig
-from ..errors import InputError, Interrupted
+from ..errors import InputError
 from ..scenarios.scenario import Scenario
-from ..scenarios.unused_keys import warn_of_unused_keys
 from ..statistics import summary
 from ..statistics.columns import COLUMNS, TIMES, Columns
 from ..statistics.histograms.counted import SLOWEST, UNSAFE_MAX, CountedTrials
 from ..statistics.histograms.exact import ExactSummary
 from ..statistics.histograms.on_request import Estimate, estimate
-from ..statistics.histograms.packing import TRIALS_MAX
 from ..statistics.histograms.rows import statistics
 from ..statistics.intervals import INTERVALS
 from ..statistics.metric import Metric, full_metric
 from ..version import VERSION
 from . import sample_files
 from .batch import Batch, run_batch
+from .capacity import (
+    need_samples,
+)
 from .engine_config import engine_config
 from .meaning import warn_of_voids
-from .repeatable import warn_if_unrepeatable
 from .worker import Worker
 
 if TYPE_CHECKING:
     from ..statistics.histograms.histograms import Histograms
+else:
+    __getattr__ = moved.names(__name__, "runs.api", "run", "RunInterrupted")
 
 _INVARIANTS = {
     constants.UNSAFE_TERM_WENT_BACK: "a term went back",
@@ -54,127 +53,6 @@ _INVARIANTS = {
     constants.UNSAFE_NO_MAJORITY: "a leader without a majority of votes",
     constants.UNSAFE_ROLE: "an impossible change of role",
 }
-_ALWAYS_BYTES = 1 << 24
-"""Runs may always keep this many bytes, because histograms alone would need about as many."""
-_COUNTED_MIN = 100_000
-_COLUMN_BYTES = 8
-_TRIAL_BYTES = 60
-"""The peak memory use per trial in bytes, measured on runs of a million trials or more.
-
-The stored columns take about 20 bytes. The rest is needed to convert one column to float64 and sort
-it for a statistic.
-"""
-
-
-@naming_arguments()
-def run(
-    scenario: Scenario | str | os.PathLike[str] | Mapping[str, Any] | None = None,
-    trials: int | None = None,
-    seed: int | None = None,
-    jobs: int | None = None,
-    progress: Progress | None = None,
-    *,
-    engine: str | None = None,
-    strategy: object = None,
-    under: str | None = None,
-    **keys: Any,
-) -> Result:
-    """Simulate the trials of a scenario.
-
-    Trial k depends only on the scenario, the seed and k. Its results stay the same in later
-    releases, unless the changelog lists a correction.
-
-    Args:
-        scenario: A `Scenario`, the name of a preset, the path of a scenario file, or its tables as
-            a dict. None stands for the defaults.
-        trials: The number of trials. If given, it overrides the scenario's value.
-        seed: The random seed. If given, it overrides the scenario's value.
-        jobs: The number of workers, by default one for each core. It does not change the result.
-        progress: A function that is called periodically with the number of finished trials and the
-            total number of trials.
-        engine: "compiled" or "python"; by default `raftfast.backend`.
-        strategy: A timeout strategy to use instead of the scenario's own. It can be a name such as
-            "slots", a formula, a function, or anything else that `Scenario.with_strategy` accepts.
-        under: A built-in scenario to apply, such as "rolling-restart".
-        **keys: Keys of the scenario to change, as in `nodes=3` or `latency="10..40ms"`. They
-            override the strategy and the built-in scenario.
-
-    Returns:
-        The measurements of every trial, with their summary and digest. If the trials do not fit
-            into memory, the result keeps only histograms: see `Result.has_samples`.
-
-    Raises:
-        InputError: The scenario or an argument is invalid.
-        RunError: A trial has exceeded a limit of the simulator.
-        RunInterrupted: Ctrl-C was pressed. The exception holds the finished trials.
-
-    Example:
-        >>> run("etcd-3.5", trials=100_000, seed=7)
-        <Result of 'etcd-3.5': 100000 trials, seed 7, election_ms p50 1073.8>
-    """
-    given, scenario = scenario, Scenario.of(scenario, under, strategy=strategy, **keys)
-    if scenario is not given:
-        warn_of_unused_keys({"": scenario})
-    if trials is not None:
-        scenario = scenario.replace(trials=trials)
-    if seed is not None:
-        scenario = scenario.replace(seed=seed)
-    if engine not in (None, engines.COMPILED, engines.PYTHON):
-        raise InputError(f"{engine!r}: must be compiled or python", key="engine")
-    if scenario.trials > TRIALS_MAX:
-        raise InputError(
-            f"value {scenario.trials}: must be fewer: at most {TRIALS_MAX:,}", key="trials"
-        )
-    engine = engine or engines.name()
-    config = engine_config(scenario)
-    warn_if_unrepeatable(scenario)
-    began = time.perf_counter()
-    slowest_by = scenario.stop.main_time
-    kept = Columns() if fits_memory(scenario.trials, jobs) else None
-    # A short run is counted only on request, because setting up the histograms takes too long.
-    is_short = scenario.trials < _COUNTED_MIN
-    columns = kept if kept is not None and is_short else CountedTrials(slowest_by, kept)
-    try:
-        batch = run_batch(
-            config, scenario.seed, scenario.trials, jobs=jobs, engine=engine, progress=progress,
-            onto=columns,
-        )  # fmt: skip
-    except KeyboardInterrupt as interrupt:
-        if isinstance(interrupt.__context__, KeyboardInterrupt):
-            raise  # A second Ctrl-C ended the wait for the workers, which may still add trials.
-        done = _without_gaps(columns, Worker(config, engine), scenario.seed)
-        if not done.trials:
-            raise
-        part = Batch(done, time.perf_counter() - began, 0, jobs)
-        scenario = scenario.replace(trials=done.trials)
-        raise RunInterrupted(Result(scenario, config, part, engine)) from None
-    return Result(scenario, config, batch, engine)
-
-
-def _without_gaps(
-    columns: Columns | CountedTrials, worker: Worker, seed: int
-) -> Columns | CountedTrials:
-    if isinstance(columns, Columns):
-        return columns.without_gaps()
-    if columns.kept is not None and (first_trials := columns.kept.without_gaps()).trials:
-        return first_trials
-    # Finish the chunks that the workers had begun, because the first chunk is missing or because
-    # counted trials cannot be taken back.
-    for first, count in columns.gaps():
-        columns.add(first, worker.run(seed, first, count)[0])
-    if columns.histograms.trials != columns.trials:
-        raise KeyboardInterrupt
-    return columns
-
-
-def fits_memory(trials: int, jobs: int | None = None) -> bool:
-    """Return whether `run` keeps the measurements of this many trials, or only their histograms."""
-    return trials * _TRIAL_BYTES <= _memory_bytes(trials, jobs)
-
-
-def need_samples(trials: int, jobs: int | None = None) -> None:
-    """Raise InputError unless `fits_memory`. Call this before a run whose samples are needed."""
-    check_memory(trials, trial_bytes=_TRIAL_BYTES, memory_bytes=_memory_bytes(trials, jobs))
 
 
 def checked_metrics(names: Iterable[str], main_time: str, key: str) -> list[str]:
@@ -186,48 +64,6 @@ def checked_metrics(names: Iterable[str], main_time: str, key: str) -> list[str]
             examples = "use a name such as p99.99, over_3s, messages.mean or rate.won_by_0"
             raise Origin(key).wrong(name, f"unknown metric; {hint(name, known, examples)}")
     return [*names]
-
-
-class RunInterrupted(Interrupted):
-    """Raised by `run` if Ctrl-C is pressed after at least one trial has finished.
-
-    Attributes:
-        result: The result of the finished trials.
-    """
-
-    def __init__(self, result: Result) -> None:
-        super().__init__()
-        self.result = result
-
-
-def check_memory(
-    trials: int, runs: int = 1, trial_bytes: int = _COLUMN_BYTES, memory_bytes: float | None = None
-) -> None:
-    """Raise InputError if the results of `runs` runs do not fit into memory.
-
-    Without this check, the operating system would kill the process late in the run. `trial_bytes`
-    is the memory needed per trial, and defaults to the size of a single value in a column.
-    """
-    # Ignore the tighter limits by default, because a comparison may end long before its last trial.
-    memory_bytes = memory_bytes or memory.physical_bytes()
-    needed_bytes = runs * trials * trial_bytes
-    if needed_bytes > memory_bytes:
-        problem = (
-            f"value {trials}: must be fewer: they need {_size(needed_bytes)} of memory "
-            f"({runs * trial_bytes} bytes per trial), and the limit is "
-            f"{_size(memory_bytes)}"
-        )
-        raise InputError(problem, key="trials")
-
-
-def _size(size_bytes: float) -> str:
-    return f"{size_bytes / 1e9:,.0f} GB" if size_bytes >= 1e10 else f"{size_bytes / 1e6:,.0f} MB"
-
-
-def _memory_bytes(trials: int, jobs: int | None) -> float:
-    if trials * _TRIAL_BYTES <= _ALWAYS_BYTES:  # Reading the limits would slow a short run down.
-        return _ALWAYS_BYTES
-    return max(memory.usable_bytes(cores.workers(jobs)), _ALWAYS_BYTES)
 
 
 class Result(Displayed):

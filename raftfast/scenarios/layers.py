@@ -14,7 +14,7 @@ from .._util.error_messages import Origin, show, suggestion, unknown_key
 from .._util.files import read_text
 from .._util.units import ambiguous
 from ..errors import InputError, UnknownKeyError
-from . import heartbeat_share, named_strategies, range_parts, settings
+from . import heartbeat_share, named_strategies, range_parts, setting_values, settings
 from .given import SETTINGS, Given, Layer
 from .notation import in_numbers, takes_whole_numbers
 from .range_parts import PART_KEYS, PARTS, RANGES
@@ -78,7 +78,9 @@ def merge_layers(layers: Iterable[Layer]) -> Given:
 
 def with_derived_keys(merged: Given) -> Given:
     """Return the merged values plus the keys derived from settings, range parts and strategies."""
-    return heartbeat_share.apply(named_strategies.apply(range_parts.apply(settings.apply(merged))))
+    return heartbeat_share.apply(
+        named_strategies.apply(range_parts.apply(setting_values.apply(merged)))
+    )
 
 
 @lru_cache(maxsize=8)  # Only the last layer is new for each point of a sweep.

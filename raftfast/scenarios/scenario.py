@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._util import toml
 from ..errors import InputError
-from . import builtin, consistency, named_strategies, rules, settings
+from . import builtin, consistency, named_strategies, rules, setting_values, settings
 from .caveats import CONDITIONS, late_events, limits_of_connections, spared_favourite
 from .description import Description, blaming, preset_layers, preset_of
 from .given import SETTINGS, Layer
@@ -315,12 +315,12 @@ class Scenario(Simulated):
         omitted if the user has set its underlying keys directly. The dict is empty unless the
         preset declares settings.
         """
-        return settings.in_force(self._resolved.given)
+        return setting_values.in_force(self._resolved.given)
 
     @property
     def given_settings(self) -> dict[str, float]:
         """The entries of `settings` that come from a file or an option, not from the preset."""
-        return settings.given(self._resolved.given)
+        return setting_values.given(self._resolved.given)
 
     @property
     def stated_keys(self) -> set[str]:
@@ -357,7 +357,7 @@ class Scenario(Simulated):
             *left_out,
             *limits_of_connections(self),
             *spared_favourite(self),
-            *settings.beyond_documentation(self._resolved.given),
+            *setting_values.beyond_documentation(self._resolved.given),
         ]
 
     @property

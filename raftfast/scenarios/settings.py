@@ -8,11 +8,9 @@ the declarations, and "settings.NAME" holds the value of one setting.
 from __future__ import annotations
 
 import math
-import operator
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import replace
 from functools import cache, cached_property
 from typing import Any, Literal
 
@@ -20,30 +18,28 @@ import msgspec
 from msgspec import Struct, structs
 
 from .._util.error_messages import Origin, unknown_key
-from .._util.units import MS_MAX
 from .._util.wording import joined
-from ..errors import InputError, UnknownKeyError
+from ..errors import UnknownKeyError
 from . import notation, preset
-from .given import SETTINGS, Given, Layer
+from .given import SETTINGS, Layer
 from .range_parts import PART_KEYS, RANGES
-from .schema import KEYS, STRATEGY, TABLES, checked
+from .schema import KEYS, STRATEGY, TABLES
 from .short_keys import full_key
 from .value_types import rounded
 
-_DOT = f"{SETTINGS}."
+PREFIX = f"{SETTINGS}."
 _DECLARATION = re.compile(r'^\[settings\.([\w-]+|"[^"]+")\].*((?:\n(?!\[).*)*)', re.MULTILINE)
 _VARIABLE = re.compile(r'^environment = "(\w+)=', re.MULTILINE)
 _PLACE = re.compile(r"\{([\d.]*)\}")
-_KEYS = frozenset((*KEYS, *PART_KEYS, SETTINGS))
+PLAIN_KEYS = frozenset((*KEYS, *PART_KEYS, SETTINGS))
 _TABLES = frozenset((*filter(None, TABLES), SETTINGS))
 _TIMES = frozenset(
     key for key in KEYS if key.startswith(("timeouts.", "protocol.")) and key.endswith("_ms")
 ) | {"protocol.sticky"}
-_VALUE_MAX = 10**9
+VALUE_MAX = 10**9
 _NOT_SIMULATED = "unknown key, or a setting that raftfast does not simulate"
-_EXPECTED = "a whole number from 1 to 1e9"
-_BOUNDS = {"at least": operator.ge, "above": operator.gt, "at most": operator.le}
-_ELECTION, _CANDIDATE = "timeouts.election_ms", "timeouts.candidate_ms"
+EXPECTED = "a whole number from 1 to 1e9"
+ELECTION = "timeouts.election_ms"
 _HEARTBEAT = "timeouts.heartbeat_ms"
 
 Limit = int | dict[str, float]
@@ -95,7 +91,7 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
     zero: int = 0
     min: Limit = 1
     above: Limit = 0
-    max: Limit = _VALUE_MAX
+    max: Limit = VALUE_MAX
     advised_min_ms: float = 0.0
     flag: str = ""
     environment: str = ""
@@ -104,14 +100,14 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
     # New fields come last, because pickles store the values by position.
     part: Literal["", "high", "width"] = ""
     caps: dict[str, float] = {}
-    documented_max: int = _VALUE_MAX
+    documented_max: int = VALUE_MAX
     advised_min_by: str = ""
     scales_with: str = ""
 
     @property
     def unit_ms(self) -> float:
         """The time in ms that one unit of the setting adds to its first key, if `unit` is empty."""
-        return _parts(next(iter(self.sets.values())))[0]
+        return as_tuple(next(iter(self.sets.values())))[0]
 
     @cached_property
     def limits(self) -> list[tuple[str, float, str]]:
@@ -130,7 +126,7 @@ class Setting(Struct, frozen=True, dict=True, forbid_unknown_fields=True, omit_d
 
 def election_setting(declared: Mapping[str, Setting]) -> str | None:
     """Return the name of the setting that determines the election timeout, if there is one."""
-    return next((name for name, setting in declared.items() if _ELECTION in setting.sets), None)
+    return next((name for name, setting in declared.items() if ELECTION in setting.sets), None)
 
 
 def heartbeat_setting(declared: Mapping[str, Setting]) -> str | None:
@@ -139,11 +135,11 @@ def heartbeat_setting(declared: Mapping[str, Setting]) -> str | None:
     The result is None if there is no such setting.
     """
     names = (name for name, setting in declared.items() if _HEARTBEAT in setting.sets)
-    return next((name for name in names if _ELECTION not in declared[name].sets), None)
+    return next((name for name in names if ELECTION not in declared[name].sets), None)
 
 
 def is_setting(key: str) -> bool:
-    return key.startswith(_DOT)
+    return key.startswith(PREFIX)
 
 
 @cache
@@ -184,10 +180,10 @@ def whole_key(key: str) -> str:
     if key == "strategy":
         return STRATEGY
     key = full_key(key)
-    if key in _KEYS or key.partition(".")[0] in _TABLES:
+    if key in PLAIN_KEYS or key.partition(".")[0] in _TABLES:
         return key
     name = key if key in known() else _own_names().get(key.lower(), key.replace("_", "-"))
-    return _DOT + name if name in known() else key
+    return PREFIX + name if name in known() else key
 
 
 def declared_name(name: str, declared: Iterable[str]) -> str:
@@ -204,8 +200,8 @@ def as_declared(values: Mapping[str, object], declared: Iterable[str]) -> Mappin
         return values
     renamed = dict(values)
     for key in filter(is_setting, values):
-        name = declared_name(key.removeprefix(_DOT), declared)
-        renamed[_DOT + name] = in_numbers(name, renamed.pop(key))
+        name = declared_name(key.removeprefix(PREFIX), declared)
+        renamed[PREFIX + name] = in_numbers(name, renamed.pop(key))
     return renamed
 
 
@@ -217,7 +213,7 @@ def read(tables: object, source: str | None) -> dict[str, Setting]:
         try:
             setting = msgspec.convert(table, Setting)
         except msgspec.ValidationError as error:
-            problem = f"must be {_EXPECTED}, or a declaration as in presets: {error}"
+            problem = f"must be {EXPECTED}, or a declaration as in presets: {error}"
             raise at.error(problem) from None
         if not setting.sets or not all(map(_is_valid, setting.sets, setting.sets.values())):
             expected = "times of [timeouts] or [protocol], each with a factor above 0, or two"
@@ -237,100 +233,13 @@ def read(tables: object, source: str | None) -> dict[str, Setting]:
 
 def _is_valid(key: str, factor: float | tuple[float, float]) -> bool:
     """Return whether a setting can set a key to its value times a factor."""
-    return key in _TIMES and all(0 < part <= _VALUE_MAX for part in _parts(factor))
-
-
-def apply(merged: Given) -> Given:
-    """Return the merged values plus the keys that the system's settings determine.
-
-    If any setting is given, all settings of the system are applied. A setting that is not given has
-    the value that the preset implies. A key that is set in a higher layer than its setting keeps
-    its value.
-
-    Raises InputError if the system would reject a value, or if one layer has both a setting and a
-    key that this setting determines.
-    """
-    used = [*filter(is_setting, merged.values.keys() - _KEYS)]
-    if not used:
-        return merged
-    declared = merged.declared
-    for key in sorted(used):
-        value = merged.values[key]
-        if key.removeprefix(_DOT) not in declared:
-            raise merged.error(_not_declared(key.removeprefix(_DOT), declared), key)
-        least = 0 if declared[key.removeprefix(_DOT)].zero else 1
-        if type(value) is not int or not least <= value <= _VALUE_MAX:
-            raise Origin(key, merged.layer(key).source).mismatch(value, _EXPECTED)
-    values, rank = dict(merged.values), dict(merged.rank)
-    numbers = _numbers(merged)
-    set_by: dict[str, str] = {}
-    for name, setting in declared.items():
-        keys = [key for key in setting.sets if merged.rank.get(key, 0) <= _rank(merged, key)]
-        if keys:
-            _check(merged, name, setting, numbers)
-        number = numbers[name] * numbers.get(setting.unit, 1)
-        if setting.whole:
-            number -= number % numbers[setting.whole]
-        for key in keys:
-            at = _rank(merged, key)
-            if _DOT + name in merged.values and merged.rank.get(key) == at:
-                raise merged.error(f"cannot be combined with {name}, which sets it", key)
-            values[key] = _value(merged, name, key, number, values.get(key))
-            rank[key] = at
-            if _DOT + name in merged.values:
-                set_by[key] = _DOT + name
-        for key, factor in setting.caps.items():
-            at = merged.rank.get(_DOT + name, 0)
-            is_open = merged.rank.get(key, 0) < max(at, merged.rank[SETTINGS] + 1)
-            if is_open and key in values and number * factor < checked(key, values[key]):
-                values[key] = rounded(number * factor)
-    return replace(merged, values=values, rank=rank, set_by=set_by)
-
-
-def _value(merged: Given, name: str, key: str, number: float, before: object) -> object:
-    """Return the value that a key takes when its setting is `number`. `before` is the old value."""
-    setting = merged.declared[name]
-    factors, added = _parts(setting.sets[key]), _added(setting, key)
-    if len(added) != len(factors):
-        plus = Origin(f"{_DOT}{name}.plus", merged.layer(SETTINGS).source)
-        raise plus.wrong(setting.plus, f"must have as many numbers for {key} as sets has")
-    ends = [rounded(number * part + ms) for part, ms in zip(factors, added, strict=True)]
-    if setting.part:
-        low = rounded(checked(key, before)[0])
-        ends = [low, rounded(low + ends[0]) if setting.part == "width" else ends[0]]
-    if ends[-1] > MS_MAX:
-        problem = f"raises {key} to {ends[-1]:g} ms; raftfast simulates times of up to 1e9 ms"
-        raise merged.error(problem, _DOT + name, _DOT + setting.unit)
-    return ends if len(ends) > 1 else ends[0]
-
-
-def beyond_documentation(merged: Given) -> Iterator[str]:
-    """Yield a note for each setting that exceeds the maximum in its system's documentation."""
-    for name, value in in_force(merged).items():
-        if value > (limit := merged.declared[name].documented_max):
-            yield (
-                f"The documentation permits a {name} of at most {limit}. The system does not check "
-                f"that limit, so {value:g} is simulated as given."
-            )
-
-
-def in_force(merged: Given) -> dict[str, float]:
-    """Return the value of each of the system's settings, whether given or implied by the preset.
-
-    A setting is omitted if a higher layer overrides one of its keys. The result is empty unless the
-    preset declares settings.
-    """
-    return {
-        name: number
-        for name, number in _numbers(merged).items()
-        if all(merged.rank.get(key, 0) <= _rank(merged, key) for key in merged.declared[name].sets)
-    }
+    return key in _TIMES and all(0 < part <= VALUE_MAX for part in as_tuple(factor))
 
 
 def keys_behind(layers: Iterable[Layer]) -> dict[str, str]:
     """Map keys to the dotted key of the setting that determines them, as declared in the layers."""
     return {
-        key: _DOT + name
+        key: PREFIX + name
         for layer in layers
         for name, setting in layer.values.get(SETTINGS, {}).items()  # type: ignore[attr-defined]
         for key in (*setting.sets, *setting.caps)
@@ -342,7 +251,7 @@ def without_advice(declared: Any) -> dict[str, Setting]:
     defaults = {
         "advised_min_ms": 0.0,
         "advised_min_by": "",
-        "documented_max": _VALUE_MAX,
+        "documented_max": VALUE_MAX,
         "apply": "",
     }
     return {name: structs.replace(setting, **defaults) for name, setting in declared.items()}
@@ -385,7 +294,7 @@ def of_preset(name: object) -> Iterator[None]:
 def is_time(name: str) -> bool:
     """Return whether a setting is measured in milliseconds in any preset that declares it."""
     return any(
-        not setting.unit and any(1 in _parts(factor) for factor in setting.sets.values())
+        not setting.unit and any(1 in as_tuple(factor) for factor in setting.sets.values())
         for setting in (declared(setting)[name] for setting in known().get(name, ()))
     )
 
@@ -395,12 +304,6 @@ def in_numbers(name: str, value: object) -> object:
     if type(value) is int:
         return value
     return notation.in_numbers("", value, is_time=isinstance(value, str) and is_time(name))
-
-
-def given(values: Given) -> dict[str, float]:
-    """Return the settings in force that come from a file or an option, not from the preset."""
-    numbers = in_force(values)
-    return {name: number for name, number in numbers.items() if _DOT + name in values.values}
 
 
 def values_of(declared: Mapping[str, Setting], setting: str, others: Mapping[str, float]) -> range:
@@ -435,7 +338,7 @@ def text(known: Mapping[str, Setting], values: Mapping[str, int]) -> dict[str, s
     return {where: lines for where, lines in texts.items() if lines}
 
 
-def _not_declared(name: str, declared: Mapping[str, Setting]) -> str:
+def not_declared(name: str, declared: Mapping[str, Setting]) -> str:
     """Return the error message for a setting that the preset does not declare."""
     if name in known():
         presets = joined(known()[name], "or")
@@ -458,64 +361,5 @@ def _is_mistyped(name: str, names: Iterable[str]) -> bool:
     return bool(get_close_matches(name, [*names], cutoff=0.92))
 
 
-def _rank(merged: Given, key: str) -> int:
-    """Return the highest rank among the settings that determine a key, or parts of it.
-
-    A setting that is not given has the rank of the layer that declares it.
-    """
-    parts = (name for name, setting in merged.declared.items() if key in setting.sets)
-    return max(merged.rank.get(_DOT + other, merged.rank[SETTINGS]) for other in parts)
-
-
-def _numbers(merged: Given) -> dict[str, float]:
-    """Return the value of every setting, either as given or as implied by the declaring layer."""
-    layer, declared = merged.layer(SETTINGS), merged.declared
-    implied: dict[str, float] = {}
-    numbers: dict[str, Any] = {}
-    for name, setting in declared.items():
-        key, factor = next(iter(setting.sets.items()))
-        low, high = _ends(layer, key, name)
-        time_ms = {"": low, "high": high, "width": high - low}[setting.part]
-        number = (time_ms - _added(setting, key)[0]) / _parts(factor)[0]
-        default = implied[name] = rounded(number / implied.get(setting.unit, 1))
-        if other := setting.scales_with:
-            default = rounded(default * numbers[other] / implied[other])
-        numbers[name] = merged.values.get(_DOT + name, default) or setting.zero
-    return numbers
-
-
-def _ends(layer: Layer, key: str, name: str) -> tuple[float, float]:
-    """Return both ends of a key's range in a layer. A single number counts as both ends."""
-    # Candidates use the followers' timeouts unless they have their own range.
-    key = _ELECTION if key == _CANDIDATE and key not in layer.values else key
-    if key in layer.values:
-        ends = _parts(checked(key, layer.values[key], layer.source))
-        if ends[0]:
-            return ends[0], ends[-1]
-    problem = f"takes its default from {key}, so the same file must set that key above 0"
-    raise InputError(problem, key=_DOT + name, source=layer.source)
-
-
-def _check(merged: Given, name: str, setting: Setting, numbers: Mapping[str, float]) -> None:
-    """Raise InputError for a value that the system would reject."""
-    for bound, factor, other in setting.limits:
-        end = rounded(factor * numbers.get(other, 1))
-        if not _BOUNDS[bound](numbers[name], end):
-            times = "" if factor == 1 else f"{factor:g} times "
-            problem = f"must be {bound} {f'{times}{other} ({end})' if other else end}"
-            cause = _DOT + (other or setting.scales_with)
-            error = merged.error(problem, _DOT + name, cause)
-            if error.key == cause:  # The user set the other setting last, so name both.
-                error = merged.error(f"{name} ({numbers[name]}) {problem}", cause)
-            raise error
-
-
-def _parts(factor: float | tuple[float, float]) -> tuple[float, ...]:
+def as_tuple(factor: float | tuple[float, float]) -> tuple[float, ...]:
     return factor if isinstance(factor, tuple) else (factor,)
-
-
-def _added(setting: Setting, key: str) -> tuple[float, ...]:
-    """Return the times in ms that the system adds to each number in a key's value."""
-    if key in setting.plus:
-        return _parts(setting.plus[key])
-    return (0,) * len(_parts(setting.sets[key]))

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property, partial
 from itertools import compress
 from numbers import Real
@@ -14,18 +15,19 @@ import numpy as np
 
 from .._util.arguments import naming_arguments
 from .._util.displayed import Displayed
+from .._util.error_messages import missing_item
 from ..errors import InputError, Notice, RaftfastError
 from ..runs import sample_files
-from ..runs.result import check_memory
+from ..runs.capacity import check_memory
 from ..scenarios.scenario import Scenario
+from ..scenarios.short_keys import key_among
 from ..statistics.columns import COLUMNS, Columns
 from ..statistics.histograms.packing import unpack_samples
-from ..statistics.metric import Metric
+from ..statistics.metric import RATE, Metric, full_metric
 from .analysis.best_points import best_points
 from .columns import SweepColumns
 from .part import Part
 from .point_rows import summary_of
-from .rows import SweepRow
 from .specs.spec import has_enough, needed_columns
 from .storage.store import Store
 
@@ -33,6 +35,36 @@ if TYPE_CHECKING:
     from .analysis.importance import Importance
 
 _SHORT_S = 1e-9  # A shorter session occurs only in a file that has been tampered with.
+
+
+class SweepRow(dict[str, Any]):
+    """A dict of all columns. It has hundreds, so it prints only those that `raftfast top` shows."""
+
+    def __init__(
+        self, cells: Mapping[str, Any], shown: Sequence[str] = (), main_time: str = "election_ms"
+    ) -> None:
+        super().__init__(cells)
+        self._shown, self._main_time = shown, main_time
+
+    @property
+    def _keys(self) -> list[str]:
+        return [name for name in self._shown if Metric.of(name).column not in (*COLUMNS, RATE)]
+
+    def __missing__(self, name: str) -> Any:
+        column = key_among(str(name), self._keys) or full_metric(str(name), self._main_time)
+        column = column if column in self else key_among(str(name), self._shown) or column
+        if column not in self:
+            raise missing_item(name, f"use a column such as {', '.join(self._shown)}")
+        return self[column]
+
+    def get(self, name: str, default: Any = None) -> Any:
+        with suppress(KeyError):
+            return self[name]
+        return default
+
+    def __repr__(self) -> str:
+        cells = (f"{name!r}: {self[name]!r}, " for name in self._shown if name in self)
+        return f"{{{''.join(cells)}...}}"
 
 
 class SweepResult(Displayed, SweepColumns):

@@ -16,7 +16,6 @@ from .._util.error_messages import Origin, refuse_given
 from .._util.files import whole_file
 from .._util.outputs import declared_output
 from .._util.units import MONTH_DAYS
-from ..clusters.cluster_files import SINCE_DAYS
 from ..errors import InputError
 from ..runs.long_run.stalls import Lengths, Stalls
 from ..scenarios.description import blaming
@@ -26,10 +25,11 @@ from ..scenarios.preset import full_name, names
 from ..scenarios.scenario import Scenario, description_of
 from ..scenarios.strategy_code import Code, loaded
 from . import places
+from .clusters.cluster_files import SINCE_DAYS
 from .inputs import TunedCluster, of_steady, read
 from .recommendation import Objective, Recommendation, recommend
 
-_SAMPLE = Path(__file__).parents[1] / "clusters" / "sample"
+_SAMPLE = Path(__file__).parent / "clusters" / "sample"
 
 
 @naming_arguments(place="--for", since_days="--since")

@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from typing import Literal
 
 from .._util.units import MONTH_DAYS
-from ..clusters.cluster_data import ClusterData, Histogram, LoggedFailure, Member, Outage, changes
-from ..clusters.etcd_summary import version_numbers
-from ..clusters.member_series import Spans
-from ..clusters.outages import GAP_S
 from ..readers.pings import PingedHost
 from ..statistics.counts import binomial_tail
+from .clusters.cluster_data import ClusterData, Histogram, LoggedFailure, Member, Outage, changes
+from .clusters.etcd_settings import version_numbers
+from .clusters.member_series import Spans
+from .clusters.outages import GAP_S
 
 SYNC_P99_MS = 10.0
 """The limit in ms that etcd's FAQ recommends for the 99th percentile of write-ahead log syncs."""

@@ -17,10 +17,6 @@ from typing import Any, Literal
 
 from .._util.error_messages import Origin
 from .._util.units import MONTH_DAYS
-from ..clusters.cluster_data import ClusterData, Histogram, changes, needless
-from ..clusters.cluster_files import Files, read_files
-from ..clusters.member_series import Spans
-from ..clusters.scenario_file import to_scenario
 from ..errors import InputError
 from ..readers import fio, pings
 from ..readers.text_files import beginning, load, locate
@@ -41,6 +37,10 @@ from ..scenarios.layers import from_overrides, split_override
 from ..scenarios.scenario import Scenario, description_of
 from . import places
 from .choices import ELECTION, HEARTBEATS
+from .clusters.cluster_data import ClusterData, Histogram, changes, needless
+from .clusters.cluster_files import Files, read_files
+from .clusters.member_series import Spans
+from .clusters.scenario_file import to_scenario
 from .decision import SURVIVED_MIN, Evidence, Reason, are_far_more
 from .findings import Finding, findings, incidents
 from .stall_rates import NEAR, SHORTEST, of_cluster

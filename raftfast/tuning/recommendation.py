@@ -16,7 +16,6 @@ from .._util.processes import each_result
 from .._util.toml import inline
 from .._util.units import MONTH_DAYS
 from .._util.wording import joined
-from ..clusters.cluster_data import ClusterData
 from ..errors import InputError
 from ..runs.long_run.expectation import Expectation
 from ..runs.long_run.precision import ROUGH
@@ -26,6 +25,7 @@ from ..scenarios import settings
 from ..scenarios.scenario import Scenario
 from . import places
 from .choices import ELECTION, Bound, Choices, Profiles
+from .clusters.cluster_data import ClusterData
 from .decision import (
     INCIDENTS_MIN,
     SLACK,
@@ -174,6 +174,7 @@ class Recommendation(Displayed):
         raise KeyError(f"{name}: must be {joined([*self.best.settings], 'or')}")
 
     __iter__ = None  # A result is no sequence, although it has items.
+    _REPORT = "raftfast.tuning.output.report:TuningReport"
     _ATTRIBUTES = "best.settings, best.timeout_ms, best.expectation, findings"
 
     @property

@@ -8,10 +8,10 @@ from functools import partial
 import numpy as np
 
 from .._util.array_types import Floats
-from ..clusters.cluster_data import ClusterData, changes
 from ..errors import InputError
 from ..runs.long_run.stalls import StallRate
 from ..statistics.counts import poisson_mean
+from .clusters.cluster_data import ClusterData, changes
 
 SHORTEST = 3
 """The shortest stall that matters, in heartbeat intervals. Shorter stalls cause no elections,

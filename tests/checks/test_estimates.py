@@ -10,8 +10,7 @@ import threading
 import numpy as np
 import pytest
 
-from raftfast import Result, Scenario, run
-from raftfast.checks.estimates import MetricEstimate, estimate
+from raftfast import Estimate, Scenario, check, run
 from raftfast.checks.throughput import Meter, Throughput, throughput_result
 from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
@@ -28,8 +27,11 @@ SCENARIOS = {
 }
 
 
-def estimated(metric: str, result: Result, summary: dict | None = None) -> MetricEstimate:
-    return estimate(metric, Trials.of(result), summary or result.summary())
+def estimated(metric, result):
+    """Return the estimate that a check of the same trials judges."""
+    verdict = check(result.scenario, thresholds={metric: "<= 1"})
+    (found,) = (x for x in verdict.results if x.metric == metric)
+    return Estimate(found.value, *found.ends)
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
@@ -38,7 +40,7 @@ def test_values_and_intervals_are_those_of_the_summary(name: str) -> None:
     summary = result.summary()
     assert (result.censored > 0) is (name in ("cut", "followed"))
     for rate, entry in summary["rates"].items():
-        found = estimated(f"rate.{rate}", result, summary)
+        found = estimated(f"rate.{rate}", result)
         assert (found.value, list(found.ends)) == (entry["value"], entry["ci95"])
     # What is not known before the end of the trial, as other times may be, is cut with it.
     columns = ["followed_ms"] if name == "followed" else ["election_ms", "unavailable_ms"]
@@ -46,16 +48,16 @@ def test_values_and_intervals_are_those_of_the_summary(name: str) -> None:
     for column in columns:
         entry = summary["metrics"][column]
         for statistic in ("count", "sd", "min", "max"):
-            assert estimated(f"{column}.{statistic}", result, summary).value == entry[statistic]
+            assert estimated(f"{column}.{statistic}", result).value == entry[statistic]
         if name == "lasting" and column in TIMES[:3]:
             continue  # a steady leader is elected at 0, and nobody detects anything
         for statistic in PERCENTILES:
-            found = estimated(f"{column}.{statistic}", result, summary)
+            found = estimated(f"{column}.{statistic}", result)
             assert found.value == entry[statistic]
             known = entry["ci95"].get(statistic)
             if known is not None and None not in known:
                 assert list(found.ends) == known
-        found = estimated(f"{column}.mean", result, summary)
+        found = estimated(f"{column}.mean", result)
         assert found.value == pytest.approx(entry["restricted_mean" if result.censored else "mean"])
         if not result.censored:
             assert list(found.ends) == (entry["ci95"]["mean"] or [None, None])

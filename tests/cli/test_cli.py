@@ -146,7 +146,7 @@ def test_an_exception_ends_a_run_with_one_line(
         raise error
 
     monkeypatch.setattr("raftfast.cli._discard_stdout", lambda: None)
-    monkeypatch.setattr("raftfast.runs.result.run", fail)
+    monkeypatch.setattr("raftfast.runs.api.run", fail)
     assert main(["run"]) == code
     out, err = capsys.readouterr()
     assert (out, without_advice(err)) == ("", says)
@@ -156,7 +156,7 @@ def test_a_defect_is_not_reported_as_invalid_input(monkeypatch: pytest.MonkeyPat
     def fail(*_: Any) -> None:
         raise AssertionError("a defect")
 
-    monkeypatch.setattr("raftfast.runs.result.run", fail)
+    monkeypatch.setattr("raftfast.runs.api.run", fail)
     with pytest.raises(AssertionError, match="a defect"):
         main(["run"])
 

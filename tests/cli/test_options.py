@@ -141,7 +141,7 @@ CALLS = [
      {"systems": ("a.toml", "b.toml"), "trials": 9, "servers": 5, "clusters": 2, "fault": "pause",
       "stall_ms": (1000, 2000), "variables": {"x": "a=b"}, "vary": {"y": ["1", "2"]},
       "until": "decided", "max_trials": 70, "band": 0.04, "output": "t.csv", "logs": "kept"}),
-    ("runs.result.run", "run -n 9 -s 0 -j 3", {"trials": 9, "seed": 0, "jobs": 3}),
+    ("runs.api.run", "run -n 9 -s 0 -j 3", {"trials": 9, "seed": 0, "jobs": 3}),
     ("runs.live.cluster.live", "live -p seed=6", {"seed": 6}),
     ("runs.live.cluster.live", "live -p seed=6 -s 0", {"seed": 0}),
 ]  # fmt: skip
@@ -167,14 +167,14 @@ def test_rank_has_an_environment_for_each_value_of_a_list_or_a_range_with_a_step
 def test_the_options_of_a_sweep_apply_to_every_point(passed):
     keys = "--scenario leader-crash --strategy slots -p network.loss=0.1"
     spec = passed(SWEEP, f"sweep paper -L cluster.nodes=3,7 -n 9 -s 4 {keys}")["spec"]
-    alone = passed("runs.result.run", f"run paper -p cluster.nodes=7 {keys}")["scenario"]
+    alone = passed("runs.api.run", f"run paper -p cluster.nodes=7 {keys}")["scenario"]
     assert (spec.trials, spec.seed, alone.scenario.kind) == (9, 4, "leader-crash")
     assert run(spec.scenario(1), 9, 4).digest == run(alone, 9, 4).digest
 
 
 def test_a_point_is_replayed_with_its_trials_unless_p_sets_others(passed):
     for keys, trials in (("", 2), ("-p trials=5", 5)):
-        scenario = passed("runs.result.run", f"run r.db --point 0 {keys}")["scenario"]
+        scenario = passed("runs.api.run", f"run r.db --point 0 {keys}")["scenario"]
         assert (scenario.cluster.nodes, scenario.trials) == (3, trials)
 
 

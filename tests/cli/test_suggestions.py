@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from raftfast import Scenario, run as simulate
-from raftfast.output.reports.verification import run_command
+from raftfast.ranking.report import run_command
 from tests.support.checks import shorten_turns
 from tests.support.command import raftfast
 from tests.support.fake_system import write_system

@@ -14,8 +14,8 @@ import raftfast
 from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.harness.api import is_decided
 from raftfast.harness.arguments import sizes_of
+from raftfast.harness.report import FailoversReport
 from raftfast.harness.times_file import writing
-from raftfast.output.reports.failovers import FailoversReport
 from raftfast.readers.method import Method, comments_of
 
 from ..support.command import raftfast as command

@@ -7,7 +7,7 @@ import pytest
 
 from raftfast.output.plots import style
 from raftfast.output.plots.heat_map import Layout
-from raftfast.output.plots.sampled import draw_sampled
+from raftfast.output.plots.sweep import draw_sampled
 from raftfast.output.plots.sweep_columns import PlottedColumn
 from raftfast.sweeps.analysis.selection import GridColumn
 from raftfast.sweeps.specs.axes import Axis

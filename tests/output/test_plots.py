@@ -22,11 +22,11 @@ from raftfast.output.plots.cumulative import draw_run
 from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.sweep import draw_sweep
 from raftfast.output.plots.sweep_columns import label_of
-from raftfast.output.plots.trade_off import draw_tuning
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.axes import parse_list
 from raftfast.sweeps.specs.spec import Spec
+from raftfast.tuning.output.plots import draw_tuning
 
 from ..support.command import environment, raftfast
 from ..support.figures import assert_fits
@@ -425,7 +425,9 @@ def test_a_run_without_a_picture_does_not_import_matplotlib() -> None:
 
 @pytest.mark.usefixtures("rough_rates")
 def test_a_recommendation_shows_the_price_of_each_timeout():
-    found = package.tune(sorted((Path(package.__file__).parent / "clusters/sample").iterdir()))
+    found = package.tune(
+        sorted((Path(package.__file__).parent / "tuning/clusters/sample").iterdir())
+    )
     figure = draw_tuning(found, "a title", "facts")
     assert_fits(figure)
     (axes,) = figure.axes

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 from raftfast import Scenario
 from raftfast.output.reports import best_points
 from raftfast.output.reports.importance import ImportanceReport
-from raftfast.output.reports.leaderboard import LeaderboardReport
+from raftfast.ranking.report import LeaderboardReport
 from raftfast.ranking.result import Fitted, Leaderboard, Standing
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.sweeps.analysis.best_points import BestPoints, Group

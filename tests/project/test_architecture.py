@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import ast
 import re
+import shutil
+import subprocess
+import sys
 from collections import Counter
 from functools import cache
 from pathlib import Path
@@ -12,13 +15,16 @@ import pytest
 
 import raftfast
 
+from ..support.command import environment
+
 ROOT = Path(raftfast.__file__).parent
 DIAGRAM = re.search(r"```text\n(.*?)```", (ROOT.parent / "CONTRIBUTING.md").read_text(), re.S)[1]
-ROWS = [re.findall(r"(\w+)/", line[:26]) for line in DIAGRAM.splitlines() if "/" in line[:26]]
+ROWS = [re.findall(r"(\w+)/", line[:29]) for line in DIAGRAM.splitlines() if "/" in line[:29]]
 LEVELS = {name: -row for row, names in enumerate(ROWS) for name in names}
 """The folders in the diagram of CONTRIBUTING.md. Each may import those with a lower level."""
 PUBLIC_MODULES = {"callbacks", "engine", "errors", "version"}
 OUTPUT = ("plots", "reports", "formats", "pages")
+OPTIONAL = {"tuning": "tune", "harness": "measure", "ranking": "rank"}
 
 
 @cache
@@ -75,6 +81,31 @@ def test_a_folder_imports_only_lower_ones(layer: str) -> None:
     forbidden = {name for name, level in LEVELS.items() if level >= LEVELS[layer]} - {layer}
     for path in sorted((ROOT / layer).rglob("*.py")):
         assert not forbidden & imported(path), path
+
+
+@pytest.mark.parametrize(("folder", "command"), OPTIONAL.items())
+def test_only_its_own_command_needs_an_optional_folder(folder, command):
+    outside = (path for path in ROOT.rglob("*.py") if not path.is_relative_to(ROOT / folder))
+    users = {x for x in outside if folder in imported(x) or f"cli.{command}" in modules(x)}
+    # `init --measure` imports the template of a system file on demand.
+    allowed = [command, "init"] if folder == "harness" else [command]
+    assert users == {ROOT / f"cli/{name}.py" for name in allowed}
+
+
+@pytest.mark.slow
+def test_the_tutorial_runs_without_the_optional_folders(tmp_path):
+    removed = shutil.ignore_patterns(*OPTIONAL, *(f"{name}.py" for name in OPTIONAL.values()))
+    shutil.copytree(ROOT, tmp_path / "raftfast", ignore=removed)
+    tutorial = (ROOT.parent / "docs/guides/tutorial.md").read_text("utf-8")
+    code = (
+        "import os, sys, raftfast; from tests.support.documents import BLOCK, Session;"
+        "assert raftfast.__file__.startswith(os.getcwd());"
+        "print(BLOCK.sub(Session().renew, sys.stdin.read()), end='')"
+    )
+    printed = subprocess.check_output(
+        [sys.executable, "-c", code], cwd=tmp_path, env=environment(), input=tutorial, text=True
+    )
+    assert printed == tutorial
 
 
 @pytest.mark.parametrize("part", OUTPUT)

@@ -23,18 +23,13 @@ from __future__ import annotations
 
 import ast
 import base64
-import code
-import contextlib
 import doctest
 import io
 import json
 import os
 import re
-import shlex
-import subprocess
 import sys
 from functools import cache
-from itertools import chain
 from pathlib import Path
 
 import matplotlib
@@ -47,101 +42,17 @@ from raftfast.scenarios import builtin, schema
 
 from ..support import manual
 from ..support.checks import shorten_turns
-from ..support.command import ROOT, environment, raftfast as run
+from ..support.command import ROOT
+from ..support.documents import BLOCK, Session, shown
 from ..support.key_reference import default_file, entries
-from ..support.rough import roughen
 
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 TUNE = cache(raftfast.tune)
 """Several examples ask for the same advice."""
-SAMPLE = ROOT / "raftfast/clusters/sample"
-BLOCK = re.compile(r"(?:\bas\s`([^`]+)`:\n\n)?^```(\w+)\n(.*?)^```$", re.M | re.S)
-INPUT = re.compile(r"^(\$ (?:.*\\\n)*.*\n|>>> .*\n(?:\.\.\. .*\n)*)", re.M)
-VARIES = re.compile(
-    r"(?:(?<=\bin )|(?<=^about ))[\d.,]+ (?:us|ms|s|min)\b|[\d.,]+(?=/s\b)|(?<=raftfast )\d[\w.]+"
-)
 PICTURE = re.compile(r"!\[[^]]+\]\(((?:docs|\.\.)/images/((?!speed|leaderboard)[\w-]+\.svg))\)")
 SVG_TEXT = re.compile(r"<!-- (.*) -->")
 PNG = re.compile(r'"image/png": ".*"')
 LINK = re.compile(r"\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)")
-
-
-class Session:
-    """Runs the blocks of one document in the current directory."""
-
-    def __init__(self) -> None:
-        self.python = code.InteractiveConsole({"__name__": "docs"})
-
-    def renew(self, block: re.Match[str]) -> str:
-        """The block with the output that its commands have now."""
-        name, language, body = block.groups()
-        if name:
-            Path(name).write_text(body, encoding="utf-8")
-        elif language == "python":
-            exec(compile(body, "docs", "exec"), self.python.locals)
-        elif language == "sh":
-            for line in re.split(r"\n| && ", body.replace("\\\n", "")):
-                if line.startswith("raftfast ") and "://" not in line:
-                    words = shlex.split(line, comments=True)[1:]
-                    files = ([*map(str, SAMPLE.glob(x))] if x[0] == "*" else [x] for x in words)
-                    with pytest.MonkeyPatch.context() as patch:
-                        if "--plot" not in words:  # Nothing compares the figures.
-                            roughen(patch)
-                        done = run(*chain(*files), cwd=Path())
-                    assert done.returncode == 0, (line, done.stderr)
-        elif language in ("console", "pycon"):
-            _, *parts = INPUT.split(body)
-            renewed = "".join(
-                typed + shown(self.output_of(typed), output)
-                for typed, output in zip(parts[::2], parts[1::2], strict=True)
-            )
-            return block[0].replace(body, renewed)
-        return block[0]
-
-    def output_of(self, typed: str) -> str:
-        if typed.startswith("$ "):
-            return _output_of_command(typed[2:].replace("\\\n", ""))
-        out = io.StringIO()
-        with contextlib.redirect_stdout(out), contextlib.redirect_stderr(out):
-            is_open = [self.python.push(line[4:]) for line in typed.splitlines()][-1]
-            if is_open:  # A blank line ends a loop or a `with`.
-                self.python.push("")
-        assert "Traceback" not in out.getvalue(), out.getvalue()
-        return out.getvalue()
-
-
-def _output_of_command(line: str) -> str:
-    output, (command, _, filters) = "", line.partition(" | ")
-    if command.startswith("raftfast "):
-        # In this process, which saves 0.3 s of imports.
-        command, is_redirected, rest = command.partition(" > ")
-        done = run(*shlex.split(command)[1:], cwd=Path())
-        if is_redirected:  # The shell gets a stand-in with the same output and exit code.
-            stand_in = f"cat; printf %s {shlex.quote(done.stderr)} >&2; exit {done.returncode}"
-            output, line = done.stdout, f"({stand_in}) > {rest}"
-            line += f" | {filters}" if filters else ""
-        else:
-            output, line = done.stdout or done.stderr, filters
-    if line:
-        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-        shell = subprocess.run(
-            line, shell=True, check=False, env=environment({"PATH": path}), input=output,
-            capture_output=True, encoding="utf-8",
-        )  # fmt: skip
-        # Progress, which a slow machine prints on stderr, is not shown; errors are.
-        output = shell.stdout or shell.stderr
-    return output
-
-
-def shown(output: str, before: str) -> str:
-    """The output, shortened where it was, and with the old times if nothing else changed."""
-    parts, old = output.rstrip().split("\n\n"), before.rstrip().split("\n\n")
-    if "..." in old:
-        head, tail = old.index("..."), len(old) - old.index("...") - 1
-        parts = [*parts[:head], "...", *parts[len(parts) - tail :]]
-    same = {VARIES.sub("#", line): line for line in before.splitlines()}
-    lines = "\n\n".join(parts).splitlines()
-    return "".join(f"{same.get(VARIES.sub('#', line), line.rstrip())}\n" for line in lines)
 
 
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="the documents show the compiled one")

@@ -75,7 +75,7 @@ def test_a_check_takes_thresholds_as_the_command_does(limits):
 def test_tune_takes_a_preset_and_keys():
     advice = raftfast.tune("etcd", nodes=3, election_timeout="2s", stalls_per_day=0)
     assert (advice.cluster.scenario.cluster.nodes, advice.present.timeout_ms) == (3, 2000)
-    pattern = f"{raftfast.__path__[0]}/clusters/sample/etcd-*"
+    pattern = f"{raftfast.__path__[0]}/tuning/clusters/sample/etcd-*"
     assert raftfast.tune("etcd", pattern).election_timeout == 1700
     with pytest.raises(InputError, match=r"^trials: does not apply"):
         raftfast.tune(demo=True, trials=5)

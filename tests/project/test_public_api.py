@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import base64
 import gzip
 import importlib
@@ -88,11 +87,8 @@ def test_a_spec_and_its_results_print_as_what_they_hold() -> None:
     assert "closed" in repr(result)
 
 
-def test_type_checkers_see_the_same_names():
-    tree = ast.parse(Path(raftfast.__file__).read_text())
-    block = next(node for node in tree.body if isinstance(node, ast.If))
-    imports = [node for node in block.body if isinstance(node, ast.ImportFrom)]
-    assert {x.asname: node.module for node in imports for x in node.names} == raftfast._MODULES
+def test_each_name_that_type_checkers_see_exists():
+    assert {*raftfast.SUPPORTED} < {*raftfast.__all__}
     assert all(hasattr(raftfast, name) for name in raftfast.__all__)
 
 
@@ -139,12 +135,14 @@ def test_one_metric_needs_no_list_and_a_band_is_a_share():
     assert [row["metric"] for row in compared.rows()] == ["election_ms.p99"]
 
 
-@pytest.mark.parametrize("old", moved.MODULES)
+@pytest.mark.parametrize(
+    "old", [*moved.MODULES, "clusters.cluster_data", "live.machine", "specs.spec"]
+)
 def test_an_old_path_warns_and_has_the_same_objects(old, monkeypatch):
     monkeypatch.delitem(sys.modules, f"raftfast.{old}", raising=False)
     with pytest.warns(DeprecationWarning, match="is now raftfast"):
         module = importlib.import_module(f"raftfast.{old}")
-    current = importlib.import_module(f"raftfast.{moved.MODULES[old]}")
+    current = importlib.import_module(f"raftfast.{moved.current_path(old)}")
     classes = {name: x for name, x in vars(current).items() if isinstance(x, type)}
     assert all(getattr(module, name) is x for name, x in classes.items() if name != "Interrupted")
     imported = {}
@@ -163,3 +161,9 @@ def test_pickles_of_the_last_release_load():
     assert old["result"].summary()["trials"] == 50
     assert "election_ms" in str(old["compared"]) and old["spec"].size == 2
     assert isinstance(old["ready"].messages[0], raftfast.VoteRequest)
+
+
+def test_public_names_stay_in_the_module_that_released_them():
+    from raftfast.runs.result import RunInterrupted, run
+
+    assert (run, RunInterrupted) == (raftfast.run, raftfast.RunInterrupted)

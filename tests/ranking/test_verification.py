@@ -5,9 +5,9 @@ import json
 import pytest
 
 import raftfast
-from raftfast.output.reports.verification import run_command
 from raftfast.ranking import environments, verification
-from raftfast.runs.convergence import CONVERGES, NO_LEADER, Fault, Judge
+from raftfast.ranking.convergence import CONVERGES, NO_LEADER, Fault, Judge
+from raftfast.ranking.report import run_command
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as command

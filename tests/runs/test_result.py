@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from raftfast import InputError, Scenario, run
-from raftfast.runs.result import check_memory, fits_memory
+from raftfast.runs.capacity import check_memory, fits_memory
 from raftfast.statistics.columns import COLUMNS
 from raftfast.statistics.summary import FLAGS
 

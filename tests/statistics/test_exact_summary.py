@@ -74,7 +74,7 @@ def test_runs(name, monkeypatch, both):
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_counting_trials_as_they_arrive_changes_nothing(name, monkeypatch, both):
     later = raftfast.run(SCENARIOS[name], BLOCK + 123)
-    monkeypatch.setattr("raftfast.runs.result._COUNTED_MIN", 1)
+    monkeypatch.setattr("raftfast.runs.api._COUNTED_MIN", 1)
     at_once = raftfast.run(SCENARIOS[name], later.trials, jobs=3)
     assert at_once.digest == at_once.samples.digest() == later.digest
     assert at_once.histograms() == later.histograms()

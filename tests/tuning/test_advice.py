@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.output.reports.tuning import TuningReport
-from raftfast.output.reports.tuning_answer import answer, named
 from raftfast.scenarios import preset
+from raftfast.tuning.output.answer import answer, named
+from raftfast.tuning.output.report import TuningReport
 from raftfast.tuning.places import PLACES, PROFILES
 from validation import advice as trials
 from validation.cluster_files import History, write_ping

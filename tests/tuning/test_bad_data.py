@@ -1,6 +1,6 @@
 """What `raftfast tune` makes of bad or thin data: an answer that says what is missing, or one line.
 
-The files are made from those in tests/data, which tests/clusters/test_clusters.py describes.
+The files are made from those in tests/data, which tests/tuning/clusters/test_clusters.py describes.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from raftfast import InputError
-from raftfast.clusters.cluster_files import read_cluster
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.inputs import cluster_scenario
 from raftfast.tuning.stall_rates import of_cluster
 

@@ -9,7 +9,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.clusters.cluster_files import read_cluster
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from validation.cluster_files import DAY_S, Form, History, write_ping
 
 from ..support.command import raftfast as command

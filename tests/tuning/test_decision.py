@@ -16,10 +16,10 @@ import numpy as np
 import pytest
 
 from raftfast._util.units import MONTH_DAYS
-from raftfast.clusters.cluster_data import ClusterData, Election, Stall
-from raftfast.output.reports.tuning_findings import habit
+from raftfast.tuning.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.tuning.decision import Evidence, decide
 from raftfast.tuning.inputs import evidence_of
+from raftfast.tuning.output.findings import habit
 from raftfast.tuning.stall_rates import of_cluster
 
 HEARTBEAT_MS = 100

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 import raftfast
-from raftfast.clusters.cluster_data import changes
-from raftfast.clusters.cluster_files import read_cluster
-from raftfast.output.reports.tuning import TuningReport
 from raftfast.scenarios import preset
+from raftfast.tuning.clusters.cluster_data import changes
+from raftfast.tuning.clusters.cluster_files import read_cluster
+from raftfast.tuning.output.report import TuningReport
 from validation.cluster_files import DAY_S, IDS, START_S, History, write_ping
 
 from ..support.command import raftfast as command

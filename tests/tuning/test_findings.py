@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from raftfast.clusters.cluster_data import Election, Histogram, Member, Stall
+from raftfast.tuning.clusters.cluster_data import Election, Histogram, Member, Stall
 from raftfast.tuning.decision import Evidence
 from raftfast.tuning.findings import findings, incidents
 from raftfast.tuning.inputs import evidence_of

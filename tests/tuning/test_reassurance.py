@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import raftfast
-from raftfast.clusters.cluster_files import read_cluster
+from raftfast.tuning.clusters.cluster_files import read_cluster
 from validation.cluster_files import DAY_S, History, write_ping
 
 from ..support.command import raftfast as command

@@ -3,12 +3,12 @@
 import pytest
 
 import raftfast
-from raftfast.output.reports.tuning import TuningReport
-from raftfast.output.reports.tuning_findings import diagnosis
 from raftfast.tuning.findings import Finding
+from raftfast.tuning.output.findings import diagnosis
+from raftfast.tuning.output.report import TuningReport
 from validation.cluster_files import DAY_S
 
-from ..clusters.test_shutdowns import FULL, Cluster
+from .clusters.test_shutdowns import FULL, Cluster
 from .test_evidence import text
 
 pytestmark = pytest.mark.usefixtures("rough_rates")

@@ -13,10 +13,10 @@ from scipy.stats import poisson
 import raftfast
 from raftfast import InputError, Scenario
 from raftfast._util.units import DAY_MS
-from raftfast.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.runs.long_run.stalls import of_distribution
 from raftfast.scenarios.distributions import Distribution
 from raftfast.tuning.choices import Choices
+from raftfast.tuning.clusters.cluster_data import ClusterData, Election, Stall
 from raftfast.tuning.stall_rates import counted_per_day, of_cluster
 from validation import needless
 from validation.cluster_files import write_ping

@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import io
 import os
+import pkgutil
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from typing import TYPE_CHECKING, Any
@@ -17,11 +18,8 @@ from ..._util.arguments import naming_arguments
 from ..._util.files import check_name, whole_file
 from ...checks.api import Verdict
 from ...checks.history import History
-from ...comparisons.failovers import Failovers
 from ...comparisons.result import Compared
 from ...errors import RaftfastError
-from ...harness.verdicts import SuiteResult
-from ...ranking.result import Leaderboard
 from ...runs.result import Result
 from ...runs.traces.trace import Transcript
 from ...sweeps.analysis.best_points import best_points
@@ -32,13 +30,9 @@ from ..reports.benchmarks import report_on_times
 from ..reports.best_points import BestPointsReport
 from ..reports.check import CheckReport
 from ..reports.comparison import ComparisonReport
-from ..reports.failovers import FailoversReport
-from ..reports.fault_suite import FaultSuiteReport
 from ..reports.history import HistoryReport
-from ..reports.leaderboard import LeaderboardReport
 from ..reports.run import RunReport
 from ..reports.trace import TraceReport
-from ..reports.tuning import TuningReport
 from .html import fragment
 
 if TYPE_CHECKING:
@@ -50,11 +44,8 @@ if TYPE_CHECKING:
 _REPORTS: dict[type, Callable[[Any], Report]] = {
     Result: RunReport,
     Verdict: lambda verdict: CheckReport(verdict._report),
-    Failovers: FailoversReport,
-    SuiteResult: FaultSuiteReport,
     History: HistoryReport,
     Transcript: TraceReport,
-    Leaderboard: LeaderboardReport,
 }
 
 
@@ -65,9 +56,9 @@ def report(result: Any) -> Report:
         return ComparisonReport(result) if is_simulated else report_on_times(result)
     if isinstance(result, SweepResult):
         return BestPointsReport(result, best_points(result))
-    return next((x for kind, x in _REPORTS.items() if isinstance(result, kind)), TuningReport)(
-        result
-    )
+    known = (x for kind, x in _REPORTS.items() if isinstance(result, kind))
+    make: Callable[[Any], Report] = next(known, None) or pkgutil.resolve_name(result._REPORT)
+    return make(result)
 
 
 def html(result: Any) -> str | None:

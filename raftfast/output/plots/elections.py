@@ -101,9 +101,9 @@ def _draw_estimates(
 ) -> None:
     for i, side in enumerate(sides):
         if side.sample.size:
-            value, ends = election_estimate(metric, side.sample_of(metric))
+            estimate = election_estimate(metric, side.sample_of(metric))
             scale = 100 if metric == CHANGES else 1
-            middle, least, most = scale * np.array([value, *ends], dtype=np.float64)
+            middle, least, most = scale * np.array(estimate, dtype=np.float64)
             axes.barh(-i, most - least, 0.3, least, color=line_style(i)["color"], alpha=0.2)
             axes.plot(middle, -i, marker="o", **line_style(i))
     axes.set_yticks(-np.arange(len(names)), names)

@@ -1,27 +1,28 @@
-"""Plots of the trade-off between failover time and needless elections, for `raftfast tune` and
-`compare --stalls`."""
+"""The plot of the trade-off between failover time and needless elections."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+import numpy as np
+from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..._util.wording import joined, number, shorten
 from ...comparisons.prices import Price
 from ...runs.long_run.expectation import Expectation
-from ...tuning.recommendation import Option, Recommendation
-from .labels import label_points
 from .readouts import explain
-from .style import COLOURS, FAINT, new_figure, plain_log_axis, style, with_unit
+from .style import COLOURS, FAINT, new_figure, plain_log_axis, style
 
-_LEAST = 0.01
+LEAST = 0.01
 """The left edge of the logarithmic axis, in needless elections a month. Lower rates are drawn
 here."""
-_LEAST_NOTE = f"; rates below {_LEAST} a month are drawn at {_LEAST}"
+LEAST_NOTE = f"; rates below {LEAST} a month are drawn at {LEAST}"
 _NAME_CHARACTERS = 30
 _FAR = 5
 """A beaten scenario would squeeze the others if it is this many times slower than most of them."""
+_LINE = 0.062
+"""The height of a name, as a share of the height of the axes."""
 
 
 @style()
@@ -37,8 +38,8 @@ def draw_frontier(
     if far := [x for x in ordered if x.beaten_by and x.expectation.failover_ms > far_ms]:
         facts += f"; far slower, and not drawn: {joined([label(x.name) for x in far])}"
         ordered = [price for price in ordered if price not in far]
-    x = [max(_LEAST, price.expectation.needless_per_month) for price in ordered]
-    figure = new_figure(title, facts + (_LEAST_NOTE if _LEAST in x else ""))
+    x = [max(LEAST, price.expectation.needless_per_month) for price in ordered]
+    figure = new_figure(title, facts + (LEAST_NOTE if LEAST in x else ""))
     axes = figure.subplots()
     plain_log_axis(axes)
     y = [price.expectation.failover_ms / 1000 for price in ordered]
@@ -48,7 +49,7 @@ def draw_frontier(
         is_best = i in best
         colour = COLOURS[0] if is_best else FAINT
         axes.plot(x[i], y[i], marker="o", color=colour, fillstyle="full" if is_best else "none")
-    explain(axes, x, y, [f"{label(price.name)}\n{_words(price.expectation)}" for price in ordered])
+    explain(axes, x, y, [f"{label(price.name)}\n{readout(price.expectation)}" for price in ordered])
     axes.set_ylim(0, 1.15 * max(y))
     axes.margins(x=0.1)
     names = [shorten(label(price.name), _NAME_CHARACTERS) for price in ordered]
@@ -59,77 +60,32 @@ def draw_frontier(
     return figure
 
 
-@style()
-def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
-    """Plot each option's rate of needless elections against its failover time. If the goal is
-    availability, the time without a leader replaces the failover time.
-
-    `title` and `facts` are passed to `new_figure`.
-    """
-    options = advice.options
-    x = [max(_LEAST, option.expectation.needless_per_month) for option in options]
-    is_failover = advice.objective.goal == "failover" or not advice.supports("outage_ms_per_month")
-
-    def gain_s(option: Option) -> float:
-        what = option.expectation
-        return (what.failover_ms if is_failover else what.outage_ms_per_month) / 1000
-
-    y = [*map(gain_s, options)]
-    known = sum(option.timeout_ms <= advice.longest_stall_ms for option in options)
-    if known < len(options):
-        facts += "; dashed: extrapolated to longer stalls than in the logs"
-    if advice.cluster.evidence.others:
-        facts += "; the rates leave out elections that followed no logged stall"
-    if advice.counted_per_month:
-        facts += "; thin line: 95 % interval"
-    lowest = min([*x, *(advice.counted_per_month or ())])
-    figure = new_figure(title, facts + (_LEAST_NOTE if lowest <= _LEAST else ""))
-    axes = figure.subplots()
-    plain_log_axis(axes)
-    axes.plot(x[:known], y[:known], color=COLOURS[0])
-    axes.plot(x[max(0, known - 1) :], y[max(0, known - 1) :], color=COLOURS[0], linestyle="--")
-    if is_failover:
-        accepted = advice.objective.needless_per_month
-        axes.axvline(accepted, color=FAINT, linestyle=":")
-        axes.annotate(
-            "\N{LEFTWARDS ARROW} accepted", (accepted, 0), (-4, 4),
-            xycoords=("data", "axes fraction"), textcoords="offset points", ha="right", color=FAINT,
-        )  # fmt: skip
-    if advice.counted_per_month:
-        low, high = (max(_LEAST, end) for end in advice.counted_per_month)
-        axes.hlines(gain_s(advice.best), low, high, COLOURS[1], linewidth=1)
-    for option, needless, gain in zip(options, x, y, strict=True):
-        is_best = option.settings == advice.best.settings
-        is_present = option.settings == advice.current.settings
-        marks = (["assumed" if advice.present is None else "now"] if is_present else []) + (
-            ["best"] if is_best else []
-        )
-        label = ", ".join(str(option.settings[name]) for name in advice.varied)
-        label += f" ({', '.join(marks)})" if marks else ""
-        colour = COLOURS[1] if is_best else COLOURS[0]
-        axes.plot(needless, gain, marker="o", markersize=8 if is_best else 5, color=colour)
-        axes.annotate(
-            label, (needless, gain), (8, 4), textcoords="offset points",
-            weight="bold" if marks else "normal",
-            bbox={"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 0},
-        )  # fmt: skip
-    axes.set_ylim(0, 1.12 * max(y))
-    texts = [
-        ", ".join(f"{name} = {option.settings[name]}" for name in advice.varied)
-        + f"\n{_words(option.expectation)}"
-        for option in options
-    ]
-    explain(axes, x, y, texts)
-    axes.margins(x=0.2)
-    axes.set_title(f"Labels: {', '.join(map(with_unit, advice.varied))}")
-    axes.set_xlabel("needless elections a month")
-    what = "average time to replace a leader (s)"
-    axes.set_ylabel(what if is_failover else "time without a leader (s a month)")
-    return figure
-
-
-def _words(what: Expectation) -> str:
+def readout(what: Expectation) -> str:
     return (
         f"crashed leader replaced in {number(what.failover_ms / 1000)} s\n"
         f"{number(what.needless_per_month)} needless elections a month"
     )
+
+
+def label_points(
+    axes: Axes, x: Sequence[float], y: Sequence[float], names: Sequence[str], colours: Sequence[str]
+) -> None:
+    """Write each name to the right of the axes, with a thin line to its point.
+
+    Set the limits of the axes first.
+    """
+    to_shares = axes.transScale + axes.transLimits
+    wanted = to_shares.transform(np.column_stack((x, y)))[:, 1]
+    order = wanted.argsort(kind="stable")
+    gap = min(_LINE, 1 / len(names))
+    steps = gap * np.arange(len(names))
+    # Push the names apart upwards and downwards, and take the middle of the two.
+    shifted = wanted[order] - steps
+    middle = (np.maximum.accumulate(shifted) + np.minimum.accumulate(shifted[::-1])[::-1]) / 2
+    for i, height in zip(order, middle.clip(0, 1 - steps[-1]) + steps, strict=True):
+        line = {"arrowstyle": "-", "color": colours[i], "linewidth": 0.5, "alpha": 0.6}
+        axes.annotate(
+            names[i], (x[i], y[i]), (1.05, height), textcoords="axes fraction", va="center",
+            color=colours[i], fontsize=min(10, 10 * gap / 0.05),
+            arrowprops={**line, "relpos": (0, 0.5), "shrinkB": 4},
+        )  # fmt: skip

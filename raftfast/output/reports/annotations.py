@@ -18,7 +18,7 @@ from ...errors import InputError, RaftfastError
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.layers import merge_layers
 from ...scenarios.schema import STRATEGY
-from ...scenarios.settings import in_force
+from ...scenarios.setting_values import in_force
 from ...sweeps.specs.identity import KeyChange
 from .metrics import listed, value
 from .rates import DAYS, often

@@ -14,7 +14,7 @@ from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
 from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
 from ...errors import BaselineError
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
-from .failovers import defects
+from .elections import defects
 from .words import WIDTH, fault_lines, shell
 
 _CSV_HEADER = (

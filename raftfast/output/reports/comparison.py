@@ -9,6 +9,8 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
+
 from ..._util.wording import counted, joined, plural, shorten_all, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.metric_rows import Comparison
@@ -18,13 +20,14 @@ from ...comparisons.sides import Trials
 from ...comparisons.sweep_points import averages, text_of
 from ...comparisons.verdicts import rounded
 from ...comparisons.winner import GROUPS_MAX, ties_of
+from ...runs.result import Result
+from ...runs.timeout_samples import follower_timeouts
 from ...scenarios.range_parts import short_name
 from ...statistics.differences import ALPHA
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
 from . import metrics
 from .document import Aside, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
-from .fairness import warnings_about
 from .rates import crashes_text, often, stalls_text, without_leader
 from .words import describe, fault_lines
 
@@ -47,6 +50,8 @@ _ANSWERED = (
 
 Pairs = Sequence["PairwiseResult"]
 Section = Sequence[Item]
+_SAME = 1.05
+"""Typical timeouts count as equal up to this ratio."""
 
 
 class ComparisonReport(Report):
@@ -418,3 +423,45 @@ def _price_section(compared: Compared, label: Callable[[str], str]) -> list[Item
             if 0 < (share := price.expectation.leaderless) < 1
         ),
     ]
+
+
+def warnings_about(results: Mapping[str, Result]) -> list[str]:
+    """Return sentences on timeouts that are too short, or that differ between strategies."""
+    scenarios = {name: result.scenario for name, result in results.items()}
+    if not any(scenario.strategy for scenario in scenarios.values()):
+        return []
+    samples = {name: follower_timeouts(scenario) for name, scenario in scenarios.items()}
+    texts = []
+    for name, x in samples.items():
+        if not (scenarios[name].timeouts.formula or scenarios[name].timeouts.code):
+            continue
+        start = f"With {name}, followers can time out after {time(x.shortest_ms)}"
+        if x.shortest_ms <= x.heartbeat_ms:
+            texts.append(
+                f"{start}, but heartbeats come only every {time(x.heartbeat_ms)}, so no leader "
+                "would last in a running cluster."
+            )
+        elif x.shortest_ms < x.lease_ms:
+            texts.append(
+                f"{start}, but voters refuse them for {time(x.lease_ms)} after the last heartbeat. "
+                "This lease follows timeouts.election_ms and timeouts.scale, not the strategy."
+            )
+    # The first campaign also shows the delay of a strategy that lets timeouts pass.
+    detections = {name: result.samples["detect_ms"] for name, result in results.items()}
+    what = "timeout"
+    typical = {name: x.median_ms for name, x in samples.items()}
+    if all(x.stop.on != "duration" for x in scenarios.values()) and not any(
+        np.isnan(times).all() for times in detections.values()
+    ):
+        what = "time to the first campaign"
+        typical = {name: float(np.nanmedian(times)) for name, times in detections.items()}
+    first, *_, last = sorted(typical, key=typical.__getitem__)
+    if (
+        scenarios[first].strategy != scenarios[last].strategy
+        and typical[last] > _SAME * typical[first]
+    ):
+        texts.append(
+            f"The median {what} is {time(typical[first])} with {first} and {time(typical[last])} "
+            f"with {last}. To compare at an equal rate of needless elections, use raftfast rank."
+        )
+    return texts

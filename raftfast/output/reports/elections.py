@@ -10,18 +10,17 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._util.wording import counted, joined, numbers, shorten_all
+from ..._util.wording import counted, numbers, shorten_all
 from ...comparisons.elections import ASKED, CENSORED, CHANGES, CUT_OFF, OF_INCIDENTS, further_column
 from ...comparisons.result import can_estimate
 from ...comparisons.verdicts import detectable, rounded
+from ...readers.method import Method
 from ...statistics.metric import Metric
 from ...statistics.summary import histogram
 from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
-from .failovers import INCIDENT_NAMES, caveats, defects, experiment, noun_of
 
 if TYPE_CHECKING:
-    from ...checks.api import Verdict
-    from ...comparisons.failovers import Failovers
+    from ...checks.result import CheckResult
     from ...comparisons.metric_rows import Comparison
     from ...comparisons.result import Compared
     from ...statistics.quantiles import Sample
@@ -32,6 +31,22 @@ _OTHER_COLUMNS = 52
 _RATES = {CENSORED: "no leader", CHANGES: "leader changed"}
 _NOTABLE = 0.05
 """A rise in the share of failures that is mentioned even if it may be chance."""
+INCIDENT_NAMES = {
+    "rate.rivals": "two leaders at the same time",
+    "rate.forced_timeouts": "leaderless elections between the stalls",
+    "rate.restarts": "forced restarts of servers that did not join",
+    "rate.unplanned": "unplanned elections",
+    "rate.reclaims": "a leader that matched `follows` and then `leads` again",
+}
+_DEFECTS = {
+    CENSORED: "too many elections found no leader",
+    **{metric: f"too many faults had {name}" for metric, name in INCIDENT_NAMES.items()},
+    CHANGES: "too many faults cost the leadership",
+}
+_DELAYS = {
+    "failover_ms": "a leader that lasts is elected too late",
+    "followed_ms": "the survivors follow a new leader too late",
+}
 
 
 @dataclass(frozen=True)
@@ -283,55 +298,6 @@ class FilesReport(Report):
         return texts
 
 
-class VariantsReport(FilesReport):
-    """The report of `raftfast measure` for several variants."""
-
-    each = "of each variant"
-
-    def __init__(
-        self,
-        compared: Compared,
-        variants: Sequence[Failovers],
-        is_partial: bool,
-        verdict: Verdict | None = None,
-    ) -> None:
-        super().__init__(compared)
-        self.variants, self.is_partial = variants, is_partial
-        self.verdict = verdict
-
-    def _gate(self) -> list[Item]:
-        if self.verdict is None:
-            return []
-        if not (breaches := self.verdict.breaches):
-            outcome = "passed" if self.verdict.passed else "is incomplete"
-            but = f", but {joined(self.verdict.caveats)}" if self.verdict.caveats else ""
-            finding = f"no variant is clearly worse than {self.first.path}{but}"
-            return [Strong(f"The check {outcome}: {finding}.")]
-        found = joined(defects(breaches) or ["elections take longer"])
-        has_names = len(self.others) > 1
-        lines = [f"- {x.scenario}: {x}" if has_names else f"- {x}" for x in breaches]
-        return [Strong(f"The check failed: {found}."), *lines]
-
-    def json(self) -> dict[str, Any]:
-        partly: dict[str, Any] = {"interrupted": True} if self.is_partial else {}
-        if self.verdict is not None:
-            partly |= {
-                "passed": self.verdict.passed,
-                "breaches": [*map(str, self.verdict.breaches)],
-            }
-        return {**super().json(), "variants": [x.summary() for x in self.variants], **partly}
-
-    def _sizes(self) -> str:
-        systems = " and ".join(dict.fromkeys(variant.system for variant in self.variants))
-        return f"{systems}: {experiment(self.variants[0])}; {super()._sizes()}"
-
-    def _notes(self) -> Iterator[str]:
-        yield from super()._notes()
-        yield from dict.fromkeys(text for variant in self.variants for text in caveats(variant))
-        if self.is_partial:
-            yield "The measurement was interrupted."
-
-
 def _order(row: Comparison) -> tuple[bool, str, float, bool]:
     """Return the position of a metric in the table: percentiles, other times, and then shares."""
     metric = Metric.of(row.metric).like_election
@@ -407,3 +373,24 @@ def _range(row: Comparison) -> str:
         "?" if end is None else f"{'-' if end < 0 else ''}{_digits(abs(end))}" for end in ends
     )
     return f" (95 % interval: {low} to {high} %)"
+
+
+def defects(breaches: Sequence[CheckResult]) -> list[str]:
+    """Name what the breaches show, worst first, unless that is only a slower election."""
+    rises = {x.metric: (x.value or 0) - (x.reference or 0) for x in breaches}
+    found = [words for metric, words in _DEFECTS.items() if rises.get(metric, 0) > 0]
+    earlier_ms = 0.0
+    for column in ("election_ms", *_DELAYS):
+        rise_ms = max([0.0, *(rise for name, rise in rises.items() if name.startswith(column))])
+        # Each time includes the earlier times, so it is a finding only if it rose much further.
+        if column in _DELAYS and rise_ms > 2 * earlier_ms:
+            found.append(_DELAYS[column])
+        earlier_ms = max(earlier_ms, rise_ms)
+    return found
+
+
+def noun_of(method: Method) -> str:
+    """Return what a report calls one row."""
+    if method.stall_ms is not None:
+        return "stall" if method.stalls_leader else "fault"
+    return "cold start" if method.fault == "start" else "failover"

@@ -11,7 +11,8 @@ from ..._util.arguments import naming_arguments
 from ..._util.error_messages import Origin
 from ...scenarios.scenario import Scenario
 from ...scenarios.unused_keys import warn_of_unused_keys
-from ..result import Result, run
+from ..api import run
+from ..result import Result
 from .trace import Transcript, trace as replay
 
 

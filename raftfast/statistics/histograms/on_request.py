@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -12,9 +12,12 @@ from .. import uncensored
 from ..columns import FINAL, FINAL_IF_LASTING, TIMES
 from ..intervals import quantile_ranks
 from ..metric import Metric
-from ..summary import Ordered, censored_quantile, wilson
+from ..summary import Ordered, censored_quantile, summarise, wilson
 from .bins import BinnedSeries, bin_edges
 from .histograms import Histograms
+
+if TYPE_CHECKING:
+    from ..quantiles import Sample
 
 Refine = Callable[[str, BinnedSeries, Iterable[int] | None, int | None], Ordered]
 """A function that returns a series with exact values at some ranks: see `ExactSummary.ordered`."""
@@ -30,6 +33,21 @@ class Estimate(NamedTuple):
     value: float | None
     low: float | None = None
     high: float | None = None
+
+    @property
+    def ends(self) -> tuple[float | None, float | None]:
+        """The lower and the upper end of the interval."""
+        return self.low, self.high
+
+
+def of_sample(metric: Metric, sample: Sample) -> Estimate:
+    """Return a quantile or the mean of a sample. For the mean, a censored value is the limit."""
+    if metric.quantile:
+        return Estimate(sample.quantile(metric.quantile), *sample.interval(metric.quantile))
+    if not sample.seen:
+        return Estimate(None)
+    entry = summarise(np.minimum(sample.by_trial, sample.limit))
+    return Estimate(entry["mean"], *entry["ci95"]["mean"] or ())
 
 
 def share(hits: int, trials: int, unknown: int = 0) -> Estimate:

@@ -1,0 +1,244 @@
+"""The reports of `raftfast measure` on one fault: for one system, and for several variants."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from .._util.wording import counted, decimals, duration, joined, percent
+from ..comparisons.elections import CENSORED, further_column
+from ..comparisons.failovers import Failovers
+from ..output.reports.document import (
+    Chart,
+    Document,
+    Figure,
+    Item,
+    Report,
+    Strong,
+    Table,
+)
+from ..output.reports.elections import INCIDENT_NAMES, FilesReport, defects, noun_of
+from ..output.reports.run import quantile_table, statistic_rows
+from ..readers.method import LEADER_CHANGED, RESTARTS
+from ..statistics.intervals import PERCENTILES
+from ..statistics.summary import histogram
+
+if TYPE_CHECKING:
+    from ..checks.api import Verdict
+    from ..comparisons.failovers import Failovers
+    from ..comparisons.result import Compared
+
+_BARS = 10
+_FAULTS = {
+    "kill": "{} killed",
+    "freeze": "{} frozen and restarted",
+    "pause": "{} paused",
+    "start": "cold start",
+    "restart": "follower restarted",
+    "overlap": "two leaders killed in a row",
+    "restart-all": "all servers restarted with their data",
+    "isolate": "leader cut off",
+    "cut": "link between the leader and a follower cut",
+    "rejoin": "follower cut off",
+    "outage": "all links cut",
+}
+
+
+def experiment(measured: Failovers) -> str:
+    """Describe the cluster, the fault and the network, as in "3 servers, leader killed"."""
+    method = measured.method
+    fault = _FAULTS[method.fault].format(method.who)
+    if method.for_ms:
+        least = "" if method.stall_ms or method.fault in ("outage", *RESTARTS) else "at least "
+        way = ", away" if method.fault in ("kill", "freeze", *RESTARTS) else ""
+        fault += f"{way} for {least}{_span([ms / 1000 for ms in method.lengths_ms])} s"
+    elif method.stall_ms is not None:
+        fault += f" for {_span(method.stall_ms)} ms"
+    elif method.fault == "pause":
+        fault += " until it is replaced"
+    latency = f", latency {_span(method.latency_ms)} ms" if method.latency_ms else ""
+    loss = f", {100 * method.loss:g} % loss" if method.loss else ""
+    return f"{counted(method.servers or 0, 'server')}, {fault}{latency}{loss}"
+
+
+def _span(ends: Sequence[float]) -> str:
+    return " to ".join(dict.fromkeys(f"{end:g}" for end in ends))
+
+
+def caveats(measured: Failovers) -> Iterator[str]:
+    """Yield what a reader must know about the way in which the times were measured."""
+    if measured.probe_ms is not None:
+        yield (
+            f"A probe looked for leaders every {measured.probe_ms:g} ms, so the times are too long "
+            "by about half of that, plus the time that the probe takes."
+        )
+    if measured.method.fault in ("start", "overlap", "restart-all"):
+        yield "The times include the start of the servers' processes."
+    if measured.method.is_timed_from_repair:
+        yield "The times count from the repair."
+        if measured.elections.hits(CENSORED):
+            yield "If a slow reconnection may explain the missing leaders, raise limit_s."
+    name, rows = measured.name, measured.failovers
+    if void := sum(row.failover_ms not in (None, row.election_ms) for row in rows):
+        yield (
+            f"In {counted(void, noun_of(measured.method))} of {name}, the first new leader lasted "
+            f"less than {measured.method.hold_ms:g} ms. election_ms ends at that leader, and "
+            "failover_ms at the first leader that lasted."
+        )
+    if (followed := measured.elections.columns.get("followed_ms")) and followed.size < len(rows):
+        yield (
+            f"followed_ms of {name} covers only the {followed.size:,} of {len(rows):,} rows in "
+            "which all survivors matched `follows`."
+        )
+    if rivals := next((row.rivals for row in rows if row.rivals), None):
+        yield (
+            f"Two servers of {name} claimed the leadership, and neither matched `follows`, so the "
+            f"cluster was started anew ({'; '.join(rivals)})."
+        )
+    if unplanned := sum(row.unplanned for row in rows):
+        yield f"In all, {name} had {counted(unplanned, 'unplanned election')}."
+
+
+class FailoversReport(Report):
+    """If the measurement was interrupted, `is_partial` is true."""
+
+    def __init__(self, measured: Failovers, is_partial: bool = False) -> None:
+        self.measured, self.is_partial = measured, is_partial
+        self.summary = measured.summary()
+        self.are_stalls = measured.method.stall_ms is not None
+        self.noun, self.elections = noun_of(measured.method), measured.elections
+        self.main = "failover_ms" if self.elections.has_own("failover_ms") else "election_ms"
+
+    def document(self, width: int | None = None) -> Document:
+        sections = self._stalls() if self.are_stalls else self._times(width)
+        notes = [*caveats(self.measured)]
+        return Document(
+            [[Strong(self._headline())], *sections, notes, self.repeat()], [self._about()]
+        )
+
+    def json(self) -> object:
+        return {**self.summary, "interrupted": True} if self.is_partial else self.summary
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        header, rows = statistic_rows(self.summary, ("trials", "censored"))
+        for part in self.summary.get("by_stall_ms", ()):
+            name = f"{part['from_ms']:g}..{part['to_ms']:g} ms"
+            rows.append([LEADER_CHANGED, name, part["value"], *(part["ci95"] or (None, None))])
+        return header, rows
+
+    def figure(self) -> Figure:
+        from ..output.plots.elections import draw_measured
+
+        sides = {self.measured.name: self.measured.elections}
+        return draw_measured(sides, self._headline(), self._about(), made="Measured")
+
+    def _about(self) -> str:
+        measured = self.measured
+        return f"{measured.system}: {experiment(measured)}; {counted(len(measured), self.noun)}"
+
+    def _headline(self) -> str:
+        size, censored = len(self.measured), self.summary["censored"]
+        entry, rows = self.summary["metrics"][self.main], counted(size, self.noun)
+        texts = [f"Interrupted after {rows}."] if self.is_partial else []
+        if censored:
+            texts.append(
+                f"{censored:,} of {rows} had no leader within {duration(self.measured.limit_s)}."
+            )
+        for metric, name in INCIDENT_NAMES.items():
+            if further_column(metric) in self.elections.columns and self.elections.hits(metric):
+                texts.append(f"{self.elections.hits(metric):,} of {rows} had {name}.")
+        if self.are_stalls:
+            changes = entry["count"] + censored
+            share, ends = percent(self.summary["rates"][LEADER_CHANGED], least=0)
+            texts.append(
+                f"{changes:,} of {rows} cost the leader its leadership: {share} (95 % interval: "
+                f"{ends})."
+            )
+        elif entry["p50"] is not None and size == 1:
+            texts.append(f"The only {self.noun} took {entry['p50']:.0f} ms.")
+        elif entry["p50"] is not None:
+            places = decimals([entry["ci95"]["p50"]], least=0)
+            slowest = "the slowest with a leader" if censored else f"the slowest of {size:,}"
+            texts.append(
+                f"The median {self.noun} takes {entry['p50']:.{places}f} ms, and {slowest} took "
+                f"{entry['max']:.{places}f} ms."
+            )
+        return " ".join(texts)
+
+    def _times(self, width: int | None) -> list[list[Item]]:
+        times_ms, metrics = self.elections.sample_of(self.main).by_trial, self.summary["metrics"]
+        entries = {x: metrics[x] for x in (self.main, "election_ms", "followed_ms") if x in metrics}
+        # A percentile is shown only if at least one row is expected beyond it.
+        names = [
+            x for x, share in PERCENTILES.items() if len(times_ms) * min(share, 1 - share) >= 0.999
+        ]
+        sections = [quantile_table(entries, width, ("mean", *names))]
+        edges, counts = histogram(times_ms[np.isfinite(times_ms)], _BARS)
+        if (counts > 0).sum() > 1:
+            title = f"{self.main} of {counted(int(counts.sum()), 'election')}"
+            sections.append([Chart(title, edges.tolist(), [counts.tolist()])])
+        return sections
+
+    def _stalls(self) -> list[list[Item]]:
+        if self.measured.method.for_ms and not self.measured.method.for_range_ms:
+            return []
+        rows = [
+            [
+                _span((part["from_ms"], part["to_ms"])),
+                f"{part[LEADER_CHANGED]:,} of {part['stalls']:,}",
+                *percent(part, least=0),
+            ]
+            for part in self.summary["by_stall_ms"]
+        ]
+        return [[Table(["stall (ms)", "leader changed", "share", "95 % interval"], rows)]]
+
+
+class VariantsReport(FilesReport):
+    """The report of `raftfast measure` for several variants."""
+
+    each = "of each variant"
+
+    def __init__(
+        self,
+        compared: Compared,
+        variants: Sequence[Failovers],
+        is_partial: bool,
+        verdict: Verdict | None = None,
+    ) -> None:
+        super().__init__(compared)
+        self.variants, self.is_partial = variants, is_partial
+        self.verdict = verdict
+
+    def _gate(self) -> list[Item]:
+        if self.verdict is None:
+            return []
+        if not (breaches := self.verdict.breaches):
+            outcome = "passed" if self.verdict.passed else "is incomplete"
+            but = f", but {joined(self.verdict.caveats)}" if self.verdict.caveats else ""
+            finding = f"no variant is clearly worse than {self.first.path}{but}"
+            return [Strong(f"The check {outcome}: {finding}.")]
+        found = joined(defects(breaches) or ["elections take longer"])
+        has_names = len(self.others) > 1
+        lines = [f"- {x.scenario}: {x}" if has_names else f"- {x}" for x in breaches]
+        return [Strong(f"The check failed: {found}."), *lines]
+
+    def json(self) -> dict[str, Any]:
+        partly: dict[str, Any] = {"interrupted": True} if self.is_partial else {}
+        if self.verdict is not None:
+            partly |= {
+                "passed": self.verdict.passed,
+                "breaches": [*map(str, self.verdict.breaches)],
+            }
+        return {**super().json(), "variants": [x.summary() for x in self.variants], **partly}
+
+    def _sizes(self) -> str:
+        systems = " and ".join(dict.fromkeys(variant.system for variant in self.variants))
+        return f"{systems}: {experiment(self.variants[0])}; {super()._sizes()}"
+
+    def _notes(self) -> Iterator[str]:
+        yield from super()._notes()
+        yield from dict.fromkeys(text for variant in self.variants for text in caveats(variant))
+        if self.is_partial:
+            yield "The measurement was interrupted."

@@ -1,0 +1,125 @@
+"""The report of `raftfast measure --suite`."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from .._util.wording import counted, joined
+from ..comparisons.elections import CENSORED, CHANGES, OF_INCIDENTS, applies_to
+from ..comparisons.failovers import Failovers
+from ..output.reports.document import CodeText, Document, Figure, Item, Lines, Report, Strong, Table
+from ..output.reports.elections import defects
+from ..output.reports.words import shell
+from ..version import VERSION
+from .report import experiment
+from .verdicts import FaultResult, SuiteResult
+
+_MEDIAN = "failover_ms.p50"
+_LABELS = {_MEDIAN: "median (ms)", CENSORED: "no leader", CHANGES: "leader changed"}
+
+
+class FaultSuiteReport(Report):
+    def __init__(self, result: SuiteResult) -> None:
+        self.result = result
+        self.names = [variant.name for variant in result.variants]
+
+    def document(self, width: int | None = None) -> Document:
+        # The names of builds are often long paths that differ in a few letters.
+        numbers = [f"variant {place}" for place in range(1, len(self.names) + 1)]
+        rows = [row for name, x in self.result.faults.items() for row in _rows(name, x)]
+        header = ["fault", "verdict", "result", *numbers]
+        table = Table(header, rows, left=(0, 1, 2), vital=range(len(header)))
+        key = joined([f"{x} is {name}" for x, name in zip(numbers, self.names, strict=True)])
+        sections: list[list[Item]] = [[Strong(self._headline())], [table, f"V{key[1:]}."]]
+        sections += map(self._breach, self.result.breached)
+        if caveats := self.result.caveats:
+            sections.append(["Left unchecked:", *(f"- {text}" for text in caveats)])
+        return Document(sections, [self._about()])
+
+    def json(self) -> object:
+        result = self.result
+        faults = [
+            {
+                "fault": name, "status": fault.status, "error": fault.error and str(fault.error),
+                "breaches": [f"{x.scenario}: {x}" for x in fault.breaches],
+                "command": shlex.join(result.command(name)),
+                "variants": [variant.summary() for variant in fault.variants if variant],
+            }
+            for name, fault in result.faults.items()
+        ]  # fmt: skip
+        return {
+            "raftfast": {"version": VERSION}, "passed": result.passed,
+            "interrupted": result.is_interrupted, "unit_ms": result.unit_ms,
+            "caveats": result.caveats, "faults": faults, "results": result.rows(),
+        }  # fmt: skip
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        rows = self.result.rows()
+        return [*rows[0]], [[*row.values()] for row in rows]
+
+    def figure(self) -> Figure:
+        from ..output.plots.elections import draw_faults
+
+        panels = {
+            f"{name}: {fault.status}": [variant.elections for variant in fault.variants]
+            for name, fault in self.result.faults.items()
+        }
+        return draw_faults(panels, self.names, self._headline(), self._about())
+
+    def _about(self) -> str:
+        variants = self.result.variants
+        systems = " and ".join(dict.fromkeys(variant.system for variant in variants))
+        size = sum(len(x) for fault in self.result.faults.values() for x in fault.variants)
+        return (
+            f"{systems}: {counted(variants[0].method.servers or 0, 'server')}; "
+            f"{counted(size, 'fault')}, scaled to a failover of {self.result.unit_ms:g} ms"
+        )
+
+    def _headline(self) -> str:
+        result, first = self.result, self.names[0]
+        if result.breached:
+            return f"The suite failed under {joined(result.breached)}."
+        if result.is_interrupted:
+            return "The suite was interrupted, so it has no verdict."
+        broken = joined([name for name, fault in result.faults.items() if fault.error] or [""])
+        if len(self.names) == 1:
+            finding = f"broke down under {broken}" if broken else "did not break down"
+            return f"{first} {finding}. There is no other variant to compare it with."
+        outcome = "passed" if result.passed else "is incomplete"
+        but = ", but not everything could be checked" if result.caveats else ""
+        if broken:
+            but = f", but that variant itself broke down under {broken}"
+        return f"The suite {outcome}: no variant is clearly worse than {first}{but}."
+
+    def _breach(self, name: str) -> list[Item]:
+        fault = self.result.faults[name]
+        finding = fault.error or joined(defects(fault.breaches) or ["elections take longer"])
+        items: list[Item] = [f"{name} ({experiment(fault.variants[0])}): {finding}."]
+        items += (f"- {result.scenario}: {result}" for result in fault.breaches)
+        items += (Lines(x.split("\n"), indent=0) for x in getattr(fault.error, "__notes__", ()))
+        return [*items, "To repeat this fault alone:", Lines(shell(self.result.command(name)))]
+
+
+def _rows(name: str, fault: FaultResult) -> Iterator[list[str]]:
+    """Yield the main result of a fault, and a further row for each kind of incident that it had."""
+    start = [CodeText(name), fault.status]
+    metrics = [_MEDIAN if fault.method.stall_ms is None else CHANGES]
+    sides = [variant.elections for variant in fault.variants]
+    for rate in (CENSORED, *OF_INCIDENTS):
+        if any(applies_to(rate, side) and side.hits(rate) for side in sides):
+            metrics.append(rate)
+    for metric in metrics:
+        label = _LABELS.get(metric) or CodeText(metric.removeprefix("rate."))
+        yield [*start, label, *(_cell(metric, variant) for variant in fault.variants)]
+        start = ["", ""]
+
+
+def _cell(metric: str, variant: Failovers) -> str:
+    if not variant:
+        return "-"
+    if metric != _MEDIAN:
+        return f"{variant.elections.hits(metric):,} of {len(variant):,}"
+    median_ms = variant.elections.sample_of(metric).quantile(0.5)
+    return "no leader" if median_ms is None else f"{median_ms:.0f}"

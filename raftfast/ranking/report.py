@@ -1,0 +1,342 @@
+"""The report of `raftfast rank`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from .._util.units import DAY_MS
+from .._util.wording import counted, joined, number, time
+from ..output.reports.document import Aside, Document, Figure, Item, Lines, Report, Strong, Table
+from ..output.reports.rates import crashes_text, often, stalls_text
+from ..output.reports.words import differing_keys, shell, strategy_argument
+from ..runs.long_run.stalls import own_stalls
+from ..scenarios import preset
+from ..scenarios.formulas import HISTORY, names_in
+from ..scenarios.named_strategies import named
+from ..scenarios.scenario import Scenario
+from ..sweeps.export import as_text
+from .result import Curves, Leaderboard, Standing, curves as simulate_curves
+from .verification import Verification
+
+_FIGURES = {
+    "failover_tail_ms": ("tail", "mean of the slowest tenth of failovers"),
+    "failover_ms": ("mean", "mean failover"),
+    "failover_p99_ms": ("p99", "99th percentile of failovers"),
+}
+"""The heading and the description of each figure."""
+_NAME_MAX = 20
+_ENVIRONMENTS_MAX = 14
+_USUAL = "uniform"
+_CLOSE = 1.1
+"""A rival within this multiple of the winner's figure might win with wider bounds."""
+
+
+class LeaderboardReport(Report):
+    """The ranking of strategies. Without `curves`, a plot first has to simulate them."""
+
+    def __init__(self, board: Leaderboard, curves: Curves | None = None) -> None:
+        self.board, self.curves = board, curves
+        self.ranked = [one for one in board.standings if one.place]
+        self.failed = [one for one in board.standings if one.verdict == "failed"]
+        self.is_single = len(board.environments) == 1
+        long = [x.strategy for x in board.standings if len(x.strategy) > _NAME_MAX]
+        self.labels = {name: f"strategy {i}" for i, name in enumerate(long, 1)}
+
+    def document(self, width: int | None = None) -> Document:
+        board = self.board
+        headline, *findings = self._findings()
+        sections: list[Sequence[Item]] = [[Strong(headline), *findings, *self._caveats()]]
+        if board.unfinished:
+            missing = joined(board.unfinished)
+            sections.insert(0, [Strong(f"Interrupted, so this ranking lacks {missing}.")])
+        sections.append([self._table(), *self._key()])
+        unranked = [one for one in board.standings if one.problem]
+        sections += [failed(one, one.verification) for one in unranked if one.verification]
+        sections.append([self._problem(one) for one in unranked if not one.verification])
+        if not self.is_single and self.ranked:
+            sections.append(self._by_environment())
+        return Document([*sections, self._notes(), self.repeat()], self._about())
+
+    def json(self) -> object:
+        return self.board.to_dict()
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        rows = self.board.rows()
+        return [*rows[0]], [[*map(as_text, row.values())] for row in rows]
+
+    def figure(self) -> Figure:
+        from .plot import draw_leaderboard
+
+        curves = simulate_curves(self.board) if self.curves is None else self.curves
+        facts = "; ".join(self._about()) + ("; geometric means" if not self.is_single else "")
+        what = _FIGURES[self.board.by][1]
+        return draw_leaderboard(self.board, curves, self._findings()[0], facts, what)
+
+    def files(self) -> Mapping[str, str]:
+        return {"The winner": self.board.scenario().to_toml()} if self.ranked else {}
+
+    def _name(self, one: Standing) -> str:
+        return self.labels.get(one.strategy, one.strategy)
+
+    def _about(self) -> list[str]:
+        board = self.board
+        scenarios = [*board.environments.values()]
+        stalls = {
+            stalls_text(DAY_MS / event["every_ms"], _lengths(event["for_ms"]))
+            for scenario in scenarios
+            for event in own_stalls(scenario)
+        }
+        systems = joined([*dict.fromkeys(x.name or "default" for x in scenarios)])
+        where = counted(scenarios[0].cluster.nodes, "server")
+        where = where if self.is_single else counted(len(scenarios), "environment")
+        crashes = crashes_text(board.crashes_per_month)
+        return [f"{systems}, {where}: {crashes}, with {joined(sorted(stalls))}"]
+
+    def _findings(self) -> list[str]:
+        """Return the answer, and then sentences on where the winner does worst."""
+        board, by = self.board, self.board.by
+        limit = often(board.needless_per_month, "needless election")
+        checks = self.ranked[0].verification if self.ranked else None
+        if checks and any(audit.has_spikes for audit in checks.audits):
+            limit = "an equal rate of elections from stalls"
+        if not self.ranked and self.failed:
+            return ["No strategy passes the checks."]
+        if not self.ranked:
+            return [f"No strategy works at {limit}."]
+        best, *others = self.ranked
+        winners = [one.strategy for one in self.ranked if one.place == 1]
+        figure = f"the {_FIGURES[by][1]} is {time(best.figure(by))}"
+        if not others:
+            return [f"With {best.strategy} at {limit}, {figure}."]
+        behind = [one for one in others if one.place != 1]
+        if rival := next(
+            (x for x in behind if x.strategy == _USUAL), behind[0] if behind else None
+        ):
+            gain = 100 * (1 - best.figure(by) / rival.figure(by))
+            figure += f", {gain:.0f} % less than with {rival.strategy}"
+        if len(winners) == 1:
+            which = "the best that passes the checks" if self.failed else "the best"
+            headline = f"At {limit}, {best.strategy} is {which}: {figure}."
+        else:
+            tie = "tie for first place" if behind else "tie"
+            headline = f"At {limit}, {joined(winners)} {tie}. With {best.strategy}, {figure}."
+        return [headline] if self.is_single else [headline, self._weakness(best)]
+
+    def _caveats(self) -> list[str]:
+        board, texts = self.board, []
+        if self.failed:
+            texts.append(
+                f"{joined([x.strategy for x in self.failed])} failed the checks; see below."
+            )
+        for one in self.ranked:
+            if one.place == 1 and one.verification:
+                texts += passed(one, one.verification, board.scenario(one.strategy))
+            elif one.place == 1:
+                texts.append(f"{one.strategy} was not verified under cut links or in a plain run.")
+            elif one.on_bounds and one.figure(board.by) < _CLOSE * self.ranked[0].figure(board.by):
+                texts.append(
+                    f"{one.strategy} is close behind, and was held at a bound of "
+                    f"{joined(one.on_bounds)}. With a wider range (-P), it might win."
+                )
+        return [*dict.fromkeys(texts)]
+
+    def _weakness(self, best: Standing) -> str:
+        board, by = self.board, self.board.by
+        rivals = {
+            name: min(
+                self.ranked[1:],
+                key=lambda x: x.figure(by, name),
+            )
+            for name in board.environments
+        }
+        ratios = {name: best.figure(by, name) / x.figure(by, name) for name, x in rivals.items()}
+        worst = max(ratios, key=ratios.__getitem__)
+        rival, off = rivals[worst], abs(100 * (ratios[worst] - 1))
+        start = f"{best.strategy} does worst in {worst}, where it"
+        if not board.differ(best, rival, worst):
+            return f"{start} ties with {rival.strategy} (a difference of {off:.0f} %)."
+        if ratios[worst] > 1:
+            return f"{start} takes {off:.0f} % longer than {rival.strategy}."
+        return f"{start} still takes {off:.0f} % less time than {rival.strategy}."
+
+    def _table(self) -> Table:
+        by = self.board.by
+        figures = [by, *(name for name in _FIGURES if name != by)]
+        headings = [_FIGURES[name][0] for name in figures]
+        factor = ["factor"] if self.is_single else []
+        rows = []
+        for one in self.board.standings:
+            cells = [number(one.figure(name)) for name in figures]
+            cells.insert(1, f"{math.ceil(196 * one.error(by))} %")
+            if any(x.expectation.leaderless > 0.01 for x in one.fits.values()):
+                cells = [""] * len(cells)  # They would show the patience of the simulation.
+            scales = [number(x.scale) for x in one.fits.values()] if self.is_single else []
+            rows.append(
+                [f"{one.place or '-':>2} {self._name(one)}", *cells, *scales, _setting(one)]
+            )
+        has_settings = any(row[-1] for row in rows)
+        header = ["", headings[0], "+/-", *headings[1:], *factor, "setting" if has_settings else ""]
+        return Table(header, rows, (0, -1), is_prose=has_settings)
+
+    def _key(self) -> list[Item]:
+        text = "Failover times are in ms"
+        text += "" if self.is_single else ", as geometric means over the environments"
+        text += '. "tail" is the mean of the slowest tenth, and +/- gives a 95 % interval.'
+        if self.is_single:
+            text += " The factor multiplies the timeouts (timeouts.scale)."
+        if len({one.place for one in self.ranked}) < len(self.ranked):
+            text += " Strategies with the same place tie."
+        if any(one.on_bounds for one in self.board.standings):
+            text += " A value with * lies on a bound of the search."
+        return [Aside(text), *(Aside(f"{label}: {name}") for name, label in self.labels.items())]
+
+    def _problem(self, one: Standing) -> str:
+        text = f"{one.strategy} is not ranked, because it {one.problem}."
+        if any(x.expectation.leaderless > 0.01 for x in one.fits.values()):
+            return text
+        rates = sorted(x.expectation.needless_per_month for x in one.fits.values())
+        if rates[-1] <= self.board.needless_per_month:
+            return text
+        most = "" if self.is_single else "up to "
+        return f"{text} Its figures come with {most}{often(rates[-1], 'needless election')}."
+
+    def _by_environment(self) -> list[Item]:
+        board, names = self.board, [*self.board.environments]
+        if len(names) > _ENVIRONMENTS_MAX:
+            return [f"To see each of the {len(names)} environments, use --format csv or json."]
+        is_numbered = max(map(len, names)) > 10
+        headings = [f"({i})" for i in range(1, len(names) + 1)] if is_numbered else names
+        best = {x: min(self.ranked, key=lambda one: one.figure(board.by, x)) for x in names}
+        rows = [
+            [
+                self._name(one),
+                *(
+                    ("*" if not board.differ(one, best[x], x) else "")
+                    + number(one.figure(board.by, x))
+                    for x in names
+                ),
+            ]
+            for one in self.ranked
+        ]
+        legend = [Aside(f"({i}) {name}") for i, name in enumerate(names, 1) if is_numbered]
+        return [
+            f"The {_FIGURES[board.by][1]} in each environment, in ms:",
+            Table(["", *headings], rows, gap=1),
+            Aside("* best, or tied with the best"),
+            *legend,
+        ]
+
+    def _notes(self) -> list[Item]:
+        board = self.board
+        notes: list[Item] = []
+        for one in self.ranked[:1]:
+            if one.on_bounds:
+                keys = joined([f"-P {key}=LOW..HIGH" for key in one.on_bounds])
+                notes.append(
+                    f"The best setting of {one.strategy} lies on a bound. To search further, add "
+                    f"{keys}. Extreme settings can fail in environments that were not simulated."
+                )
+            if any(x.saved_scale > 1.002 * x.scale for x in one.fits.values()):
+                notes.append(
+                    "Timeouts are whole ticks, so the figures are interpolated between two steps "
+                    "of the factor. --save rounds up to the next step."
+                )
+        if board.stalls is None:
+            notes.append(
+                "The lengths of the stalls are an assumption: their median is a quarter of the "
+                "shortest timeout. To describe your cluster, add --stalls and --stall-ms."
+            )
+        return notes
+
+
+def _lengths(for_ms: Any) -> object:
+    return for_ms["uniform"] if isinstance(for_ms, dict) and [*for_ms] == ["uniform"] else for_ms
+
+
+def _setting(one: Standing) -> str:
+    return ", ".join(
+        f"{key.rpartition('.')[2]}={value:g}{'*' if key in one.on_bounds else ''}"
+        for key, value in one.searched.items()
+    )
+
+
+def passed(one: Standing, checks: Verification, scenario: Scenario) -> list[str]:
+    """Return what a winner was checked for, and what the checks cannot promise."""
+    nodes, length = max(checks.scopes), time(min(x.each_ms for x in checks.audits))
+    texts = [
+        f"{one.strategy} passed an audit by plain runs of {length}, and the search for faults "
+        f"(with {counted(nodes, 'server')}, {checks.scopes[nodes]})."
+    ]
+    if slow := checks.slow:
+        texts.append(
+            f"However, {one.strategy} is slow if the servers that usually win fail ({slow.fault}). "
+            f"There is then no leader for {time(slow.own_ms)}, against {time(slow.uniform_ms)} "
+            "with uniform timeouts."
+        )
+    if checks.flaw:
+        texts.append(checks.flaw)
+    if checks.shared_faults:
+        faults = counted(checks.shared_faults, "fault")
+        texts.append(f"Under {faults}, even uniform timeouts can stay without a working leader.")
+    history = sorted(HISTORY & names_in(scenario.timeouts.formula or "0"))
+    if scenario.timeouts.code or (history and one.strategy not in named()):
+        reason = f"reads {joined(history)}" if history else "is code"
+        total = time(min(x.clusters * x.each_ms for x in checks.audits))
+        texts.append(
+            f"{one.strategy} {reason}, so it can change over time, and was verified for only "
+            f"{length}. A slower drift would go unnoticed, and so would early timeouts that come "
+            f"only once or twice in {total}."
+        )
+    if spiky := [x for x in checks.audits if x.has_spikes]:
+        worst = max(spiky, key=lambda x: x.needless_per_month)
+        texts.append(
+            "The rate of needless elections is not promised, because the ranking does not count "
+            f"elections from spikes of latency. In {worst.environment}, the plain runs had "
+            f"{counted(worst.needless, 'needless election')} in "
+            f"{time(worst.clusters * worst.each_ms)}."
+        )
+    return texts
+
+
+def failed(one: Standing, checks: Verification) -> list[Item]:
+    """Return the evidence against a strategy."""
+    start = f"{one.strategy} is not ranked, because it {one.problem}."
+    if stuck := checks.stuck:
+        remedy = {
+            True: " Pre-vote with check-quorum cures all such faults that were found.",
+            False: " Pre-vote does not cure all such faults.",
+            None: "",
+        }[checks.pre_vote_helps]
+        return [
+            f"{start} The cluster is then unavailable for {100 * stuck.unavailable:.0f} % of the "
+            f"time, whereas uniform timeouts elect a leader.{remedy} To see the fault:",
+            Lines(shell(run_command(stuck.scenario))),
+        ]
+    audit = checks.audits[-1]
+    ranked = one.fits[audit.environment].expectation
+    if not audit.is_slower:
+        found = f"the clusters had {often(audit.needless_per_month, 'needless election')}"
+        promised = often(ranked.needless_per_month)
+    elif audit.failover_ms < math.inf:
+        found, promised = (
+            f"the mean failover was {time(audit.failover_ms)}",
+            time(ranked.failover_ms),
+        )
+    else:
+        found, promised = "a crash left no leader", f"a failover of {time(ranked.failover_ms)}"
+    when = f"After {time(audit.each_ms)} in {audit.environment}"
+    return [f"{start} {when}, {found}, instead of {promised}."]
+
+
+def run_command(scenario: Scenario) -> list[str]:
+    """Return a command that runs a scenario, as a preset and the keys that differ from it."""
+    name = next((x for x in (scenario.system, scenario.name) if x in preset.names()), "default")
+    known, words = Scenario.preset(name).to_dict(), ["raftfast", "run", name]
+    if strategy := scenario.timeouts.strategy:
+        words += ["--strategy", strategy_argument(scenario)]
+        known["timeouts"] |= {"strategy": strategy, "formula": scenario.timeouts.formula}
+    known["stop"]["stable_ms"] = scenario.stop.stable_ms  # It follows from the timeouts.
+    words += differing_keys(scenario, known)
+    return [*words, "-n", str(scenario.trials), "-s", str(scenario.seed)]

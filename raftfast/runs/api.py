@@ -1,0 +1,141 @@
+"""`raftfast.run`: simulates the trials of one scenario."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from .. import engine as engines
+from .._util.aliases import Progress
+from .._util.arguments import naming_arguments
+from ..errors import InputError, Interrupted
+from ..scenarios.scenario import Scenario
+from ..scenarios.unused_keys import warn_of_unused_keys
+from ..statistics.columns import Columns
+from ..statistics.histograms.counted import CountedTrials
+from ..statistics.histograms.packing import TRIALS_MAX
+from .batch import Batch, run_batch
+from .capacity import (
+    fits_memory,
+)
+from .engine_config import engine_config
+from .repeatable import warn_if_unrepeatable
+from .result import Result
+from .worker import Worker
+
+_COUNTED_MIN = 100_000
+
+
+@naming_arguments()
+def run(
+    scenario: Scenario | str | os.PathLike[str] | Mapping[str, Any] | None = None,
+    trials: int | None = None,
+    seed: int | None = None,
+    jobs: int | None = None,
+    progress: Progress | None = None,
+    *,
+    engine: str | None = None,
+    strategy: object = None,
+    under: str | None = None,
+    **keys: Any,
+) -> Result:
+    """Simulate the trials of a scenario.
+
+    Trial k depends only on the scenario, the seed and k. Its results stay the same in later
+    releases, unless the changelog lists a correction.
+
+    Args:
+        scenario: A `Scenario`, the name of a preset, the path of a scenario file, or its tables as
+            a dict. None stands for the defaults.
+        trials: The number of trials. If given, it overrides the scenario's value.
+        seed: The random seed. If given, it overrides the scenario's value.
+        jobs: The number of workers, by default one for each core. It does not change the result.
+        progress: A function that is called periodically with the number of finished trials and the
+            total number of trials.
+        engine: "compiled" or "python"; by default `raftfast.backend`.
+        strategy: A timeout strategy to use instead of the scenario's own. It can be a name such as
+            "slots", a formula, a function, or anything else that `Scenario.with_strategy` accepts.
+        under: A built-in scenario to apply, such as "rolling-restart".
+        **keys: Keys of the scenario to change, as in `nodes=3` or `latency="10..40ms"`. They
+            override the strategy and the built-in scenario.
+
+    Returns:
+        The measurements of every trial, with their summary and digest. If the trials do not fit
+            into memory, the result keeps only histograms: see `Result.has_samples`.
+
+    Raises:
+        InputError: The scenario or an argument is invalid.
+        RunError: A trial has exceeded a limit of the simulator.
+        RunInterrupted: Ctrl-C was pressed. The exception holds the finished trials.
+
+    Example:
+        >>> run("etcd-3.5", trials=100_000, seed=7)
+        <Result of 'etcd-3.5': 100000 trials, seed 7, election_ms p50 1073.8>
+    """
+    given, scenario = scenario, Scenario.of(scenario, under, strategy=strategy, **keys)
+    if scenario is not given:
+        warn_of_unused_keys({"": scenario})
+    if trials is not None:
+        scenario = scenario.replace(trials=trials)
+    if seed is not None:
+        scenario = scenario.replace(seed=seed)
+    if engine not in (None, engines.COMPILED, engines.PYTHON):
+        raise InputError(f"{engine!r}: must be compiled or python", key="engine")
+    if scenario.trials > TRIALS_MAX:
+        raise InputError(
+            f"value {scenario.trials}: must be fewer: at most {TRIALS_MAX:,}", key="trials"
+        )
+    engine = engine or engines.name()
+    config = engine_config(scenario)
+    warn_if_unrepeatable(scenario)
+    began = time.perf_counter()
+    slowest_by = scenario.stop.main_time
+    kept = Columns() if fits_memory(scenario.trials, jobs) else None
+    # A short run is counted only on request, because setting up the histograms takes too long.
+    is_short = scenario.trials < _COUNTED_MIN
+    columns = kept if kept is not None and is_short else CountedTrials(slowest_by, kept)
+    try:
+        batch = run_batch(
+            config, scenario.seed, scenario.trials, jobs=jobs, engine=engine, progress=progress,
+            onto=columns,
+        )  # fmt: skip
+    except KeyboardInterrupt as interrupt:
+        if isinstance(interrupt.__context__, KeyboardInterrupt):
+            raise  # A second Ctrl-C ended the wait for the workers, which may still add trials.
+        done = _without_gaps(columns, Worker(config, engine), scenario.seed)
+        if not done.trials:
+            raise
+        part = Batch(done, time.perf_counter() - began, 0, jobs)
+        scenario = scenario.replace(trials=done.trials)
+        raise RunInterrupted(Result(scenario, config, part, engine)) from None
+    return Result(scenario, config, batch, engine)
+
+
+def _without_gaps(
+    columns: Columns | CountedTrials, worker: Worker, seed: int
+) -> Columns | CountedTrials:
+    if isinstance(columns, Columns):
+        return columns.without_gaps()
+    if columns.kept is not None and (first_trials := columns.kept.without_gaps()).trials:
+        return first_trials
+    # Finish the chunks that the workers had begun, because the first chunk is missing or because
+    # counted trials cannot be taken back.
+    for first, count in columns.gaps():
+        columns.add(first, worker.run(seed, first, count)[0])
+    if columns.histograms.trials != columns.trials:
+        raise KeyboardInterrupt
+    return columns
+
+
+class RunInterrupted(Interrupted):
+    """Raised by `run` if Ctrl-C is pressed after at least one trial has finished.
+
+    Attributes:
+        result: The result of the finished trials.
+    """
+
+    def __init__(self, result: Result) -> None:
+        super().__init__()
+        self.result = result

@@ -1,0 +1,367 @@
+"""Detects the type of each file from a cluster and reads it."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import chain
+from statistics import median
+
+from ..._util.aliases import FilePath
+from ..._util.error_messages import Origin
+from ..._util.outputs import check_input
+from ..._util.printable import in_line
+from ..._util.units import DAY_S
+from ..._util.wording import counted
+from ...errors import InputError
+from ...readers import fio, pings
+from ...readers.reading import Reading, announce
+from ...readers.text_files import TextFile
+from .archives import InputFile, read_sources
+from .cluster_data import ClusterData, Histogram
+from .etcd_log import EtcdLog
+from .etcd_metrics import FSYNC, LEADERS, Page, PageReader, pages_of, series_in
+from .etcd_summary import EtcdSummary
+from .hashicorp_log import HashicorpLog, summarise
+from .log_exports import line_for_each
+from .log_times import LogClock
+
+_WANTED = "must be a log of etcd, Consul, Nomad or Vault, a /metrics page, or output of ping or fio"
+_EMPTY = "is empty or is not a text file"
+_ANSWER = re.compile(rb'"resultType"\s*:\s*"(?:vector|matrix)"')
+_UNREAD = {
+    "redpanda": r"redpanda|\[shard +\d", "kafka": r"kafka|raftmanager",
+    "mongodb": r'mongo|"c":"(?:repl|election)"', "tikv": r"tikv|raftstore|\.rs:\d+\]",
+    "cockroachdb": r"cockroach|kv/kvserver", "clickhouse-keeper": r"clickhouse|raftinstance",
+    "nats": r"\bnats\b|jetstream", "rabbitmq-ra": r"rabbit|> queue '", "rethinkdb": r"rethinkdb",
+    "redis-cluster": r"redis|valkey|failover election", "ratis": r"\bratis\b", "jraft": r"jraft",
+    "braft": r"braft", "dragonboat": r"dragonboat", "openraft": r"openraft",
+}  # fmt: skip
+"""The presets of systems whose logs are not read, and what identifies such a log."""
+_COUNTED_MAX = 10**6
+_EXAMPLE = 120
+SINCE_DAYS = 90
+_SLASHES = re.compile(r"(?<!\d)\d{1,2}/\d{1,2}/\d{4},? \d{1,2}:\d\d:\d\d")
+_FEW = 3
+_FEW_SHARE = 0.05
+_START = 2**16
+_NULS = re.compile(rb"\0+")
+_NULS_MAX = 8
+"""A text file may have up to this many runs of NUL bytes in its first 64 KiB. A crash or logrotate
+can leave such runs."""
+_JOURNAL = b"__CURSOR="
+_METRIC_MARKS = (b"\netcd_", b"\nprocess_", b"\n# HELP ", b"\n# TYPE ")
+_METRIC = re.compile(
+    rb"(?:# (?:HELP|TYPE|UNIT|EOF)\b|(?:etcd|process)_\w+[ {]"
+    rb"|[a-zA-Z_:][\w:]*+(?:\{.*\})? +(?:[\d.eE+-]+|[+-]?Inf|NaN)(?: [\d.]+)?\s*(?:# .*)?$)"
+)
+_PING_MARKS = (b" ttl=", b" TTL=", b" hlim=", b" avg, ")
+
+
+class _OtherFileError(InputError):
+    """The error for a file that contains no data about a cluster."""
+
+
+def read_cluster(
+    paths: Iterable[FilePath] = (),
+    prometheus: str | None = None,
+    since_days: float = SINCE_DAYS,
+    present: Mapping[str, float] | None = None,
+) -> ClusterData:
+    """Read a cluster's files, folders or archives, and return the facts gathered from them.
+
+    Each file is recognised by its content. Timestamps without a time zone are read as UTC.
+    `present` has the current "heartbeat-interval" and "election-timeout" in ms, which metrics do
+    not show.
+    """
+    return read_files(paths, prometheus, since_days).data(present=present)
+
+
+def read_files(paths: Iterable[FilePath], prometheus: str | None, since_days: float) -> Files:
+    files = Files()
+    for path in dict.fromkeys(os.fspath(path) for path in paths):
+        files.read(path)
+    if prometheus is not None:
+        from .prometheus import ask
+
+        pages = ask(prometheus, since_days * DAY_S, files.notes)
+        announce(Reading("Prometheus", files.add_pages("Prometheus", pages)))
+    files.check()
+    files.notes += [f"{path} is empty." for path in files.empty]
+    return files
+
+
+@dataclass
+class Files:
+    """The parsed contents of all the files from a cluster."""
+
+    hashicorp_logs: list[HashicorpLog] = field(default_factory=list)
+    disks: list[Histogram] = field(default_factory=list)
+    logs: list[EtcdLog] = field(default_factory=list)
+    pages: list[Page] = field(default_factory=list)
+    links: list[pings.PingedHost] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    _clusters: list[tuple[str, set[str]]] = field(default_factory=list)
+    """The name and member ids of each file that lists all the members of its cluster."""
+    empty: list[str] = field(default_factory=list)
+
+    @property
+    def system(self) -> str | None:
+        """The preset of the program that wrote the logs, or None for plain etcd."""
+        systems = [log.system for log in self.hashicorp_logs] + [log.system for log in self.logs]
+        return next(filter(None, systems), None)
+
+    def data(
+        self, system: str | None = None, present: Mapping[str, float] | None = None
+    ) -> ClusterData:
+        """Return the facts, with the preset `system` instead of the one that was detected."""
+        system, present = system or self.system, present or {}
+        disk = max(self.disks, key=lambda disk: disk.quantile_ms(0.99), default=None)
+        pings_ms = [2 * median(ms for _, ms in x.replies) for x in self.links if x.replies]
+        if self.hashicorp_logs and system is not None:
+            rtt_ms, election_ms = max(pings_ms, default=None), present.get("election-timeout")
+            data = summarise(self.hashicorp_logs, system, election_ms, rtt_ms, disk)
+        else:
+            data = EtcdSummary(self.logs, self.pages, pings_ms, present, system, disk).data()
+        return replace(data, notes=(*self.notes, *data.notes))
+
+    def read(self, path: str) -> None:
+        others = []
+        used = 0
+        for source in read_sources(path):
+            try:
+                used += self._read(source)
+                check_input(source.path)
+            except _OtherFileError:
+                if source.is_named:
+                    raise
+                others.append(os.path.relpath(source.name, path))
+        if not used and (others or os.path.isdir(path)):
+            problem = (
+                f"contains no etcd log or /metrics page ({counted(len(others), 'other file')})"
+            )
+            raise InputError(problem, source=path)
+        if others:
+            announce(Reading(path, {"file": used}, left_out={"other file": others}))
+
+    def _read(self, source: InputFile) -> bool:
+        """Add the contents of a file. Return False if the file is empty."""
+        path, file = source.name, MixedFile(source.blocks)
+        if not file.start and not file.nuls:  # logrotate leaves an empty file.
+            self.empty += [path] if source.is_named else []
+            return False
+        if not file.start or (file.is_binary and not source.is_named):
+            raise _OtherFileError(f"{_EMPTY}; {_WANTED}", source=path)
+        if _ANSWER.search(file.start):
+            try:
+                pages = pages_of(series_in(b"".join(file.blocks), self.notes))
+            except ValueError:
+                problem = "is cut off or damaged; save the complete Prometheus response"
+                raise InputError(problem, source=path) from None
+            announce(Reading(path, self.add_pages(path, pages)))
+            return True
+
+        if fio.is_fio(file.start.decode(errors="replace")):
+            text = next(file.blocks).decode(errors="replace")
+            self.disks.append(Histogram.of_percentiles(fio.sync_percentiles(text, path)))
+        else:
+            self._read_lines(source, file)
+        return True
+
+    def _read_lines(self, source: InputFile, file: MixedFile) -> None:
+        path, metrics = source.name, PageReader()
+        log = EtcdLog(path, LogClock(source.written_until_s))
+        other = HashicorpLog(path, LogClock(source.written_until_s))
+        for part in line_for_each(file.log_blocks(metrics.add), path):
+            log.add(part)
+            if not log.is_etcd:
+                other.add(part)
+        log.finish()
+        if other.system is not None and not log.is_etcd:
+            self._add_hashicorp_log(other, file.log_lines)
+            return
+        used: dict[str, int] = {}
+        notes: tuple[str, ...] = ()
+        left_out = {"run of NUL bytes": [""] * min(file.nuls, _COUNTED_MAX)}
+        if file.metric_lines and (not log.is_etcd or any(x.fsyncs.counts for x in metrics.pages())):
+            used |= self.add_pages(path, metrics.pages())
+        if file.ping_lines and (file.is_ping or log.is_etcd or used):
+            reading = self._add_pings(path, file.ping_lines)
+            used, notes = {**used, **reading.used}, reading.notes
+        is_log = not used or bool(log.is_etcd and log.span)
+        is_routine = is_log and not notes
+        if is_log:
+            self._add_log(log, file.start)
+            used = {"log line": file.log_lines, **used}
+            notes = (f"{counted(log.read, 'line')} about stalls or elections", *notes)
+            left_out["unreadable line"] = [""] * log.unread
+        elif file.log_lines:
+            notes += (f"{counted(file.log_lines, 'other line')} left out",)
+        announce(Reading(path, used, notes=notes, left_out=left_out, is_routine=is_routine))
+
+    def _add_hashicorp_log(self, log: HashicorpLog, lines: int) -> None:
+        log.finish()
+        if log.unread > max(_FEW, _FEW_SHARE * len(log.events)):
+            problem = (
+                f"{log.unread} lines about contacts or leaders are cut off or have no timestamp"
+            )
+            raise InputError(f"{problem}; give the unmodified log", source=log.source)
+        self.hashicorp_logs.append(log)
+        notes = (f"{counted(len(log.events), 'line')} about stalls or elections",)
+        left_out = {"unreadable line": [""] * log.unread}
+        announce(
+            Reading(
+                log.source, {"log line": lines}, notes=notes, left_out=left_out, is_routine=True
+            )
+        )
+
+    def add_pages(self, source: str, pages: Sequence[Page]) -> dict[str, int]:
+        """Add members' metrics, and return the value count and member count for the report."""
+        # A page that was filtered with grep is useful for what it has.
+        useful = [x for x in pages if x.fsyncs.counts or (LEADERS in x.kept and not x.has_history)]
+        if not useful and any(page.member or page.round_trips or page.leads for page in pages):
+            problem = f"has etcd metrics, but not {FSYNC}_bucket; keep its classic histograms"
+            raise _OtherFileError(problem, source=source)
+        if not useful:
+            raise _OtherFileError(f"has metrics, but none from etcd; {_WANTED}", source=source)
+        self.pages += useful
+        self._clusters += [(source, page.ids) for page in useful if page.round_trips]
+        members = {page.member or page.name for page in useful}
+        for page in useful if len(members) == 1 else ():
+            page.file = source
+        return {"metric value": sum(page.values for page in useful), "member": len(members)}
+
+    def _add_pings(self, path: str, lines: Sequence[str]) -> Reading:
+        links, reading = pings.read_links(TextFile(path, Origin("", None), tuple(lines)))
+        self.links += links
+        return reading
+
+    def _add_log(self, log: EtcdLog, start: bytes) -> None:
+        path = log.source
+        if not log.is_etcd:
+            raise _OtherFileError(_other(path, start), source=path)
+        if log.unread > max(_FEW, _FEW_SHARE * log.read):
+            raise InputError(_unread(log), source=path)
+        if log.unread > 1:  # The first or last line may be cut off.
+            self.notes.append(f"{path}: {_unread(log)}.")
+        if not log.span:
+            problem = "has no timestamps; must be an unmodified etcd log with one message per line"
+            raise _OtherFileError(problem, source=path)
+        self.logs.append(log)
+        if log.all_voters:
+            self._clusters.append((path, log.all_voters))
+
+    def check(self) -> None:
+        """Raise InputError if there are no logs or metrics, or if several clusters are mixed."""
+        for log in self.hashicorp_logs:
+            if self.logs or self.pages or log.system != self.system:
+                problem = f"is a log of {str(log.system).title()}, but other files are not"
+                raise InputError(f"{problem}; give the files of one cluster", source=log.source)
+        if not self.logs and not self.pages and not self.hashicorp_logs:
+            if self.empty:
+                raise InputError(f"{_EMPTY}; {_WANTED}", source=self.empty[0])
+            raise InputError("no logs or metrics found; give the logs or metrics of all members")
+        if not self._clusters:
+            return
+        (first, ids), *others = self._clusters
+        ids = set(ids)
+        while joined := [file for file in others if file[1] & ids]:
+            ids.update(*(file[1] for file in joined))
+            others = [file for file in others if not file[1] & ids]
+        # The remaining logs mention only some of the members.
+        others += [(log.source, log.own_ids | log.other_ids) for log in self.logs]
+        for path, members in others:
+            if members and not members & ids:
+                problem = f"has no member in common with {first}; must be from the same cluster"
+                raise InputError(problem, source=path)
+
+
+def _unread(log: EtcdLog) -> str:
+    """Return a message about the unreadable lines of a log, with an example and a remedy."""
+    example = in_line(log.example)
+    shown = example if len(example) < _EXAMPLE else f"{example[:_EXAMPLE]}..."
+    reason = "are cut off, lack a timestamp with seconds, or are not in etcd's format"
+    if _SLASHES.search(example):
+        reason = "have dates in which the day or the month could be first"
+    return (
+        f"{log.unread} lines about stalls or elections {reason}, such as {shown!r}; give them as "
+        "etcd wrote them, or with timestamps: journalctl -u etcd -o short-iso > etcd.log"
+    )
+
+
+def _other(path: str, block: bytes) -> str:
+    if path.endswith(".toml"):
+        return "a scenario must be the only file"
+    if re.match(rb"\s*<[!a-zA-Z]", block):
+        return f"is a web page, perhaps a login or an error; {_WANTED}"
+    text = f"{os.path.basename(path)} {block.decode(errors='replace')}".lower()
+    system = next((name for name, marks in _UNREAD.items() if re.search(marks, text)), None)
+    command = f"raftfast tune {system or 'PRESET'} --stalls 1/day --stall-ms 200..2000"
+    if system is None and re.search(r"raft\.node: |became leader at term", text):
+        problem = "has no etcd log lines, only lines of its Raft library, which others use too"
+        return f'{problem}; give the unfiltered log, with the field "caller", or use: {command}'
+    problem = f"is from {system}, whose logs raftfast cannot read; give your estimate of the stalls"
+    problem = problem if system else f"has no etcd log lines; {_WANTED}. For other systems"
+    return f"{problem}: {command}"
+
+
+class MixedFile:
+    """The contents of a file in blocks, with NUL bytes removed.
+
+    The counts and `ping_lines` are complete only after `log_blocks` has been consumed.
+
+    Attributes:
+        start: The first 64 KiB of text in the file.
+        nuls: The number of runs of NUL bytes that were removed.
+        is_ping: Whether the file begins like the output of ping.
+    """
+
+    def __init__(self, blocks: Iterator[bytes]) -> None:
+        self.nuls = self.log_lines = self.metric_lines = 0
+        self.ping_lines: list[str] = []
+        self.is_binary = False
+        cleaned = self._without_nuls(blocks)
+        first = next((block for block in cleaned if block.strip()), b"")
+        self.start = first.lstrip(b"\n")[:_START]
+        self.blocks = chain([first], cleaned)
+        self.is_ping = pings.is_ping(self.start.decode(errors="replace"))
+
+    def _without_nuls(self, blocks: Iterator[bytes]) -> Iterator[bytes]:
+        first = next(blocks, b"").removeprefix(b"\xef\xbb\xbf")
+        is_journal = first.startswith(_JOURNAL)  # A journal export has binary length fields.
+        self.is_binary = not is_journal and len(_NULS.findall(first, 0, _START)) > _NULS_MAX
+        for block in chain([first], blocks):
+            has_nuls = b"\0" in block and not is_journal
+            text, count = _NULS.subn(b"", block) if has_nuls else (block, 0)
+            self.nuls += count
+            yield text
+
+    def log_blocks(self, add_metrics: Callable[[list[bytes]], None]) -> Iterator[bytes]:
+        """Yield non-empty blocks of the lines that are neither metrics nor ping output."""
+        for block in self.blocks:
+            rest = block
+            if any(mark in rest or rest.startswith(mark[1:]) for mark in _METRIC_MARKS):
+                metrics, rest = _divided(rest, _METRIC.match)
+                self.metric_lines += len(metrics)
+                add_metrics(metrics)
+            if self.is_ping or any(mark in rest for mark in _PING_MARKS):
+                lines, rest = _divided(rest, _is_of_ping)
+                self.ping_lines += [line.decode(errors="replace") for line in lines]
+            if rest.strip():
+                self.log_lines += rest.strip().count(b"\n") + 1
+                yield rest
+
+
+def _is_of_ping(line: bytes) -> bool:
+    return len(line) < 1000 and pings.is_ping_line(line.decode(errors="replace"))
+
+
+def _divided(block: bytes, is_wanted: Callable[[bytes], object]) -> tuple[list[bytes], bytes]:
+    """Return the wanted lines of a block, and a block that contains the remaining lines."""
+    wanted: list[bytes] = []
+    others: list[bytes] = []
+    for line in block.splitlines():
+        (wanted if is_wanted(line) else others).append(line)
+    return wanted, b"".join(line + b"\n" for line in others if line.strip()) if wanted else block

@@ -1,0 +1,501 @@
+"""Combines the facts from all of an etcd cluster's files."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+from itertools import chain, pairwise
+from typing import Literal
+
+from ..._util.units import DAY_S
+from ..._util.wording import counted, joined
+from .cluster_data import (
+    ClusterData,
+    Election,
+    Histogram,
+    LoggedFailure,
+    Member,
+    Outage,
+    Shutdown,
+    Stall,
+    needless,
+)
+from .etcd_log import EtcdLog, Pause
+from .etcd_metrics import HAS_LEADER, LATE, LEADERS, MEMBER, STARTED, Page
+from .etcd_settings import EtcdSettings, preset_of, version_numbers
+from .member_facts import described, with_logs, with_metrics
+from .member_series import Spans, by_member, removed_members
+from .metric_history import LONGER, MetricHistory, history_of
+from .outages import (
+    COLLECTED_S,
+    GAP_S,
+    MEMBERS_MIN,
+    Sign,
+    distinct,
+    down_periods,
+    in_history,
+    in_last_pages,
+    of_probes,
+    outages,
+)
+from .process_log import ProcessEvent
+from .shutdowns import Downtime, Events, as_outages, crashes, overlapping, shutdowns, with_files
+from .term_history import TermHistory
+
+_BEFORE_START_S = 3600
+"""If a log begins at least this many seconds before its first startup message, the settings before
+that startup are treated as unknown."""
+_SHOWN = 0.9
+"""Logs hide elections unless those with info lines cover at least this share of the time."""
+_PAGE_LAG_S = 120
+"""A page may have been read this many seconds after its `taken_s`."""
+_EXIT_S = 10
+"""Controllers that lose their leases within this many seconds count as one loss."""
+_SIGNS: Mapping[str, Literal["lacks", "found", "start"]] = {
+    "lost": "lacks", "elected": "found", "led": "found", "started": "start",
+}  # fmt: skip
+_UNNAMED = "leader"
+"""The placeholder id for a leader whose real id is unknown."""
+
+
+class EtcdSummary:
+    """Combines the logs, metrics and pings of one etcd cluster.
+
+    `present` is as for `read_cluster`, `system` is the preset of a program that embeds etcd, and
+    `disk` has the syncs that fio measured.
+    """
+
+    def __init__(
+        self,
+        logs: Iterable[EtcdLog],
+        pages: list[Page],
+        pings_ms: list[float],
+        present: Mapping[str, float],
+        system: str | None,
+        disk: Histogram | None,
+    ) -> None:
+        self.disk = disk
+        self.notes: list[str] = []
+        self.lack: str | None = None
+        self.logs = sorted(logs, key=lambda log: log.span or (0.0, 0.0))
+        self.pings_ms = pings_ms
+        mentioned = {id_ for page in pages for id_ in page.ids}
+        for log in self.logs:
+            mentioned |= log.own_ids | log.other_ids | log.all_voters
+        self.removed = removed_members(pages).union(*(log.removed for log in self.logs))
+        mentioned -= self.removed
+        self.settings = EtcdSettings(self.logs, self.removed, present, system, self.notes)
+        self.pages = self._last_pages(pages, mentioned)
+        self.all_pages = pages
+        self._has_history = any(page.has_history for page in pages)
+        logged_voters = (log.voters for log in self.logs if log.voters)
+        voters = max(logged_voters, default=None, key=lambda pair: pair[0])
+        self.ids = frozenset(voters[1] - self.removed if voters and voters[1] else mentioned)
+        # A complete page of a leader has round trips to all its peers.
+        self.is_size_known = bool(voters and voters[1]) or (
+            any(log.is_alone for log in self.logs)
+            or any(x.leads and x.has_id and x.taken_s and x.version for x in self.pages)
+        )
+        known = self.ids.union(*(log.unreachable for log in self.logs)) - self.removed
+        for log in self.logs:
+            # A leader logs late heartbeats to every member but itself, so if a log mentions all
+            # members but one, the remaining member wrote it.
+            rest = known - log.other_ids - log.unreachable
+            if not log.own_ids and len(rest) == 1 and rest <= self.ids:
+                log.own_ids |= rest
+            elif log.of_leader and not log.own_ids and self.ids == log.other_ids:
+                # The log contains only late heartbeats, and no other log names its writer.
+                log.own_ids.add(_UNNAMED)
+                self.ids |= log.own_ids
+        self._name_writers()
+        self._size = max(len(known), len(self.ids))
+        self.covered = self._covered()
+
+    def _name_writers(self) -> None:
+        """Make up member ids if no log line names a member.
+
+        Each host counts as one member. If the hosts are unknown, logs that overlap in time count as
+        different members.
+        """
+        if self.ids:
+            return
+        ends_s: dict[str, float] = {}
+        for log in self.logs:
+            start_s, end_s = log.span or (0.0, 0.0)
+            # A file that begins after another one has ended may be its rotated successor.
+            earlier = next((name for name in ends_s if ends_s[name] <= start_s), None)
+            name = log.host or earlier or os.path.basename(log.source)
+            log.own_ids, ends_s[name] = {name}, end_s
+        self.ids = frozenset(ends_s)
+
+    def _last_pages(self, pages: list[Page], mentioned: set[str]) -> list[Page]:
+        """Return the last metrics page of each process, sorted by the start time of the process."""
+        last: dict[tuple[str | None, float | None], Page] = {}
+        for page in sorted(pages, key=lambda page: page.fsyncs.total):
+            if not page.member and len(rest := mentioned - page.ids) == 1:
+                (page.member,) = rest
+            last[page.member, page.started_s] = page
+        return sorted(last.values(), key=lambda page: page.started_s or 0.0)
+
+    def _covered(self) -> dict[str, list[tuple[float, float]]]:
+        """Return the periods that each member's logs cover, keyed by the member's id.
+
+        The key "" stands for an unidentified leader, and "?" for any other unidentified member.
+        """
+        times = defaultdict(list)
+        for log in self.logs:
+            if log.span:
+                for member in log.own_ids or ("" if log.of_leader else "?",):
+                    times[member].append(log.span)
+        for page in self.pages:
+            last_s = max((end_s for _, end_s in times.get(page.member or "", ())), default=0.0)
+            # A healthy member logs little, so extend its log to the time at which its metrics were
+            # read.
+            if (page.started_s or math.inf) <= last_s < (page.taken_s or 0.0):
+                times[page.member or ""].append((last_s, page.taken_s or 0.0))
+        return {member: Spans(spans).spans for member, spans in times.items()}
+
+    def data(self) -> ClusterData:
+        version = self.settings.logged("version", "version")
+        versions = (page.version for page in self.pages if page.version)
+        version = version or max(versions, key=version_numbers, default=None)
+        pre_vote = self.settings.pre_vote(version)
+        heartbeat_ms, election_ms = self.settings.timeouts_ms()
+        # Prefer the logged interval, because it determined which heartbeats were logged as late.
+        interval_ms = (
+            self.settings.logged("heartbeat_ms")
+            or heartbeat_ms
+            or self.settings.default_heartbeat_ms
+        )
+        current_ms = election_ms or self.settings.assumed_election_ms(interval_ms)
+        timeline = self._timeline()
+        pauses = [*self._pauses()]
+        stalls = timeline.stalls(pauses)
+        members = [with_logs(x, timeline, self.covered, pauses, stalls) for x in self._members()]
+        timeouts, elections = self._elections(timeline, stalls, interval_ms, current_ms)
+        logged = Spans(chain(*self.covered.values()))
+        leader, days = timeline.leader_at(math.inf), _days(logged.spans)
+        leader_days = timeline.leader_seconds(self.covered) / DAY_S
+        events = self._process_events()
+        found, stopped = self._outages(elections, events, current_ms)
+        errors = _leader_errors(events, timeline)
+        elections = _after_crashes(elections, errors)
+        quiet_s = logged.end_s - Spans(self.covered.get(leader or "", ())).end_s
+        if leader_days and quiet_s < COLLECTED_S and not found:
+            leader_days += quiet_s / DAY_S  # A healthy leader logs little.
+        share = _share_with(timeouts, current_ms, logged)
+        is_changed = any(timeout_ms != current_ms for _, timeout_ms in timeouts)
+        shown = Spans(log.span for log in self.logs if log.span and log.has_info)
+        is_hidden = shown.seconds < _SHOWN * Spans(x.span for x in self.logs if x.span).seconds
+        if history := self._history(leader_days, interval_ms, current_ms):
+            stalls, elections = history.stalls, history.elections
+            leader, leader_days = history.leader or leader, history.days
+            days = max(history.days, days or 0.0)
+            share, is_changed = history.share_since, history.changed_s is not None
+            members = [replace(member, leader_days=None, stalls=0) for member in members]
+        series = by_member(self.all_pages)
+        members = [with_metrics(x, series, counts_stalls=bool(history)) for x in members]
+        latest_ms = self.settings.latest("election_ms")
+        timeouts_ms = {x.label: latest_ms[x.id][1] for x in members if x.id in latest_ms}
+        is_mixed = (
+            len({*timeouts_ms.values()}) > 1 and "election-timeout" not in self.settings.present
+        )
+        trips = (x.histogram() for page in self.pages for x in page.round_trips.values())
+        fsyncs, fsyncs_per_s = self._fsyncs()
+        exits = Spans((at_s, at_s + _EXIT_S) for log in self.logs for at_s in log.lost_leases_s)
+        data = ClusterData(
+            members=tuple(members),
+            leader=leader,
+            version=version,
+            preset=self.settings.system or preset_of(version, pre_vote),
+            heartbeat_ms=heartbeat_ms,
+            election_ms=election_ms,
+            rtt_ms=self._round_trips([member.id for member in members]),
+            fsyncs=fsyncs,
+            fsyncs_per_s=fsyncs_per_s,
+            stalls=stalls,
+            stall_threshold_ms=2 * interval_ms if self.logs or history else None,
+            elections=elections,
+            days=days,
+            leader_days=leader_days or None,
+            notes=tuple(self.notes),
+            stalls_from="metrics" if history else "logs",
+            lack=self.lack,
+            default_heartbeat_ms=self.settings.default_heartbeat_ms,
+            pre_vote=pre_vote,
+            platform=max((log.platform or "" for log in self.logs), default="") or None,
+            share_at_timeout=share,
+            timeout_changed=is_changed,
+            unmeasured_stalls=history.unmeasured if history else 0,
+            has_only_counters=history is not None and not self._has_history,
+            hides_elections=is_hidden and not history,
+            is_size_known=self.is_size_known,
+            timeouts_ms=timeouts_ms if is_mixed else {},
+            expired_leases=len({at_s for log in self.logs for at_s in log.expiries_s}),
+            slowest_trips_ms=max((x.quantile_ms(0.99) for x in trips if x), default=0.0),
+            outages=found,
+            shutdowns=stopped,
+            leader_errors=errors,
+            lost_leases=len(exits.spans),
+        )
+        return replace(data, notes=(*data.notes, *self._missing(data)))
+
+    def _outages(
+        self, elections: Sequence[Election], events: Events, timeout_ms: float
+    ) -> tuple[tuple[Outage, ...], tuple[Shutdown, ...]]:
+        """Return the outages and shutdowns in the logs, and the others that only metrics show."""
+        size = self._size
+        covered = {x: Spans(spans) for x, spans in self.covered.items() if x not in self.removed}
+        pages = [x for x in self.all_pages if x.member not in self.removed]
+        logged = [*outages(self._signs(), covered, size, timeout_ms)]
+        voters = size if self.is_size_known else max(size, MEMBERS_MIN)
+        stopped = shutdowns(events, voters, timeout_ms, logged)
+        series = by_member([page for page in pages if page.has_history])
+        downs = (Downtime(*span, x) for x in series for span in down_periods(series[x]))
+        gaps = [*overlapping(downs, voters, voters, timeout_ms)]
+        found = distinct(
+            [*logged, *as_outages(stopped, timeout_ms)],
+            [*in_history(pages, size, timeout_ms), *as_outages(gaps, timeout_ms)],
+        )
+        known = Spans((x.start_s - GAP_S, x.end_s + GAP_S) for x in stopped)
+        stopped += tuple(x for x in gaps if not known.between(x.start_s, x.end_s).spans)
+        # Leave out the time for which the first member of a new cluster waited for the others.
+        first_s = min((x.at_s for x in elections if x.cause == "first"), default=-math.inf)
+        found = [outage for outage in found if outage.start_s > first_s]
+        if not any(outage.is_ongoing for outage in found):
+            found += in_last_pages(pages, size, max((x.at_s for x in elections), default=0.0))
+        return tuple(found), tuple(x for x in stopped if x.end_s > first_s or x.is_ongoing)
+
+    def _signs(self) -> Iterator[Sign]:
+        for log in self.logs:
+            yield from (Sign(at_s, member, "lacks") for at_s, member in log.campaigns_s)
+            yield from (
+                Sign(x.at_s, x.member, _SIGNS[x.kind]) for x in log.raft if x.kind in _SIGNS
+            )
+            if len(log.own_ids) != 1 or not log.span:
+                continue
+            # Filtering a log for "leader" removes the campaigns between these two lines.
+            for lost, found in pairwise(() if log.campaigns_s else log.raft):
+                if (
+                    lost.kind == "lost"
+                    and _SIGNS.get(found.kind) == "found"
+                    and lost.at_s >= log.span[0]
+                ):
+                    times_s = range(math.ceil(lost.at_s), int(found.at_s), int(GAP_S / 2))
+                    yield from (Sign(at_s, lost.member, "lacks") for at_s in times_s)
+            if not log.has_info:
+                failed = [x for x in log.failed_probes if x[1] not in self.removed]
+                yield from of_probes(min(log.own_ids), failed, self._size, log.span[1])
+
+    def _process_events(self) -> Events:
+        """Return the starts, exits and signs of life of each current member that has a log."""
+        events: dict[str, list[ProcessEvent]] = {}
+        for log in (log for log in self.logs if log.own_ids):
+            own = log.process.events()
+            ids = {event.host: event.member for event in reversed(own) if event.member}
+            is_single = len(log.own_ids) == 1 and (ids or len({x.host for x in own}) == 1)
+            for event in own:
+                member = event.member or ids.get(event.host, event.host)
+                events.setdefault(min(log.own_ids) if is_single else member, []).append(event)
+        unnamed = [(log.source, log.process.events()) for log in self.logs if not log.own_ids]
+        events = with_files(events, self.covered, unnamed)
+        for page in self.pages:
+            if page.member in events and page.taken_s:
+                events[page.member].append(ProcessEvent(page.taken_s, "alive"))
+        return {member: own for member, own in events.items() if member not in self.removed}
+
+    def _elections(
+        self, timeline: TermHistory, stalls: Sequence[Stall], interval_ms: float, current_ms: float
+    ) -> tuple[list[tuple[float, float]], tuple[Election, ...]]:
+        """Return the timeouts, each with the Unix time from which it applied, and the elections."""
+        # While members differ, the one with the shortest timeout campaigns first.
+        logged, by_writer = [], {}
+        for at_s, timeout_ms, writer in self.settings.values("election_ms"):
+            by_writer[writer] = timeout_ms
+            logged.append((at_s, min(by_writer.values())))
+        first_s = min((log.span[0] for log in self.logs if log.span), default=0.0)
+        timeouts = logged or [(first_s, current_ms)]
+        elections = timeline.elections(stalls, interval_ms, timeouts, self.covered)
+        default_ms = self.settings.assumed_election_ms(interval_ms)
+        if timeouts[0][1] == default_ms or (logged and logged[0][0] < first_s + _BEFORE_START_S):
+            return timeouts, elections
+        # No line shows the timeout at the start of the logs. Try the default, which the cluster
+        # probably had before the timeout was changed.
+        earlier = [(first_s, default_ms), *logged]
+        by_default = timeline.elections(stalls, interval_ms, earlier, self.covered)
+        if not logged and needless(by_default)[0] <= needless(elections)[0]:
+            return timeouts, elections
+        self.notes.append(
+            f"The logs do not show the election timeout at their beginning; {default_ms:g} ms is "
+            "assumed for that time."
+        )
+        return earlier, by_default
+
+    def _history(
+        self, logged_days: float, heartbeat_ms: float, election_ms: float
+    ) -> MetricHistory | None:
+        """Return what the metrics show, if no leader's log covers a similar period."""
+        if logged_days and not self._has_history:
+            return None
+        default_ms = self.settings.assumed_election_ms(heartbeat_ms)
+        history = history_of(
+            self.all_pages, len(self.ids), heartbeat_ms, election_ms, self.removed, default_ms
+        )
+        if history is None and self._has_history and not logged_days:
+            self._check_series()
+        if history is None or history.days < LONGER * logged_days:
+            return None
+        if history.stalls:
+            self.notes.append("Stall lengths are estimates; only logs show them exactly.")
+        if history.changed_s is not None:
+            day = datetime.fromtimestamp(history.changed_s, UTC).date()
+            self.notes.append(
+                f"All members restarted on {day}, and metrics do not show their election timeout "
+                f"before that; {default_ms:g} ms is assumed."
+            )
+        if history.missing:
+            missing = f"The metrics of {history.missing} of {len(self.ids)} members are missing"
+            self.notes.append(f"{missing}, so their stalls as leader are unknown.")
+        if history.silent:
+            names = {page.member: page.name for page in self.pages}
+            silent = " and ".join(sorted(names.get(id_) or id_ for id_ in history.silent))
+            self.notes.append(f"Bring back {silent} first: the metrics have stopped.")
+        return history
+
+    def _check_series(self) -> None:
+        """Set `lack` if the metrics are missing a series that is needed to count stalls."""
+        known = {name for page in self.all_pages for name in page.kept}
+        known |= {MEMBER for page in self.all_pages if page.has_id}
+        if missing := [name for name in (MEMBER, LATE, STARTED) if name not in known]:
+            problem = f"the metrics lack {joined(missing)}, so stalls cannot be counted"
+            self.lack = f"{problem}; let Prometheus keep these series, or give the members' logs"
+
+    def _missing(self, data: ClusterData) -> Iterator[str]:
+        """Yield a note for each kind of file that is missing and would improve the result."""
+        missing = self.ids - set(self.covered)
+        if not data.leader_days:
+            yield "Without a log of the leader, its stalls are unknown."
+            if counts := [x.kept[LEADERS][-1][1] for x in self.pages if LEADERS in x.kept]:
+                seen = counted(round(max(counts)), "new leader")
+                yield f"Since they started, members have seen up to {seen}."
+        elif missing and data.stalls_from == "logs":
+            unseen = 0 if self.is_size_known else max(0, MEMBERS_MIN - len(self.ids))
+            logs = f"Logs of {len(missing) + unseen} of {len(self.ids) + unseen} members"
+            yield f"{logs} are missing or do not name their member."
+        if data.stalls_from == "metrics" and not any(HAS_LEADER in x.kept for x in self.all_pages):
+            yield f"The metrics lack {HAS_LEADER}, so they can hide time without a leader."
+        assumed = ["fast disks"] if data.fsyncs is None else []
+        if any(None in row for row in data.rtt_ms):
+            assumed.append("short round trips")
+        if assumed:
+            yield f"Without the /metrics pages of all members, {' and '.join(assumed)} are assumed."
+
+    def _members(self) -> tuple[Member, ...]:
+        names = {page.member: page.name for page in self.pages if page.member and page.name}
+        for log in self.logs:
+            names.update(log.names)
+        plain = (Member(x, names.get(x), _days(self.covered.get(x, []))) for x in self.ids)
+        members = [described(member, self.logs, self.pages) for member in plain]
+        return tuple(sorted(members, key=lambda member: (member.name or "", member.id)))
+
+    def _timeline(self) -> TermHistory:
+        histories = defaultdict(list)
+        for log in self.logs:
+            for event in log.raft:
+                histories[event.member].append(event)
+        leaders = [page.member for page in self.pages if page.leads]
+        for log in self.logs:
+            if len(log.own_ids) == 1 and log.of_leader:
+                leaders += log.own_ids
+        return TermHistory(
+            # Remove duplicates, because the same file may be given under both its old and its
+            # rotated name. Sort by term first, because the files can be in any order and clocks can
+            # be adjusted, while terms only increase.
+            [
+                sorted(dict.fromkeys(events), key=lambda event: (event.term, event.at_s))
+                for events in histories.values()
+            ],
+            [lost for log in self.logs for lost in log.lost_peers],
+            leaders[0] if leaders else None,
+            {campaign for log in self.logs for campaign in log.campaigns},
+            (down for log in self.logs for down in log.step_downs),
+        )
+
+    def _pauses(self) -> Iterator[Pause]:
+        """Yield all pauses. A pause without a member is attributed to the writer of its file."""
+        for log in self.logs:
+            member = next(iter(log.own_ids)) if len(log.own_ids) == 1 else None
+            for pause in log.pauses:
+                yield replace(pause, leader=pause.leader or member)
+
+    def _fsyncs(self) -> tuple[Histogram | None, float | None]:
+        """Return the disk sync durations of all members, and the syncs per second per member."""
+        last_s = max((log.span[1] for log in self.logs if log.span), default=None)
+        histograms = []
+        count, seconds = 0, 0.0
+        for page in self.pages:
+            if (histogram := page.fsyncs.histogram()) is None:
+                continue
+            histograms.append(histogram)
+            until_s = page.taken_s or last_s
+            if until_s and last_s and 0 < last_s - until_s < _PAGE_LAG_S:
+                until_s = last_s
+            if page.started_s and until_s and until_s > page.started_s:
+                count += page.fsyncs.total
+                seconds += until_s - page.started_s
+        if not histograms:
+            return self.disk, None
+        limits_ms = histograms[-1].limits_ms
+        counts = [h.counts for h in histograms if h.limits_ms == limits_ms]
+        fsyncs = Histogram(limits_ms, tuple(map(sum, zip(*counts, strict=True))))
+        return fsyncs, count / seconds if seconds else None
+
+    def _round_trips(self, ids: list[str]) -> tuple[tuple[float | None, ...], ...]:
+        """Return the median round trips between members, using ping where metrics are missing."""
+        known: dict[frozenset[str | None], float] = {}
+        for page in self.pages:
+            for other, round_trips in page.round_trips.items():
+                if (median_ms := round_trips.median_ms()) is not None:
+                    ends = frozenset((page.member, other))
+                    # Both ends measure the same link. Take the shorter time, because a stall at one
+                    # end can only lengthen the measurement.
+                    known[ends] = min(median_ms, known.get(ends, math.inf))
+        ping_ms = max(self.pings_ms, default=None)
+        return tuple(
+            tuple(0.0 if a == b else known.get(frozenset((a, b)), ping_ms) for b in ids)
+            for a in ids
+        )
+
+
+def _leader_errors(events: Events, timeline: TermHistory) -> tuple[LoggedFailure, ...]:
+    own = (x for x in crashes(events) if timeline.leader_at(x.start_s) == x.member)
+    return tuple(LoggedFailure(x.start_s, x.member, x.error) for x in own)
+
+
+def _after_crashes(
+    elections: Iterable[Election], errors: Iterable[LoggedFailure]
+) -> tuple[Election, ...]:
+    """Give the cause "restart" to unexplained elections that followed the crash of a leader."""
+    crashed = Spans((x.at_s, x.at_s + GAP_S) for x in errors)
+    return tuple(
+        replace(x, cause="restart")
+        if x.cause in ("connection", "unknown") and crashed.has(x.at_s)
+        else x
+        for x in elections
+    )
+
+
+def _share_with(timeouts: Sequence[tuple[float, float]], least_ms: float, logged: Spans) -> float:
+    """Return the share of the logged time with an election timeout of at least `least_ms`."""
+    starts = [-math.inf, *(at_s for at_s, _ in timeouts[1:])]
+    periods = zip(starts, [*starts[1:], math.inf], timeouts, strict=True)
+    seconds = sum(logged.between(a, b).seconds for a, b, (_, ms) in periods if ms >= least_ms)
+    return seconds / logged.seconds if logged.seconds else 1.0
+
+
+def _days(spans: list[tuple[float, float]]) -> float | None:
+    return sum(end_s - start_s for start_s, end_s in spans) / DAY_S if spans else None

@@ -1,0 +1,272 @@
+"""Finds stalls and elections in metrics, which are often retained for months.
+
+The metrics give the exact number of times that a leader was late, but the length of each stall must
+be estimated. That takes a history: single pages do not show whether a stall and an election
+happened at the same time.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise
+
+from ..._util.units import DAY_S
+from ...statistics.counts import binomial_tail
+from .cluster_data import Cause, Election, Stall, needless
+from .etcd_metrics import Page
+from .member_series import MemberSeries, Spans, Step, by_member
+from .stall_lengths import Counts, lengths_ms
+
+LONGER = 2
+"""Stalls are taken from the metrics only if the metrics cover at least this many times as many days
+as the logs."""
+_WHOLE = 0.9
+"""A member whose metrics cover this share of the time has seen nearly all the elections."""
+_REMEMBERED_S = 300
+"""The time in seconds for which a stall affects etcd's average round trip. Stalls that are closer
+together cannot be told apart in that average."""
+_RESTART_S = DAY_S
+"""If all members restart within this many seconds, their settings have probably changed."""
+_UNCHANGED = 0.7
+_UNCHANGED_MIN = 3
+"""If at least this many needless elections follow a restart of all members, the timeout is assumed
+not to have been raised. Their rate must also be at least `_UNCHANGED` times the earlier rate."""
+_NEAR_STEPS = 2
+"""A late heartbeat can explain an election in this many samples."""
+_BY_CHANCE = 0.05
+"""Stalls explain no elections if chance alone makes them coincide with this probability."""
+_CLEAR = 4
+"""The factor by which the average round trip must exceed its usual value to indicate a stall."""
+
+
+@dataclass(frozen=True)
+class MetricHistory:
+    """The stalls and elections during the period that the metrics cover."""
+
+    days: float
+    missing: int
+    """The number of members without metrics. Their stalls as leader are unknown."""
+    leader: str | None
+    silent: tuple[str, ...]
+    """The ids of members that are still in the cluster but whose metrics have stopped."""
+    stalls: tuple[Stall, ...]
+    elections: tuple[Election, ...]
+    """The elections. Metrics do not show terms, so each election has a serial number as its
+    term."""
+    changed_s: float | None = None
+    """The Unix time at which the election timeout is assumed to have changed from the default."""
+    share_since: float = 1.0
+    """The share of the covered period that falls after `changed_s`."""
+    unmeasured: int = 0
+
+
+Members = Mapping[str, MemberSeries]
+
+
+def history_of(
+    pages: Sequence[Page],
+    members: int,
+    heartbeat_ms: float,
+    election_ms: float,
+    removed: Collection[str] = (),
+    default_ms: float | None = None,
+) -> MetricHistory | None:
+    """Return the stalls and elections during the time for which a leader's metrics are available.
+
+    `default_ms` is the timeout that members may have had before their last restart. The result is
+    None unless the metrics cover a majority, a leader and a known period.
+    """
+    series = by_member(pages)
+    present = series.keys() - removed
+    if 2 * len(present) <= members:
+        return None
+    last_s = max(sery.late[-1].end_s for sery in series.values())
+    silent = tuple(id_ for id_ in series if id_ in present and series[id_].is_silent(last_s))
+    leader = next((x for x in sorted(present - {*silent}) if series[x].last.leads), None)
+    # Only a leader can send late heartbeats. Periods without a known leader are therefore excluded
+    # from both the stall count and the observed time.
+    watched = Spans(
+        step
+        for sery in series.values()
+        for step in ([x for x in sery.is_leader if x.before] if sery.is_leader else sery.late)
+    )
+    failures = sum(_grown(sery.late, watched) for sery in series.values())
+    if not watched.seconds or not (leader or failures or any(x.is_leader for x in series.values())):
+        return None
+    elections = _elections(series, watched, election_ms)
+    days, missing = watched.seconds / DAY_S, max(0, members - len(present))
+    if not any(page.has_history for page in pages):
+        late = round(failures / max(1, members - 1))
+        return MetricHistory(days, missing, leader, silent, (), elections, unmeasured=late)
+    changed_s = None
+    if default_ms not in (None, election_ms):
+        changed_s = _changed_at([series[id_] for id_ in present], watched, elections)
+    periods = [(-math.inf, math.inf, election_ms)]
+    if changed_s is not None and default_ms is not None:
+        periods = [(-math.inf, changed_s, default_ms), (changed_s, math.inf, election_ms)]
+    dated: list[Election] = []
+    lengths: list[float] = []
+    for start_s, end_s, timeout_ms in periods:
+        own = [replace(x, timeout_ms=timeout_ms) for x in elections if start_s <= x.at_s < end_s]
+        period = watched.between(start_s, end_s)
+        lengths += lengths_ms(_counts(series, period, own, members, heartbeat_ms, timeout_ms))
+        dated += own
+    stalls = tuple(Stall(last_s, length_ms, leader, "heartbeats") for length_ms in lengths)
+    share = period.seconds / watched.seconds
+    return MetricHistory(days, missing, leader, silent, stalls, (*dated,), changed_s, share)
+
+
+def _changed_at(
+    members: Sequence[MemberSeries], watched: Spans, elections: Sequence[Election]
+) -> float | None:
+    """Return the Unix time at which all members last restarted, probably to change the timeout.
+
+    Return None if the members did not restart together, or if needless elections continued at about
+    the same rate afterwards.
+    """
+    starts = [member.starts[-1] for member in members]
+    at_s = max(starts)
+    before_s = watched.between(-math.inf, min(starts)).seconds
+    if at_s - min(starts) > _RESTART_S or not before_s:
+        return None
+    before = sum(needless([x for x in elections if x.at_s < at_s]))
+    after = sum(needless(elections)) - before
+    expected = before / before_s * watched.between(at_s, math.inf).seconds
+    return None if after >= max(_UNCHANGED_MIN, _UNCHANGED * expected) else at_s
+
+
+def _counts(
+    series: Members,
+    watched: Spans,
+    elections: Sequence[Election],
+    members: int,
+    heartbeat_ms: float,
+    election_ms: float,
+) -> Counts:
+    """Return the evidence of stalls during a period with a constant election timeout."""
+    late = round(sum(_grown(sery.late, watched) for sery in series.values()) / max(1, members - 1))
+    explained, unexplained = needless(elections)
+    explained = min(late, explained)
+    hidden = min(explained, unexplained)
+    return Counts(
+        late=late, explained=explained, hidden=hidden, members=members, heartbeat_ms=heartbeat_ms,
+        election_ms=election_ms, reads_ms=_slow_reads(series), pings=_slow_pings(series, late),
+        syncs=_slow_syncs(series, watched),
+    )  # fmt: skip
+
+
+def _grown(steps: Iterable[Step], watched: Spans) -> float:
+    return sum(step.growth for step in steps if step.growth and watched.covers(step))
+
+
+def _growth_by_time(steps: Iterable[Step]) -> dict[float, float]:
+    return {step.end_s: step.growth for step in steps}
+
+
+def _slow_syncs(series: Members, watched: Spans) -> dict[float, float]:
+    """Return how many of the leaders' disk syncs took longer than each limit in ms.
+
+    If it is unknown which member was leader, the leader is assumed to have had an equal share of
+    all slow syncs.
+    """
+    by_limit: dict[float, float] = defaultdict(float)
+    for sery in series.values():
+        led = {step.end_s: step.after for step in sery.is_leader}
+        totals = _growth_by_time(filter(watched.covers, sery.slow.get(math.inf, [])))
+        for limit in sery.slow.keys() - {math.inf}:
+            for at_s, below in _growth_by_time(sery.slow[limit]).items():
+                share = led.get(at_s, 0.0) if len(led) > 1 else 1 / len(series)
+                by_limit[1000 * limit] += share * max(0.0, totals.get(at_s, 0.0) - below)
+    return dict(sorted(by_limit.items()))
+
+
+def _slow_reads(series: Members) -> list[float]:
+    """Return how long each scrape of a current or just-replaced leader took, in ms."""
+    return [
+        1000 * sery.reads[step.end_s]
+        for sery in series.values()
+        for step in sery.is_leader
+        # Skip restarts, because scraping a member that is down is also slow.
+        if (step.before or step.after)
+        and step.end_s in sery.reads
+        and not any(step.start_s < at_s <= step.end_s for at_s in sery.starts)
+    ]
+
+
+def _slow_pings(series: Members, late: int) -> dict[float, float]:
+    """Return how often the average round trip to a peer exceeded each limit in ms.
+
+    The average does not change while the peer is down, so a high average is counted at most once
+    per sampling interval.
+    """
+    by_limit: dict[float, float] = defaultdict(float)
+    usual_ms = max(sery.usual_ping_ms for sery in series.values())
+    for sery in series.values():
+        seconds = Spans(sery.late).seconds
+        for (to, low), (other, high) in pairwise(sorted(sery.pings)):
+            below, up_to = sery.pings[to, low], _growth_by_time(sery.pings[other, high])
+            step_s = max(_REMEMBERED_S, seconds / max(1, len(below)))
+            if to == other and 1000 * low > _CLEAR * usual_ms and late * step_s < seconds:
+                by_limit[1000 * low] += sum(up_to.get(x.end_s, 0.0) > x.growth for x in below)
+    return {limit: sum(n for ms, n in by_limit.items() if ms >= limit) for limit in by_limit}
+
+
+def _elections(series: Members, watched: Spans, election_ms: float) -> tuple[Election, ...]:
+    """Return the observed leader changes, followed by the changes that only a counter shows.
+
+    Members are scraped at different moments, so two members can appear to be leader at once. A
+    change is therefore detected from the old leader's own metrics, which show when its leadership
+    ended.
+    """
+    steps = [(step, member) for member, own in series.items() for step in own.is_leader]
+    ends = sorted((step.end_s, member) for step, member in steps if step.before > step.after)
+    led = sorted((step.end_s, member) for step, member in steps if step.after)
+    causes = [_cause(at_s, series[old], election_ms) for at_s, old in ends]
+    # Where short stalls are frequent, planned transfers coincide with them by chance.
+    late = Spans(step for own in series.values() for step in own.late if step.growth)
+    chance = min(1.0, _NEAR_STEPS * late.seconds / watched.seconds)
+    stalls = causes.count("stall")
+    if binomial_tail(stalls, stalls + causes.count("unknown"), chance) > _BY_CHANCE:
+        causes = ["unknown" if cause == "stall" else cause for cause in causes]
+    elections = []
+    for number, ((at_s, old), cause) in enumerate(zip(ends, causes, strict=True), 1):
+        following = bisect_left(led, (at_s, ""))
+        new = led[following][1] if following < len(led) else ""
+        elections.append(Election(at_s, number, old, new, cause, election_ms))
+    # If the leaders are known, the remaining restarts were those of followers.
+    restarts = 0 if steps else sum(len(sery.starts) - 1 for sery in series.values())
+    last_s = watched.spans[-1][1]
+    for number in range(len(elections) + 1, _counted(series, watched) + 1):
+        restarts -= 1
+        cause = "restart" if restarts >= 0 else "unknown"
+        elections.append(Election(last_s, number, None, "", cause, election_ms))
+    return tuple(elections)
+
+
+def _counted(series: Members, watched: Spans) -> int:
+    """Return the number of elections counted by members whose metrics cover the whole period."""
+    # Take the lowest count, because a paused member loses its leader and then counts the same
+    # leader again. Subtract restarts, because a member also counts the leader that it finds at
+    # startup.
+    counts = []
+    for sery in series.values():
+        steps = [*filter(watched.covers, sery.leaders)]
+        own = Spans(steps)
+        if own.seconds >= _WHOLE * watched.seconds:
+            counts.append(_grown(steps, watched) - sum(map(own.has, sery.starts)))
+    return round(min(counts, default=0))
+
+
+def _cause(at_s: float, old: MemberSeries, election_ms: float) -> Cause:
+    """Return why a leader was replaced, judging by its counters around that time."""
+    near_s = 2 * old.step_s + election_ms / 1000
+    if any(abs(start_s - at_s) <= near_s for start_s in old.starts[1:]):
+        return "restart"
+    # The same scrape usually shows both. A disk that hangs can delay the count until the next one.
+    ends_s = (at_s - old.step_s / 2 - election_ms / 1000, at_s + near_s - old.step_s / 2)
+    first, last = (bisect_left(old.late, end_s, key=lambda step: step.end_s) for end_s in ends_s)
+    return "stall" if any(step.growth for step in old.late[first:last]) else "unknown"

@@ -1,0 +1,118 @@
+"""Converts the facts about a cluster to a scenario file."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from itertools import pairwise
+from statistics import median_low
+
+from ..._util.printable import in_line
+from ..._util.toml import file_text, inline
+from ..._util.units import DAY_MS
+from ...scenarios import settings
+from ...scenarios.scenario import Scenario
+from ...scenarios.value_types import DURATION_MS_MAX
+from .cluster_data import HEARTBEAT_MS, ClusterData
+
+_GROUPS_MAX = 20
+_HEARTBEATS_MIN = 5
+"""The shortest election timeout that etcd accepts, in heartbeat intervals."""
+_SAME = 0.1
+"""Two latencies are written as the same value if they differ by less than this share."""
+
+
+def to_scenario(data: ClusterData) -> str:
+    """Return a commented TOML scenario that simulates the cluster in its current state.
+
+    Values that the data do not show are omitted, so the preset's defaults apply to them.
+    """
+    return file_text([_head(data), _settings(data), _network(data), _node(data), _scenario(data)])
+
+
+def _head(data: ClusterData) -> list[str]:
+    names = ", ".join(member.name or member.id for member in data.members)
+    version = f"etcd {data.version}" if data.version else f"{data.preset}, version unknown"
+    lacks_pre_vote = data.pre_vote is False and data.preset != "etcd-3.4"
+    return [
+        *(f"# {in_line(text)}" for text in (f"{version}: {names}", *data.notes)),
+        f"preset = {inline(data.preset)}",
+        *(["", "[cluster]", f"nodes = {len(data.members)}"] if data.members else []),
+        *(["", "[protocol]", 'pre_vote = "off"'] if lacks_pre_vote else []),
+    ]
+
+
+def _settings(data: ClusterData) -> list[str]:
+    """Return the TOML lines for the known settings, under the names that the system uses."""
+    declared = settings.declared(data.preset)
+    default_ms = Scenario.preset(data.preset).timeouts.election_ms[0]
+    election_ms, comment = data.election_ms, ""
+    if election_ms is None and _HEARTBEATS_MIN * data.interval_ms > default_ms:
+        election_ms, comment = 10 * data.interval_ms, "    # unknown"
+    heartbeat_ms = data.heartbeat_ms
+    if heartbeat_ms is None and election_ms and election_ms < _HEARTBEATS_MIN * data.interval_ms:
+        heartbeat_ms = HEARTBEAT_MS  # etcd would reject the distribution's default.
+    lines = []
+    if heartbeat_ms and (name := settings.heartbeat_setting(declared)):
+        lines.append(f"{name} = {heartbeat_ms:g}")
+    if election_ms and (name := settings.election_setting(declared)):
+        lines.append(f"{name} = {election_ms / declared[name].unit_ms:g}{comment}")
+    return ["[settings]", *lines] if lines else []
+
+
+def _network(data: ClusterData) -> list[str]:
+    """Return the TOML lines for the typical one-way latency and for each link that differs."""
+    ids = range(len(data.members))
+    one_way_ms = {(a, b): ms / 2 for b in ids for a in range(b) if (ms := data.rtt_ms[a][b])}
+    if not one_way_ms:
+        return []
+    usual_ms = median_low(one_way_ms.values())
+    lines = ["[network]", f"latency_ms = {usual_ms:.3g}    # half of a round trip"]
+    for (a, b), latency_ms in one_way_ms.items():
+        if not math.isclose(latency_ms, usual_ms, rel_tol=_SAME):
+            lines += ["", "[[network.link]]", f"from = {a}", f"to = {b}"]
+            lines.append(f"latency_ms = {latency_ms:.3g}")
+    return lines
+
+
+def _node(data: ClusterData) -> list[str]:
+    if data.fsyncs is None:
+        return []
+    # If stalls are known, leave out longer writes, because the stalls already include them.
+    longest_ms = data.stall_threshold_ms if data.leader_days else None
+    parts = [part for part in data.fsyncs.buckets() if longest_ms is None or part[1] < longest_ms]
+    return ["[node.persist_ms]    # writes to the log", *_mixture(parts)] if parts else []
+
+
+def _scenario(data: ClusterData) -> list[str]:
+    lines = ["[scenario]", 'kind = "steady"']
+    if data.fsyncs_per_s:
+        lines.append(f"writes_per_s = {data.fsyncs_per_s:.3g}")
+    days = data.leader_days or data.days
+    if not data.stalls or not days:
+        return lines
+    seen = f"# {len(data.stalls)} stalls of leaders in {days:.3g} days"
+    every_ms = days * DAY_MS / len(data.stalls)
+    if every_ms > DURATION_MS_MAX:
+        return [*lines, "", f"{seen} are too rare to be simulated"]
+    lines += ["", seen, "[[scenario.event]]", 'do = "pause"', 'who = "leader"']
+    lines += [f"every_ms = {every_ms:.0f}", "[scenario.event.for_ms]"]
+    return lines + _mixture(_groups(data.paused_ms))
+
+
+def _groups(lengths_ms: Sequence[float]) -> list[tuple[int, float, float]]:
+    """Split sorted stall lengths into similar-sized groups of (count, shortest, longest)."""
+    groups = min(_GROUPS_MAX, len(lengths_ms))
+    bounds = pairwise(len(lengths_ms) * i // groups for i in range(groups + 1))
+    return [(end - start, lengths_ms[start], lengths_ms[end - 1]) for start, end in bounds]
+
+
+def _mixture(parts: Sequence[tuple[int, float, float]]) -> list[str]:
+    """Return TOML for a mixture of uniform distributions, each as (count, lowest, highest)."""
+    total = sum(count for count, _, _ in parts)
+    lines = []
+    for count, low_ms, high_ms in parts:
+        low, high = f"{low_ms:.4g}", f"{high_ms:.4g}"
+        part = low if low == high else f"{{ uniform = [{low}, {high}] }}"
+        lines.append(f"  [{round(count / total, 12)!r}, {part}],")
+    return ["mixture = [", *lines, "]"]

@@ -1,0 +1,430 @@
+"""Puts the answer of `raftfast tune` into words. Every sentence is derived from the reason for the
+decision."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING
+
+from ..._util.units import MONTH_DAYS
+from ..._util.wording import counted, duration, time, time_range
+from ...output.reports.rates import often, yearly
+from ..choices import ELECTION, HEARTBEATS, ROUND_TRIPS, Bound
+from ..decision import SLACK, VOUCHING_DAYS
+from ..findings import incidents
+from ..inputs import long_stalls_s, survived_ms
+from ..places import PROFILES, profile_of
+from .findings import moment, period_of
+
+if TYPE_CHECKING:
+    from ..recommendation import Option, Recommendation
+
+NEEDLESS = "needless election"
+_UNKNOWN_RATE = (
+    "Nothing shows how often leaders stall; add two weeks of logs and the /metrics pages of all "
+    "members, or give an estimate with --stalls and --stall-ms."
+)
+_MINUTE_S = 60
+_NEARLY_ALL = 0.98
+_FAR = 2.0
+"""The headline states the upper end of a rate's interval if it is this many times the lower end."""
+
+
+def answer(advice: Recommendation) -> str:
+    parts = (_ANSWERS[advice.reason], _other_elections, _uncertainty, _refusal)
+    return "".join(part(advice) for part in parts)
+
+
+def crashes(advice: Recommendation) -> str:
+    """Return the rate of crashes, with a word on where it comes from."""
+    source = {"given": "", "observed": "the observed ", "assumed": "an assumed "}
+    return source[advice.objective.crashes_source] + often(
+        advice.objective.crashes_per_month, "crash"
+    )
+
+
+def named(advice: Recommendation, option: Option) -> str:
+    """Return the value of the setting that controls the election timeout, in a familiar unit."""
+    name = advice.varied[-1]
+    value = option.settings[name]
+    if advice.cluster.place == "openshift" and option.settings in PROFILES.values():
+        return f"the {profile_of(option.settings)} profile ({value} ms)"
+    if name == ELECTION:
+        return f"{option.timeout_ms:g} ms"
+    # Values near the timeout are in ms (ticks cause the gap). Others are factors or tick counts.
+    is_in_ms = abs(value - option.timeout_ms) < value / 5
+    return f"{value} ms" if is_in_ms else f"{name} = {value}"
+
+
+def days(advice: Recommendation) -> str:
+    return period_of((advice.data and advice.data.leader_days) or 0.0)
+
+
+def recorded(advice: Recommendation) -> str:
+    """Return how much data there is about stalls, such as "14 days of logs"."""
+    data = advice.data
+    is_part = data is not None and (data.leader_days or 0.0) < _NEARLY_ALL * (data.days or 0.0)
+    return f"{days(advice)} of {_source(advice)}{' from a leader' if is_part else ''}"
+
+
+def _source(advice: Recommendation) -> str:
+    return advice.data.stalls_from if advice.data else "logs"
+
+
+def _limit(advice: Recommendation) -> str:
+    accepted = advice.objective.needless_per_month
+    return often(accepted, NEEDLESS) if accepted else "no needless elections"
+
+
+def _rate(option: Option, noun: str = NEEDLESS) -> str:
+    return often(option.expectation.needless_per_month, noun)
+
+
+def _keep(advice: Recommendation) -> str:
+    return f"Keep {named(advice, advice.best)}"
+
+
+def _bound(bound: Bound, *, is_upper: bool) -> str:
+    """Return a search bound, followed by a phrase that explains it."""
+    end = "longest" if is_upper else "shortest"
+    return (
+        f"{time(bound.timeout_ms)}, "
+        + {
+            "round trips": f"which is {ROUND_TRIPS} round trips",
+            "heartbeats": f"because a timeout should be at least {HEARTBEATS} heartbeat intervals",
+            "present": "because raftfast does not go below the current or the default timeout if "
+            f"that is under {HEARTBEATS} heartbeat intervals",
+            "system": f"the {end} that the system permits",
+            "search": f"the {end} that raftfast considers",
+            "profiles": f"the {end} that OpenShift offers",
+        }[bound.rule]
+    )
+
+
+def _lowest(advice: Recommendation) -> str:
+    """Return sentences on the lower bound of the search, and on the setting behind that bound."""
+    bound, setting = advice.lowest, advice.limited_by
+    other = "other " if advice.current.timeout_ms < bound.timeout_ms else ""
+    text = f"No {other}timeout was tried below {_bound(bound, is_upper=False)}"
+    if setting is None:
+        return f"{text}."
+    if bound.rule == "system":
+        return f"{text} with the default {setting}."
+    return f"{text} (the setting {setting})."
+
+
+def _trouble(advice: Recommendation) -> str:
+    """Return a sentence on the elections that stalls cause with the current settings."""
+    data, now = advice.cluster.logs, advice.current
+    stalls = "stalls" if data else "these stalls"
+    cost = f"With {named(advice, now)}, {stalls} would cause {_rate(now)}."
+    explained = 0 if data is None or data.timeout_changed else data.needless[0]
+    if data is None or not explained or not data.stalls:
+        return cost
+    longest_ms = sorted(stall.length_ms for stall in data.stalls)[-explained:]
+    stalls, lengths = "A stall" if explained == 1 else "Stalls", (longest_ms[0], longest_ms[-1])
+    elections = counted(explained, "election")
+    if data.stalls_from == "metrics":
+        return f"{stalls} of an estimated {time_range(*lengths)} coincided with {elections}."
+    return f"{stalls} of {time_range(*lengths)} caused {elections}."
+
+
+def _longest(advice: Recommendation) -> str:
+    """Return a sentence on what even the longest timeout considered would achieve."""
+    bound, longest = _bound(advice.highest, is_upper=True), advice.options[-1]
+    if advice.best.timeout_ms >= advice.highest.timeout_ms:
+        return f"No timeout was tried above {bound}."
+    return f"Even a timeout of {bound}, would leave {_rate(longest, '')}."
+
+
+def _longer(advice: Recommendation) -> str:
+    best, until = advice.best, "Until the cause is fixed, use" if advice.findings else "Use"
+    text = f"{_trouble(advice)} {until} {named(advice, best)}, and expect {_rate(best)}."
+    if advice.reached or advice.decision.shortfall is None:
+        return text
+    if advice.decision.shortfall == "few days":
+        return f"{text} With only {recorded(advice)}, it is too early to aim for fewer."
+    fix = "" if advice.is_possible else " To meet your limit, fix the stalls."
+    return f"{text} {_longest(advice)}{fix}"
+
+
+def _shorter(advice: Recommendation) -> str:
+    value = named(advice, advice.best)
+    text = f"You can shorten the election timeout to {value}, and expect {_rate(advice.best)}."
+    if advice.is_shortest:
+        text += f" {_lowest(advice)}"
+    return text
+
+
+def _chosen(advice: Recommendation) -> str:
+    if not advice.is_new:
+        return (
+            f"{_keep(advice)}: with {crashes(advice)}, no timeout that the data support cuts the "
+            "time without a leader by a tenth."
+        )
+    return (
+        f"With {crashes(advice)}, {named(advice, advice.best)} gives the least time without a "
+        "leader."
+    )
+
+
+def _outcome(advice: Recommendation) -> str:
+    if not advice.has_rates:
+        return (
+            "The data give no rate of needless elections." if advice.cluster.logs else _UNKNOWN_RATE
+        )
+    return f"Expect {_rate(advice.best)}."
+
+
+def _round_trips(advice: Recommendation) -> str:
+    trip_ms = advice.cluster.round_trip_ms
+    text = (
+        f"A round trip takes {time(trip_ms)}, so use {named(advice, advice.best)}: the election "
+        f"timeout should be at least {ROUND_TRIPS} round trips"
+    )
+    text += ", and the heartbeat interval at least one." if advice.varied[1:] else "."
+    if advice.best.timeout_ms < ROUND_TRIPS * trip_ms:
+        text += f" No timeout was tried above {_bound(advice.highest, is_upper=True)}."
+    return f"{text} {_outcome(advice)}"
+
+
+def _profiles(advice: Recommendation) -> str:
+    return (
+        f"Use {named(advice, advice.best)}: OpenShift offers only its profiles, and the current "
+        f"settings are none of them. {_outcome(advice)}"
+    )
+
+
+def _leases(advice: Recommendation) -> str:
+    best, wanted, limit = advice.best, advice.wanted, advice.objective.lost_leases_per_month
+    if limit < math.inf or wanted is None:
+        end = "longest" if advice.reason == "leases" else "shortest"
+        return (
+            f"Use {named(advice, best)}, which is about the {end} election timeout with at most "
+            f"{yearly(limit, 'lost lease')}, and expect {_rate(best)}."
+        )
+    lost = yearly(wanted.expectation.lost_leases_per_month or 0.0, "lease")
+    lost = lost if advice.supports("lost_leases_per_month") else "even more leases"
+    if best.timeout_ms < advice.current.timeout_ms:
+        return (
+            f"Use {named(advice, best)}: with {named(advice, wanted)} and {crashes(advice)}, "
+            f"failover is so slow that Kubernetes would lose {lost}. In {recorded(advice)}, no "
+            f"stall needed that timeout, but a cautious estimate is {_rate(best)}."
+        )
+    choice = f"Use {named(advice, best)}, and expect {_rate(best)}"
+    choice = choice if advice.is_new else f"{_keep(advice)}, and fix the stalls"
+    return (
+        f"{_trouble(advice)} {choice}. With {named(advice, wanted)}, Kubernetes would lose {lost}, "
+        "and a controller that loses its lease exits."
+    )
+
+
+def _is_over(advice: Recommendation) -> bool:
+    limit = SLACK * advice.objective.needless_per_month
+    return advice.current.expectation.needless_per_month > limit
+
+
+def _so_far(advice: Recommendation) -> str:
+    """Return a sentence that explains why the table predicts elections although the logs show
+    none."""
+    return (
+        f"No stall was long enough for an election in {days(advice)}, but longer stalls may come: "
+        f"a cautious estimate is {_rate(advice.best)}."
+    )
+
+
+def _meets(advice: Recommendation) -> str:
+    if _is_over(advice):
+        return f"{_keep(advice)}. {_so_far(advice)}"
+    return f"{_keep(advice)}: it meets your limit of {_limit(advice)}."
+
+
+def _lower_bound(advice: Recommendation) -> str:
+    return f"{_meets(advice)} {_lowest(advice)}"
+
+
+def _few_days(advice: Recommendation) -> str:
+    accepted = advice.objective.needless_per_month
+    expect = f", and expect {_rate(advice.best)}" if advice.has_rates else ""
+    text = (
+        f"{_keep(advice)} for now{expect}. With only {recorded(advice)}, "
+        f"it is too early to tell which timeout meets your limit of {_limit(advice)}."
+    )
+    if not accepted:
+        return text
+    needed = counted(math.ceil(VOUCHING_DAYS / accepted), "day")
+    return f"{text} Run this again with {needed} of {_source(advice)}."
+
+
+def _stalls(advice: Recommendation) -> str:
+    rate = _rate(advice.best)
+    return f"{_keep(advice)}, and fix the stalls. They cause {rate}. {_longest(advice)}"
+
+
+def _unexplained(advice: Recommendation) -> str:
+    text = f"{_keep(advice)}: nothing shows that a longer timeout avoids these elections."
+    causes = [election.cause for election in advice.data.elections] if advice.data else []
+    if broken := causes.count("connection"):
+        text += f" In {counted(broken, 'election')}, connections to a running leader broke."
+    return text
+
+
+def _chance(advice: Recommendation) -> str:
+    evidence = advice.cluster.evidence
+    elections = counted(evidence.elections, NEEDLESS)
+    return (
+        f"{_meets(advice)} The {_source(advice)} show {elections} in {days(advice)}, but in the "
+        f"long run, such stalls cause {_rate(advice.best, '')}."
+    )
+
+
+def _changed(advice: Recommendation) -> str:
+    return (
+        f"{_keep(advice)}, and expect {_rate(advice.best)}. The timeout has been changed, and too "
+        "little has happened since then to justify another change."
+    )
+
+
+def _cause(advice: Recommendation) -> str:
+    return f"{_keep(advice)} until the cause is fixed."
+
+
+def _unseen(advice: Recommendation) -> str:
+    return (
+        f"{_meets(advice)} A shorter timeout depends on shorter stalls, which these logs do not "
+        "show."
+    )
+
+
+def _incident(advice: Recommendation) -> str:
+    data = advice.cluster.logs
+    assert data is not None
+    long = incidents(long_stalls_s(data, advice.current.timeout_ms))
+    if long and not advice.cluster.evidence.is_incident:
+        (start_s, end_s), *_ = long
+        start = moment(start_s)
+        length = f", and lasted {duration(end_s - start_s)}" if end_s - start_s >= _MINUTE_S else ""
+        return (
+            f"{_keep(advice)} for now. In {recorded(advice)}, the only incident with a stall that "
+            f"was long enough for an election began on {start}{length}. One incident gives no "
+            "rate. Find out what happened then, and run this again if it recurs."
+        )
+    if not long and any(finding.kind == "no pre-vote" for finding in advice.findings):
+        return _unexplained(advice)
+    lengths_ms = sorted(stall.length_ms for stall in data.stalls)
+    happened = f"{counted(sum(data.needless), NEEDLESS)}"
+    if lengths_ms:
+        lengths = time_range(lengths_ms[0], lengths_ms[-1])
+        happened = f"{counted(len(lengths_ms), 'stall')} of {lengths} and {happened}"
+    return (
+        f"{_keep(advice)} for now. These {recorded(advice)} show {happened}. Such a short "
+        "period is a single incident, from which no rate can be estimated. Run this again with at "
+        f"least {VOUCHING_DAYS:g} days of {_source(advice)}."
+    )
+
+
+def _no_rate(advice: Recommendation) -> str:
+    return f"{_keep(advice)} for now. {_UNKNOWN_RATE}"
+
+
+def _counters(advice: Recommendation) -> str:
+    assert advice.data is not None
+    changed = len(advice.data.elections) / (advice.data.leader_days or 1) * MONTH_DAYS
+    return (
+        f"{_keep(advice)} for now. The counters show {often(changed, 'leader change')} and "
+        f"{counted(advice.data.unmeasured_stalls, 'late heartbeat')}, but neither how long a stall "
+        "lasted nor whether a stall, a transfer or the network changed the leader. Give the logs "
+        "of all members, with their info lines, or the history with --prometheus."
+    )
+
+
+def _hidden(advice: Recommendation) -> str:
+    return f"{_keep(advice)} for now, and run this again with logs that have their info lines."
+
+
+def _misfit(advice: Recommendation) -> str:
+    evidence, now, data = advice.cluster.evidence, advice.current, advice.data
+    simulated, observed = _rate(now), often(evidence.per_month(evidence.elections), "")
+    advised = " Check that it is the timeout of all members, and that the files are complete."
+    if data and advice.cluster.loses_more_leases(now.expectation.lost_leases_per_month):
+        simulated, advised = yearly(now.expectation.lost_leases_per_month or 0.0, "lost lease"), ""
+        observed = yearly((data.expired_leases + data.lost_leases) * MONTH_DAYS / (data.days or 1))
+    return (
+        f"{_keep(advice)} for now: the simulation does not explain this cluster. It gives "
+        f"{simulated} for that timeout, but the {_source(advice)} show {observed}.{advised}"
+    )
+
+
+def _unknown_change(advice: Recommendation) -> str:
+    return f"{_keep(advice)}: while a change of leader is unexplained, a shorter timeout is a risk."
+
+
+def _no_leader(advice: Recommendation) -> str:
+    return (
+        "Change no timeout, and restart no healthy member, until all members have a leader. "
+        "Then run this again."
+    )
+
+
+def _unknown_timeout(advice: Recommendation) -> str:
+    assert advice.data is not None
+    lengths_ms = survived_ms(advice.data, advice.cluster.scenario.timeouts.election_ms[0])
+    stalls = (
+        f"{counted(len(lengths_ms), 'stall')} of {time_range(min(lengths_ms), max(lengths_ms))}"
+    )
+    return (
+        f"Keep the current timeout for now. The leader survived {stalls}, so the timeout is "
+        f"probably longer than the usual {named(advice, advice.current)}. Look it up, and run this "
+        f"again with -p {advice.varied[-1]}=VALUE."
+    )
+
+
+def _too_small(advice: Recommendation) -> str:
+    cluster = "A single server" if advice.cluster.voters == 1 else "A cluster of this size"
+    return f"{_keep(advice)}. {cluster} cannot replace its leader, so no election timeout helps."
+
+
+def _uncertainty(advice: Recommendation) -> str:
+    """Return a sentence on the highest rate that the data allow, if that is far from the lowest."""
+    if not (advice.is_new and advice.has_rates and (interval := advice.counted_per_month)):
+        return ""
+    low, high = interval
+    if high <= _FAR * low:
+        return ""
+    return f" With so little data, the rate could be up to {often(high)}; check again in a month."
+
+
+def _refusal(advice: Recommendation) -> str:
+    """Return a sentence on the setting whose default rules out the current timeout, if any."""
+    setting, now_ms = advice.limited_by, advice.current.timeout_ms
+    if setting is None or advice.lowest.rule != "system" or now_ms >= advice.lowest.timeout_ms:
+        return ""
+    default_ms = advice.cluster.scenario.declared_settings[advice.varied[-1]].advised_min_ms
+    return (
+        f" The system refuses a timeout of {time(now_ms)} unless you lower {setting} from "
+        f"{time(default_ms)} to {time(now_ms - advice.cluster.scenario.timeouts.tick_ms)} or less."
+    )
+
+
+def _other_elections(advice: Recommendation) -> str:
+    """Return a sentence on the elections without a known cause, if they alone exceed the limit."""
+    evidence = advice.cluster.evidence
+    is_many = evidence.per_month(evidence.others) > advice.objective.needless_per_month
+    if advice.reason not in ("longer", "stalls", "leases") or not is_many:
+        return ""
+    return (
+        f" {counted(evidence.others, 'other election')} followed no logged stall, and that rate "
+        f"leaves such elections out."
+    )
+
+
+_ANSWERS: Mapping[str, Callable[[Recommendation], str]] = {
+    "longer": _longer, "shorter": _shorter, "chosen": _chosen, "round trips": _round_trips,
+    "profiles": _profiles, "leases": _leases, "longer for leases": _leases, "keep": _meets,
+    "lower bound": _lower_bound, "few days": _few_days, "stalls": _stalls,
+    "unexplained": _unexplained, "chance": _chance, "changed": _changed, "cause": _cause,
+    "unseen": _unseen, "incident": _incident, "no rate": _no_rate, "counters": _counters,
+    "hidden": _hidden, "misfit": _misfit, "unknown change": _unknown_change,
+    "too small": _too_small, "no leader": _no_leader, "unknown timeout": _unknown_timeout,
+}  # fmt: skip

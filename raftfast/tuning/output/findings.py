@@ -1,0 +1,241 @@
+"""The causes that `raftfast tune` has found, each with its evidence and its remedy."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from typing import NamedTuple
+
+from ..._util.units import DAY_S
+from ..._util.wording import counted, duration, joined, time, time_range
+from ..clusters.cluster_data import ClusterData, Stall, changes
+from ..findings import SYNC_P99_MS, TRIP_P99_MS, Finding
+
+_FASTER_DISK = "Move the data to a faster disk, or to one that nothing else writes to."
+_CAUSES = {
+    "stall": "after a stall", "restart": "after a crash or restart", "transfer": "by a transfer",
+    "rejoin": "when a follower returned", "quorum": "after losing its quorum",
+    "unknown": "for an unknown reason", "error": "after an error",
+}  # fmt: skip
+_WHOLE_DAY = 0.95
+
+
+class Diagnosis(NamedTuple):
+    """The evidence for a finding and its remedy, each as whole sentences."""
+
+    evidence: str
+    remedy: str
+
+
+def moment(at_s: float) -> str:
+    return f"{datetime.fromtimestamp(at_s, UTC):%Y-%m-%d at %H:%M} UTC"
+
+
+def _outage(finding: Finding) -> Diagnosis:
+    facts, members = finding.evidence, finding.members
+    text = f"{joined(members) if members else 'The cluster'} had no leader"
+    if "total_ms" not in facts:
+        text += " when the metrics were read; logs would show for how long."
+    else:
+        total, start = time(facts["total_ms"]), moment(facts["start_s"])
+        if facts["is_ongoing"]:
+            text += f" for the last {total} of the data, from {start} on."
+        elif facts["count"] == 1:
+            text += f" for {total}, beginning on {start}."
+        else:
+            text += f" {times(round(facts['count']))}, for {total} in all. The longest outage began"
+            text += f" on {start}, and lasted {time(facts['longest_ms'])}."
+    if members or facts["is_ongoing"]:
+        return Diagnosis(text, "Make sure that the members run and reach each other.")
+    return Diagnosis(text, "Find out why no majority could vote.")
+
+
+def _shutdown(finding: Finding) -> Diagnosis:
+    facts, start = finding.evidence, moment(finding.evidence["start_s"])
+    who = f"At least {facts['stopped']} of the {facts['size']} members"
+    who = "All members" if facts["stopped"] >= facts["size"] else who
+    text = f"{joined(finding.members or [who])} stopped"
+    if facts["is_ongoing"]:
+        when = start if facts["is_timed"] else f"{start} or later"
+        text += f" on {when}, and the logs show no recovery."
+    elif "longest_ms" not in facts:
+        text += f" for an unknown time, around {start}."
+    elif facts["is_timed"]:
+        text += f" on {start}, for {time(facts['longest_ms'])}."
+    else:
+        text += f" on {start} or later; the logs resume after {time(facts['longest_ms'])}."
+    if finding.error:
+        text += f' The logged error is "{finding.error}".'
+    if facts["count"] > 1:
+        text += f" The data show {counted(facts['count'] - 1, 'other shutdown')}."
+    if finding.members:
+        return Diagnosis(text, "Add the logs of the other members, which may have stopped too.")
+    return Diagnosis(text, "No election timeout prevents this.")
+
+
+def _slow_syncs(finding: Finding) -> Diagnosis:
+    facts, count = finding.evidence, round(finding.evidence["count"])
+    lengths = time_range(facts["shortest_ms"], facts["longest_ms"])
+    if facts.get("is_bound"):
+        lengths = f"over {time(facts['shortest_ms'])}"
+        if facts["longest_ms"] > facts["shortest_ms"]:
+            lengths += f", the longest over {time(facts['longest_ms'])}"
+    names = finding.members or finding.seen_on
+    where = f" on {joined(names)}" if names else ""
+    if "others" in facts:
+        where = f", {count - round(facts['others']):,} of them{where},"
+    return Diagnosis(
+        f"A disk has stalled: {counted(count, 'sync')}{where} took {lengths}, but etcd expects "
+        "every sync to finish within 1 s.",
+        _FASTER_DISK,
+    )
+
+
+def diagnosis(finding: Finding) -> Diagnosis:  # noqa: PLR0911, PLR0912 - one for each kind
+    facts, names = finding.evidence, joined(finding.members) if finding.members else ""
+    count = round(facts.get("count", 0))
+    if finding.kind == "slow disk":
+        disks = f"The disk of {names} is" if len(finding.members) == 1 else "The disks are"
+        disks = f"The disks of {names} are" if len(finding.members) > 1 else disks
+        return Diagnosis(
+            f"{disks} too slow: the median sync takes {time(facts['p50_ms'])} and the 99th "
+            f"percentile about {time(facts['p99_ms'])}, but etcd asks for a 99th percentile below "
+            f"{SYNC_P99_MS:g} ms.",
+            _FASTER_DISK,
+        )
+    if finding.kind == "slow syncs":
+        return _slow_syncs(finding)
+    if finding.kind == "no leader":
+        return _outage(finding)
+    if finding.kind == "stopped":
+        return _shutdown(finding)
+    if finding.kind == "leader error":
+        return Diagnosis(
+            f'A leader stepped down or crashed {times(count)} with the error "{finding.error}", '
+            f"most recently on {moment(facts['last_s'])}.",
+            f"Fix this error on {names}.",
+        )
+    if finding.kind == "lost pings":
+        return Diagnosis(
+            f"The link{names and f' to {names}'} loses packets: {count:,} of {facts['total']:,.0f} "
+            f"pings ({100 * count / facts['total']:.3g} %) got no reply.",
+            "Fix the network first, because lost heartbeats cause elections.",
+        )
+    if finding.kind == "member stalls":
+        return Diagnosis(
+            f"{names} stalls more than the other members: it had {count} of the "
+            f"{facts['total']:.0f} stalls, but led for only {100 * facts['share']:.0f} % of the "
+            "time.",
+            "Check its disk and its processor load, and move the leadership to another member.",
+        )
+    if finding.kind == "members differ":
+        return Diagnosis(
+            f"The members differ: the election timeout of {names} is {facts['shortest_ms']:g} ms, "
+            f"not {facts['longest_ms']:g} ms, and the shortest timeout starts the elections.",
+            "Finish the rollout, so that all members have the same settings.",
+        )
+    if finding.kind == "slow link":
+        return Diagnosis(
+            f"A link is slow at times: the 99th percentile of its round trips is about "
+            f"{time(facts['p99_ms'])}, but etcd's alerts allow {TRIP_P99_MS:g} ms.",
+            "Check the network and the load of the members.",
+        )
+    period = period_of(facts.get("days", 0.0))
+    if finding.kind == "crashes":
+        return Diagnosis(
+            f"The leader crashed or was restarted {count} times in {period}.",
+            "Unless that was planned, find out why.",
+        )
+    if finding.kind == "lost quorum":
+        return Diagnosis(
+            f"A running leader was cut off from its majority {times(count)}, for an unknown time.",
+            "Check the network, and whether the followers stalled.",
+        )
+    if finding.kind == "expired leases":
+        return Diagnosis(
+            f"PD's leader stepped down {times(count)} in {period} because its lease had "
+            "expired, which the election timeout does not prevent.",
+            "If you raise PD's setting `lease`, give raftfast its value with -p lease=SECONDS.",
+        )
+    if finding.kind == "lost leases":
+        return Diagnosis(
+            f"A Kubernetes controller lost its lease and exited {times(count)} in {period}.",
+            'Look for slow syncs and elections before each "leaderelection lost" in the logs.',
+        )
+    if finding.kind == "member loses leader":
+        others = f"at most {facts['others']:.0f} times" if facts["others"] > 1 else "hardly ever"
+        return Diagnosis(
+            f"Only {names} keeps losing contact with the leader. That happened about {count} "
+            f"times in {period}, but {others} to the other members.",
+            "Check its network, its disk and its processor load.",
+        )
+    share = f"{count} of the {facts['total']:.0f}" if count < facts["total"] else f"All {count}"
+    elections = "A needless election" if count == 1 else f"{share} needless elections"
+    remedy = {
+        1: "Start all members with --pre-vote=true, which is the default from etcd 3.5 on.",
+        0: "Upgrade to a version that has pre-vote, such as the current release.",
+        None: "Upgrade to etcd 3.5, or start etcd 3.4 with --pre-vote=true. Older versions do not "
+        "start with that flag.",
+    }[round(facts["has_flag"]) if "has_flag" in facts else None]
+    return Diagnosis(
+        f"{elections} came when {names} returned with a higher term, which deposes the leader "
+        "unless members ask for pre-votes.",
+        remedy,
+    )
+
+
+def period_of(days: float) -> str:
+    """Return a number of days in words, or in a smaller unit if it is less than about a day."""
+    return duration(DAY_S * days) if days < _WHOLE_DAY else counted(round(days), "day")
+
+
+def times(count: int) -> str:
+    return {1: "once", 2: "twice"}.get(count) or counted(count, "time")
+
+
+def account(data: ClusterData) -> str:
+    """Return sentences on how often the leader changed, and why, or "" if nothing shows that."""
+    counts = {_CAUSES[cause]: count for cause, count in changes(data.elections).items() if count}
+    causes = joined([f"{times(count)} {cause}" for cause, count in counts.items()] or [""])
+    if len(counts) > 1:
+        causes = f"{sum(counts.values())} times: {causes}"
+    if data.hides_elections:
+        text = "These logs have no info lines, so they hide most elections."
+        shown = f" They show that in {period_of(data.days or 0.0)}, the leader changed {causes}."
+        return text + shown if counts else text
+    if data.stall_threshold_ms is None or data.days is None:
+        return ""
+    if (data.outages or data.shutdowns) and not counts:
+        return f"In {period_of(data.days)} of {data.stalls_from}, no new leader took over."
+    happened = f"changed {causes}" if counts else "did not change"
+    return f"In {period_of(data.days)} of {data.stalls_from}, the leader {happened}."
+
+
+_RHYTHMS = ((DAY_S, 900, "%H:%M UTC"), (3_600, 90, "minute %M of the hour"))
+"""The daily and hourly patterns to look for. Each has a period, a window within which stalls count
+as simultaneous, and a time format. The period and the window are in seconds."""
+_LONG = 1 / 3
+"""A stall counts as long if it lasts at least this fraction of the longest stall."""
+_STALLS_MIN = 4
+_SHARE_MIN = 2 / 3
+
+
+def habit(stalls: Sequence[Stall]) -> str:
+    """Return a sentence on the time of day (or the minute of the hour) at which most long stalls
+    occur, or "" if there is no such pattern."""
+    longest_ms = max((stall.length_ms for stall in stalls), default=0.0)
+    ends = [stall.end_s for stall in stalls if stall.length_ms >= _LONG * longest_ms]
+    for period_s, window_s, form in _RHYTHMS:
+        phases = sorted(at_s % period_s for at_s in ends)
+        twice = [*phases, *(phase + period_s for phase in phases)]
+        counts = [bisect_right(twice, phase + window_s) - i for i, phase in enumerate(phases)]
+        first_s = phases[counts.index(max(counts))] if counts else 0.0
+        near = [at_s for at_s in ends if (at_s - first_s) % period_s <= window_s]
+        # Several stalls in one period count as one incident, not as a pattern.
+        times = len({(at_s - first_s) // period_s for at_s in near})
+        if times >= _STALLS_MIN and len(near) >= _SHARE_MIN * len(ends):
+            at = datetime.fromtimestamp(first_s, UTC).strftime(form)
+            share = "All" if len(near) == len(ends) else f"{len(near)} of the"
+            return f"{share} {len(ends)} longest stalls came at about {at}."
+    return ""

@@ -1,0 +1,117 @@
+"""The plots of `raftfast tune`: the options or, if the data give no rates, what happened when."""
+
+from __future__ import annotations
+
+from matplotlib.dates import ConciseDateFormatter
+from matplotlib.figure import Figure
+
+from ..._util.units import DAY_S
+from ...output.plots.readouts import explain
+from ...output.plots.style import COLOURS, FAINT, new_figure, plain_log_axis, style, with_unit
+from ...output.plots.trade_off import LEAST, LEAST_NOTE, readout
+from ..clusters.cluster_data import ClusterData
+from ..recommendation import Option, Recommendation
+
+_MARGIN_S = 60
+
+
+@style()
+def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
+    """Plot each option's rate of needless elections against its failover time. If the goal is
+    availability, the time without a leader replaces the failover time.
+
+    `title` and `facts` are passed to `new_figure`.
+    """
+    options = advice.options
+    x = [max(LEAST, option.expectation.needless_per_month) for option in options]
+    is_failover = advice.objective.goal == "failover" or not advice.supports("outage_ms_per_month")
+
+    def gain_s(option: Option) -> float:
+        what = option.expectation
+        return (what.failover_ms if is_failover else what.outage_ms_per_month) / 1000
+
+    y = [*map(gain_s, options)]
+    known = sum(option.timeout_ms <= advice.longest_stall_ms for option in options)
+    if known < len(options):
+        facts += "; dashed: extrapolated to longer stalls than in the logs"
+    if advice.cluster.evidence.others:
+        facts += "; the rates leave out elections that followed no logged stall"
+    if advice.counted_per_month:
+        facts += "; thin line: 95 % interval"
+    lowest = min([*x, *(advice.counted_per_month or ())])
+    figure = new_figure(title, facts + (LEAST_NOTE if lowest <= LEAST else ""))
+    axes = figure.subplots()
+    plain_log_axis(axes)
+    axes.plot(x[:known], y[:known], color=COLOURS[0])
+    axes.plot(x[max(0, known - 1) :], y[max(0, known - 1) :], color=COLOURS[0], linestyle="--")
+    if is_failover:
+        accepted = advice.objective.needless_per_month
+        axes.axvline(accepted, color=FAINT, linestyle=":")
+        axes.annotate(
+            "\N{LEFTWARDS ARROW} accepted", (accepted, 0), (-4, 4),
+            xycoords=("data", "axes fraction"), textcoords="offset points", ha="right", color=FAINT,
+        )  # fmt: skip
+    if advice.counted_per_month:
+        low, high = (max(LEAST, end) for end in advice.counted_per_month)
+        axes.hlines(gain_s(advice.best), low, high, COLOURS[1], linewidth=1)
+    for option, needless, gain in zip(options, x, y, strict=True):
+        is_best = option.settings == advice.best.settings
+        is_present = option.settings == advice.current.settings
+        marks = (["assumed" if advice.present is None else "now"] if is_present else []) + (
+            ["best"] if is_best else []
+        )
+        label = ", ".join(str(option.settings[name]) for name in advice.varied)
+        label += f" ({', '.join(marks)})" if marks else ""
+        colour = COLOURS[1] if is_best else COLOURS[0]
+        axes.plot(needless, gain, marker="o", markersize=8 if is_best else 5, color=colour)
+        axes.annotate(
+            label, (needless, gain), (8, 4), textcoords="offset points",
+            weight="bold" if marks else "normal",
+            bbox={"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 0},
+        )  # fmt: skip
+    axes.set_ylim(0, 1.12 * max(y))
+    texts = [
+        ", ".join(f"{name} = {option.settings[name]}" for name in advice.varied)
+        + f"\n{readout(option.expectation)}"
+        for option in options
+    ]
+    explain(axes, x, y, texts)
+    axes.margins(x=0.2)
+    axes.set_title(f"Labels: {', '.join(map(with_unit, advice.varied))}")
+    axes.set_xlabel("needless elections a month")
+    what = "average time to replace a leader (s)"
+    axes.set_ylabel(what if is_failover else "time without a leader (s a month)")
+    return figure
+
+
+@style()
+def draw_events(data: ClusterData | None, title: str, facts: str) -> Figure:
+    """Draw a row for each kind of dated event. `title` and `facts` are passed to `new_figure`."""
+    rows = {}
+    if data is not None:
+        if data.shutdowns:
+            rows["members stopped"] = [
+                (x.start_s if x.is_timed else x.end_s, x.end_s) for x in data.shutdowns
+            ]
+        rows["no leader"] = [(x.start_s, x.end_s) for x in data.outages if x.start_s < x.end_s]
+        if data.stalls_from == "logs":
+            changes = (x for x in data.elections if x.cause != "first")
+            rows["change of leader"] = [(x.at_s, x.at_s) for x in changes]
+            rows["stall"] = [(x.start_s, x.end_s) for x in data.stalls]
+    figure = new_figure(title, facts, height_in=3.0, made="Read")
+    axes = figure.subplots()
+    days = [at_s / DAY_S for spans in rows.values() for span in spans for at_s in span]
+    if not days:
+        axes.set(xticks=[], yticks=[], title="The data show no event with a known time")
+        return figure
+    axes.xaxis_date("UTC")
+    axes.xaxis.set_major_formatter(ConciseDateFormatter(axes.xaxis.get_major_locator()))  # type: ignore[no-untyped-call]
+    for row, spans in enumerate(rows.values()):
+        starts, ends = ([span[i] / DAY_S for span in spans] for i in range(2))
+        axes.hlines([row] * len(spans), starts, ends, COLOURS[row], linewidth=14)
+        axes.plot(starts, [row] * len(spans), "|", color=COLOURS[row], markersize=14)
+    margin = max((max(days) - min(days)) / 20, _MARGIN_S / DAY_S)
+    axes.set_yticks(range(len(rows)), [*rows])
+    axes.set(xlim=(min(days) - margin, max(days) + margin), ylim=(len(rows), -1))
+    axes.set_xlabel("time (UTC)")
+    return figure

@@ -1,0 +1,187 @@
+"""The remarks below the answer of `raftfast tune`: its evidence, its drawbacks, and how to apply
+and check it."""
+
+from __future__ import annotations
+
+import math
+import shlex
+import tomllib
+from typing import TYPE_CHECKING
+
+from ..._util.toml import inline
+from ..._util.wording import joined, time
+from ...output.reports.document import Lines
+from ...output.reports.rates import DAYS, RARE, yearly
+from ...output.reports.words import differing_keys, strategy_argument
+from ...scenarios import preset
+from ..choices import ELECTION
+from ..places import HEARTBEAT
+from .answer import crashes, named, recorded
+from .findings import habit, times
+
+if TYPE_CHECKING:
+    from ...output.reports.document import Item
+    from ..clusters.cluster_data import ClusterData
+    from ..recommendation import Recommendation
+
+_YEARLY = DAYS["month"] / DAYS["year"]
+_USUAL_TEXTS = ("flags", "environment", "configuration")
+"""The output formats for settings that are available without --for."""
+_DEARER = 1.1
+"""An increase in the time without a leader is reported only if it exceeds this factor."""
+_CLEAR = 2.0
+"""Two rates differ clearly if their ratio is larger than this."""
+_HOW_TO_APPLY = {
+    "openshift": "OpenShift's operator restarts the members.",
+    "talos": "Talos cannot restart etcd alone, so reboot the control plane nodes one by one{last}.",
+    "kubeadm": "All members need the same settings. Saving a manifest restarts its member, so edit "
+    "them one by one{last}, and wait each time until the member is healthy.",
+    None: "All members need the same settings. Restart them one by one{last}.",
+}
+
+
+def remarks(advice: Recommendation) -> list[str]:
+    """Return paragraphs on how reliable the answer is and how to apply it."""
+    data = advice.data
+    texts: list[str] = []
+    if advice.has_rates:
+        texts += (remark(advice) for remark in (_leader_lease, _lost_leases, _price))
+    if data is not None:
+        texts.append(" ".join([*basis(advice, data), *data.notes]))
+    texts += [current_settings(advice), *advice.cluster.scenario.caveats]
+    if advice.is_new:
+        texts.append(_how_to_apply(advice))
+        others = [place for place in advice.text if place not in _USUAL_TEXTS]
+        if others and advice.cluster.place is None:
+            texts.append(f"For other platforms, add --for {joined(others, 'or')}.")
+    return [text for text in texts if text]
+
+
+def current_settings(advice: Recommendation) -> str:
+    cluster, name, now = advice.cluster, advice.varied[-1], advice.current
+    setting = "election timeout" if name == ELECTION else name
+    value = f"{now.timeout_ms:g} ms" if name == ELECTION else now.settings[name]
+    origin = f"the default of {cluster.distribution or 'raftfast'}"
+    if advice.reason == "unknown timeout":
+        return f"The current {setting} is unknown; members log it only when they start."
+    if cluster.source == "default":
+        is_derived = advice.data is not None and advice.data.heartbeat_ms is not None
+        why = "which suits the heartbeat interval" if is_derived else origin
+        option = shlex.quote(f"{name}={inline(now.settings[name]).replace(' ', '')}")
+        return (
+            f"The current {setting} is unknown, so raftfast assumes {value}, {why}. If yours "
+            f"differs, give it in the form -p {option}."
+        )
+    source = "according to the logs" if cluster.source == "logs" else "as you specified"
+    text = f"The current {setting} is {value}, {source}."
+    if HEARTBEAT in now.settings and HEARTBEAT not in cluster.known:
+        text += f" For {HEARTBEAT}, {now.settings[HEARTBEAT]} is assumed."
+    return text
+
+
+def _how_to_apply(advice: Recommendation) -> str:
+    scenario, data, name = advice.cluster.scenario, advice.data, advice.varied[-1]
+    if name == ELECTION:
+        is_system = scenario.system in preset.names() and not scenario.declared_settings
+        if is_system and preset.describe(scenario.system).group == "systems":
+            return f"These are keys of a scenario; raftfast knows no setting of {scenario.system}."
+        return "These are keys of a scenario; set the same times in your Raft implementation."
+    if how := scenario.declared_settings[name].apply:
+        return how
+    names = {} if data is None else {member.id: member.name for member in data.members}
+    leader = names.get(data.leader) if data is not None and data.leader else None
+    last = f", the leader (now {leader}) last" if leader else ", the leader last"
+    return _HOW_TO_APPLY.get(advice.cluster.place, _HOW_TO_APPLY[None]).format(last=last)
+
+
+def _leader_lease(advice: Recommendation) -> str:
+    """Return a note if the leader's lease is shorter than the election timeout, so that the leader
+    steps down first."""
+    scenario = advice.cluster.scenario.replace(**advice.best.settings)
+    lease_ms = scenario.protocol.check_quorum_ms
+    if not scenario.protocol.check_quorum or not 0 < lease_ms < advice.best.timeout_ms:
+        return ""
+    return (
+        f"With {named(advice, advice.best)}, a leader steps down when it has not heard from a "
+        f"majority for {time(lease_ms)}, so longer stalls cause an election."
+    )
+
+
+def _lost_leases(advice: Recommendation) -> str:
+    """Return sentences on how the timeout affects a client that holds a lease."""
+    best = advice.best.expectation
+    if best.lost_leases_per_month is None or best.leaseless_ms_per_month is None:
+        return ""
+    if not advice.supports("lost_leases_per_month"):
+        return "The table omits lost leases, because the logs show far more than the simulation."
+    lost = [option.expectation.lost_leases_per_month or 0.0 for option in advice.options]
+    accepted = advice.objective.lost_leases_per_month
+    lease = advice.cluster.scenario.clients.in_force
+    holder = "OpenShift" if advice.cluster.place == "openshift" else lease.system
+    texts = [f"The table counts the leases that {holder} loses."]
+    if best.lost_leases_per_month > accepted:
+        texts.append(f"No election timeout meets your limit of {yearly(accepted, 'lost lease')}.")
+    elif accepted == math.inf and best.lost_leases_per_month > max(_YEARLY, _CLEAR * min(lost)):
+        texts.append("Another timeout would lose far fewer leases; try --lost-leases 1/year.")
+    if lease.holder != "client":
+        always = advice.objective.crashes_per_month
+        texts.append(f"Every crash of a leader costs the lease (--crashes: {yearly(always)}).")
+    if 12 * best.lost_leases_per_month >= RARE:
+        away = time(best.leaseless_ms_per_month / best.lost_leases_per_month)
+        value = named(advice, advice.best)
+        texts.append(f"With {value}, a lost lease stops its service for {away} on average.")
+    return " ".join(texts)
+
+
+def _price(advice: Recommendation) -> str:
+    """Return a sentence on the extra time without a leader that the longer timeout causes, if
+    any."""
+    best, now = (x.expectation.outage_ms_per_month for x in (advice.best, advice.current))
+    is_dearer = advice.supports("outage_ms_per_month") and best > _DEARER * now
+    if advice.objective.goal == "availability" or not is_dearer:
+        return ""
+    return (
+        f"In return, the cluster has no leader for {time(best)} a month instead of {time(now)}, "
+        f"with {crashes(advice)}. To minimise that time instead, add --goal availability."
+    )
+
+
+def check(advice: Recommendation, saved: str | None) -> list[Item]:
+    """Return a command that checks the answer. `saved` is the cluster's scenario file."""
+    if not advice.has_rates:
+        return []
+    best, now = advice.best.settings, advice.current.settings
+    names = [name for name in best if best[name] != now[name]] or advice.varied[-1:]
+    keys = [word for x in names for word in ("-p", f"{x}={inline(best[x]).replace(' ', '')}")]
+    scenario = advice.cluster.scenario
+    if "preset" not in tomllib.loads(scenario.to_short_toml()):
+        # Without its preset, the saved scenario does not know the system's settings.
+        if scenario.declared_settings:
+            keys = differing_keys(scenario.replace(**best), scenario.to_dict())
+        keys += ["--strategy", strategy_argument(scenario)] if scenario.timeouts.code else []
+    command = shlex.join(["raftfast", "run", saved or "cluster.toml", *keys])
+    save = "" if saved else "add --save cluster.toml, and "
+    return [f"To check this, {save}count the changes of leader with:", Lines([command])]
+
+
+def basis(advice: Recommendation, data: ClusterData) -> list[str]:
+    if advice.cluster.logs is None:
+        return _coverage(data)
+    if data.stalls:
+        about = "an estimated " if data.stalls_from == "metrics" else ""
+        stalled = times(len(data.stalls))
+        seen = f"leaders stalled {stalled}, for up to {about}{time(advice.longest_stall_ms)}"
+    else:
+        seen = f"no leader reported a stall of over {time(data.stall_threshold_ms or 0.0)}"
+    texts = [f"In {recorded(advice)}, {seen}.", *_coverage(data), habit(data.stalls)]
+    return [text for text in texts if text]
+
+
+def _coverage(data: ClusterData) -> list[str]:
+    """Return a note on which stalls are visible in hashicorp/raft logs."""
+    if data.lease_ms is None:
+        return []
+    return [
+        "These logs show the length of a stall only if it is one to three leader leases "
+        f"({time(data.lease_ms)} to {time(3 * data.lease_ms)})."
+    ]

@@ -1,0 +1,191 @@
+"""The report that presents a tuning recommendation."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import chain
+from typing import Any
+
+from ..._util.toml import inline
+from ..._util.wording import time
+from ...output.reports.document import Document, Figure, Item, Lines, Report, Strong, Table
+from ...output.reports.rates import often, without_leader, yearly
+from ..clusters.cluster_data import ClusterData, changes
+from ..findings import Finding
+from ..places import PROFILES
+from ..recommendation import Option, Recommendation
+from .answer import answer, days
+from .findings import account, diagnosis
+from .remarks import basis, check, current_settings, remarks
+
+_NAME_MAX = 30
+"""The table uses a shorter heading once the setting names total this many characters."""
+
+
+@dataclass
+class TuningReport(Report):
+    """The report of `raftfast tune`. `saved` is the path of the scenario file that describes the
+    cluster."""
+
+    advice: Recommendation
+    saved: str | None = None
+
+    def document(self, width: int | None = None) -> Document:
+        advice, place = self.advice, self.advice.cluster.place
+        causes: list[Item] = [*map(Strong, _causes(advice))]
+        headline = Strong(answer(advice))
+        lines = advice.text.get(place or "", next(iter(advice.text.values()))).splitlines()
+        if width and place is None and advice.text.keys() >= {"environment", "flags"}:
+            lines.append(f"or: {' '.join(advice.text['environment'].splitlines())}")
+        # Do not indent the text for a platform, because indentation changes the meaning of YAML.
+        settings = Lines(lines, "sh", indent=2 if place is None else 0)
+        # If no stall explains the elections, or no stalls are known, there is nothing to compare.
+        has_table = advice.reason != "unexplained" and (len(advice.options) > 1 or advice.has_rates)
+        sections: list[list[Item]] = [causes, [headline], [settings] if advice.is_new else []]
+        sections += [[_table(advice, width)] if has_table else [], [*remarks(advice)]]
+        if width is None:
+            return Document([[*chain(*sections), *self.repeat()]])
+        sections[-1] += check(advice, self.saved)
+        return Document(sections)
+
+    def json(self) -> object:
+        advice, data, objective = self.advice, self.advice.data, self.advice.objective
+
+        def entry(option: Option) -> dict[str, Any]:
+            return {"settings": dict(option.settings), **advice.expected(option)}
+
+        notes = [] if data is None else [*basis(advice, data), *data.notes]
+        return {
+            "preset": advice.preset,
+            "reached": advice.reached,
+            "text": advice.text,
+            "recommended": entry(advice.best),
+            "present": advice.present and entry(advice.present),
+            "others": [*map(entry, advice.others)],
+            "notes": [*notes, current_settings(advice)],
+            "finding": answer(advice),
+            "observed": None if data is None else _observed(data),
+            "findings": [
+                {
+                    "kind": finding.kind,
+                    "members": finding.members,
+                    **diagnosis(finding)._asdict(),
+                    "values": finding.evidence,
+                    "error": finding.error or None,
+                }
+                for finding in advice.findings
+            ],
+            "reason": advice.reason,
+            "counted_per_month_ci95": advice.counted_per_month if advice.has_rates else None,
+            "bounds": {"lowest": advice.lowest._asdict(), "highest": advice.highest._asdict()},
+            "limited_by": advice.limited_by,
+            "current": {**entry(advice.current), "source": advice.cluster.source},
+            "changes": changes(data.elections) if data and account(data) else None,
+            "crashes": {
+                "per_month": objective.crashes_per_month,
+                "source": objective.crashes_source,
+            },
+        }
+
+    def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
+        rows = self.advice.rows()
+        cells = [[inline(x) if isinstance(x, list) else x for x in row.values()] for row in rows]
+        return [*rows[0]], cells
+
+    def figure(self) -> Figure:
+        from .plots import draw_events, draw_tuning
+
+        advice, data = self.advice, self.advice.data
+        if not advice.has_rates:
+            return draw_events(data, answer(advice), " ".join(_causes(advice)[:1]))
+        if data is None or advice.cluster.logs is None:
+            facts = often(advice.stalls_per_month, "stall")
+        else:
+            facts = f"{len(data.members)} members, {len(data.stalls)} stalls in {days(advice)}"
+        return draw_tuning(advice, answer(advice), f"{advice.preset}: {facts}")
+
+    def files(self) -> Mapping[str, str]:
+        return {"Scenario": self.advice.cluster.scenario.to_short_toml()}
+
+
+def _causes(advice: Recommendation) -> list[str]:
+    """Return paragraphs on the outages, the changes of leader and the other findings."""
+    outages = [finding for finding in advice.findings if finding.kind in ("stopped", "no leader")]
+    others = [finding for finding in advice.findings if finding not in outages]
+    # Omit an outage that only repeats the shutdown.
+    lengths_ms = [x.evidence.get("longest_ms") for x in outages if x.kind == "stopped"]
+    outages = [x for x in outages if x.evidence.get("total_ms", 0) not in lengths_ms]
+    changed = account(advice.data) if advice.data and not advice.cluster.is_too_small else ""
+    return [*_paragraphs(outages), *filter(None, [changed]), *_paragraphs(others)]
+
+
+def _paragraphs(findings: Sequence[Finding]) -> list[str]:
+    """Return a paragraph for each remedy."""
+    evidence: dict[str, list[str]] = {}
+    for found in map(diagnosis, findings):
+        evidence.setdefault(found.remedy, []).append(found.evidence)
+    return [" ".join([*texts, remedy]) for remedy, texts in evidence.items()]
+
+
+def _table(advice: Recommendation, width: int | None) -> Table:
+    # The stalls themselves account for most of the time without a leader, whatever the timeout.
+    shows_outage = (
+        advice.supports("outage_ms_per_month") and advice.objective.goal == "availability"
+    )
+    shows_leases = advice.expected(advice.best)["lost_leases_per_month"] is not None
+    is_openshift = advice.cluster.place == "openshift"
+    varied = advice.varied[-1:] if is_openshift else advice.varied
+    needless = "needless elections" if len("".join(varied)) < _NAME_MAX else "needless"
+    header = [*varied, "failover", "99 % within", *([needless] if advice.has_rates else [])]
+    header += [
+        *(["no leader"] if shows_outage else []),
+        *(["lost leases"] if shows_leases else []),
+        "",
+    ]
+    marks = {
+        "assumed" if advice.present is None else "now": advice.current.settings,
+        "best": advice.best.settings if advice.has_rates or advice.is_new else None,
+        **(PROFILES if is_openshift else {}),
+    }
+    rows = []
+    for option in advice.options:
+        expected = option.expectation
+        cells = [inline(option.settings[name]) for name in varied]
+        cells += [time(expected.failover_ms), time(expected.failover_p99_ms)]
+        cells += [often(expected.needless_per_month)] if advice.has_rates else []
+        cells += [without_leader(expected.outage_ms_per_month)] if shows_outage else []
+        cells += [yearly(expected.lost_leases_per_month or 0.0)] if shows_leases else []
+        same = (mark for mark, settings in marks.items() if settings == option.settings)
+        rows.append([*cells, ", ".join(same)])
+
+    def is_too_wide() -> bool:
+        columns = zip(header, *rows, strict=True)
+        return width is not None and sum(gap + max(map(len, x)) for x in columns) > width + gap
+
+    gap = 2 if len(varied) == 1 else 1
+    # Shorten the headings if necessary, so that the last column is not moved to a second table.
+    shorter = {needless: "needless", "99 % within": "p99", varied[-1]: "timeout"}
+    for long, short in shorter.items():
+        header = [short if is_too_wide() and text == long else text for text in header]
+    return Table(header, rows, (-1,), gap)
+
+
+def _observed(data: ClusterData) -> dict[str, Any]:
+    """Return the facts from the logs, metrics and pings. None stands for an unknown value."""
+    present = {"heartbeat-interval": data.heartbeat_ms, "election-timeout": data.election_ms}
+    return {
+        "days": data.leader_days or data.days,
+        "members": [member.name or member.id for member in data.members],
+        "settings": present if any(present.values()) else None,
+        "stalls": data.unmeasured_stalls if data.has_only_counters else len(data.stalls),
+        "stall_ms": [stall.length_ms for stall in data.stalls],
+        "elections": dict(Counter(election.cause for election in data.elections)),
+        "round_trip_ms": data.rtt_ms,
+        "syncs_per_s": data.fsyncs_per_s,
+        "notes": data.notes,
+        "stalls_of_unknown_length": data.unmeasured_stalls,
+        "stall_lengths": "estimated" if data.stalls_from == "metrics" else "logged",
+        "hides_elections": data.hides_elections,
+    }

@@ -71,7 +71,8 @@ LIBRARIES = {
     "hashicorp": Library(
         "hashicorp.go",
         ("hashicorp-raft-1.6",),
-        {"backoff": "restart", "handover": "transfer", "replication": None},
+        # The driver can switch off "lease-timer" only together with "replication".
+        {"backoff": "restart", "handover": "transfer", "replication": None, "lease-timer": None},
         # testing/synctest has one clock, and cannot stop the goroutines of a single server.
         tuple(kind for kind in FAULTS if kind != "pause"),
     ),

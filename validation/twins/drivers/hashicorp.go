@@ -59,7 +59,8 @@ type server struct {
 	down      chan struct{}
 	term      uint64
 	role      raft.RaftState
-	responses []chan any // from each follower, if replication is switched off
+	responses []chan any  // from each follower, if replication is switched off
+	heardAt   []time.Time // when the last response of each follower arrived
 }
 
 func address(id int) raft.ServerAddress { return raft.ServerAddress(strconv.Itoa(id)) }
@@ -75,11 +76,16 @@ var header = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 func (c *cluster) start(id int) {
 	s := &server{cluster: c, InmemStore: c.disks[id], id: id}
 	s.inbox, s.down = make(chan raft.RPC, 16), make(chan struct{})
+	s.heardAt = make([]time.Time, job.Nodes)
 	_, s.InmemTransport = raft.NewInmemTransport(address(id))
 	config, snapshots := raft.DefaultConfig(), raft.NewDiscardSnapshotStore()
 	config.LocalID, config.Logger = raft.ServerID(address(id)), hclog.NewNullLogger()
 	if job.Without["replication"] {
 		config.CommitTimeout = time.Millisecond // The library must always wait for a response.
+	}
+	if job.Without["lease-timer"] {
+		// Use the longest valid lease, so that the check in startHeartbeats always fails first.
+		config.LeaderLeaseTimeout = config.HeartbeatTimeout
 	}
 	if c.servers[id] == nil {
 		var members raft.Configuration
@@ -161,6 +167,9 @@ func (s *server) post(to int, request any, responses chan any) {
 			return
 		}
 		arrives := s.send(to, s.id, func() {
+			if r, ok := response.(*raft.AppendEntriesResponse); ok && r.Success && s.leads(r.Term) {
+				s.heardAt[to] = time.Now()
+			}
 			if len(responses) == 0 {
 				responses <- response
 			}
@@ -235,11 +244,14 @@ func (s *server) startHeartbeats() {
 	term := s.term
 	s.responses = make([]chan any, job.Nodes)
 	for to := range s.responses {
-		s.responses[to] = make(chan any, 1)
+		s.responses[to], s.heardAt[to] = make(chan any, 1), time.Now()
 	}
 	var beat func()
 	beat = func() {
-		if s.leads(term) {
+		if s.leads(term) && job.Without["lease-timer"] && !s.hasLease() {
+			// A request of the leader's own term makes the leader step down.
+			s.handle(&raft.AppendEntriesRequest{RPCHeader: header, Term: term})
+		} else if s.leads(term) {
 			request := s.wholeLog()
 			for to, responses := range s.responses {
 				if to != s.id {
@@ -250,6 +262,17 @@ func (s *server) startHeartbeats() {
 		}
 	}
 	s.after(1e-6, beat) // The new leader first appends its entry.
+}
+
+// hasLease returns whether a majority, counting the leader, has responded within the default lease.
+func (s *server) hasLease() bool {
+	count := 0
+	for id, at := range s.heardAt {
+		if id == s.id || time.Since(at) <= raft.DefaultConfig().LeaderLeaseTimeout {
+			count++
+		}
+	}
+	return count > job.Nodes/2
 }
 
 func (s *server) wholeLog() *raft.AppendEntriesRequest {

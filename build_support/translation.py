@@ -17,6 +17,18 @@ from .modules import LANE_MODULES, MODULES, VECTOR_MODULES
 from .options import CHECKS, DEBUG, DIRECTIVES, compiler_flags
 
 CONTENTS = {"simulator": MODULES | VECTOR_MODULES, "lanes": LANE_MODULES}
+_GLUE = re.compile(
+    r"^static (?=[^(=\n]*\b__pyx_(?:\w*__(?:init|get|set|del)__|tp_|[gs]etprop_|pymod_exec"
+    r"|memoryview|array_|MemviewEnum|unpickle)\w*\()",
+    re.MULTILINE,
+)
+_GLUE_MACRO = """\
+#if defined(__GNUC__) && !defined(__clang__)
+#define RAFTFAST_GLUE __attribute__((optimize("O1", "fp-contract=off")))
+#else
+#define RAFTFAST_GLUE
+#endif
+"""
 
 
 def translate(name: str, target: Path) -> None:
@@ -34,7 +46,16 @@ def translate(name: str, target: Path) -> None:
     sys.stderr.write(with_real_lines(messages.getvalue(), begins))
     if result.num_errors:
         sys.exit(1)
-    target.write_text(without_method_tables(target.read_text("utf-8")), "utf-8")
+    code = without_method_tables(target.read_text("utf-8"))
+    target.write_text(code if CHECKS else with_plain_glue(code), "utf-8")
+
+
+def with_plain_glue(code: str) -> str:
+    """Let GCC optimise constructors, properties and memory views less, because no trial runs them.
+
+    These functions are half of the machine code, and Cython has no directive to mark them.
+    """
+    return _GLUE_MACRO + _GLUE.sub("static RAFTFAST_GLUE ", code)
 
 
 def without_method_tables(code: str) -> str:

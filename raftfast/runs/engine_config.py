@@ -304,6 +304,7 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
         waits_after_start=int("wait-after-start" in protocol.quirks),
         remembers_leader=int("remember-leader" in protocol.quirks),
         ignores_old_leaders=int("ignore-old-leader" in protocol.quirks and not needs_response),
+        rechecks_only_late=int("recheck-if-late" in protocol.quirks),
         repeats_no_vote=int("no-repeated-vote" in protocol.quirks),
         reports_outdated_log=int(protocol.outdated_wait_ms > 0),
         checks_quorum=_QUORUM_CHECKS[True if by_age else protocol.check_quorum],

@@ -11,7 +11,7 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
     """[clients]: a client that holds a lease in the cluster, and can lose it in an outage.
 
     lease: The system whose lease is simulated. It [sets the defaults of the keys
-        below](../guides/above-the-cluster.md#the-leases).
+        below](#the-leases).
     holder: Who holds the lease. `"client"`: a process outside the cluster. `"leader"`: the
         cluster's leader, which loses the lease together with its leadership. `"replica"`: the
         leader's server, which renews the lease outside this cluster. The other servers then start

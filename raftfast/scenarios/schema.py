@@ -175,7 +175,7 @@ class Timeouts(Struct, frozen=True, kw_only=True, cache_hash=True):
     candidate_ms: Range of a candidate's timeout. If unset, `election_ms` applies.
     strategy: A [named strategy](../guides/strategies.md) or a formula. The key can also be written
         as just `strategy`, before the first table or in an option.
-    formula: A [formula](../guides/strategies.md#formulas) that gives each timeout in milliseconds.
+    formula: A [formula](strategies.md#formulas) that gives each timeout in milliseconds.
     parameters: Named numbers that are passed to the strategy's formula or class. A list has one
         number for each server.
     scale: A factor for all election timeouts, whatever strategy chooses them, and for the voters'
@@ -271,6 +271,7 @@ Quirk = Literal[
     "leader-keeps-timer",
     "ignore-old-leader",
     "no-repeated-vote",
+    "recheck-if-late",
 ]
 
 

@@ -233,6 +233,10 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
         ),
         (event("isolate", who=0, for_ms=400), [["leader-keeps-timer"], ["ignore-old-leader"]]),
         ({**LOSSY, "protocol.repoll_ms": 25}, [["no-repeated-vote"]]),
+        (
+            {**LOSES_QUORUM, "protocol.check_quorum": True, "protocol.recheck_ms": 5},
+            [["recheck-if-late"]],
+        ),
     ],
     "protocol.outdated_wait_ms": [({**DISTINCT, "timeouts.timer": "keep"}, [20, 500])],
     "network.latency_ms": [({}, [2, 3, {"uniform": [1, 6]}])],

@@ -154,7 +154,7 @@ def protocols(draw: st.DrawFn, nodes: int) -> dict[str, Any]:
                     ["restart-on-response"],
                     ["deaf-to-responses"],
                     ["pre-vote-own-term"],
-                    ["vote-for-leader", "persist-pre-vote"],
+                    ["vote-for-leader", "persist-pre-vote", "recheck-if-late"],
                     ["ignore-shorter-log", "pre-vote-any-log"],
                     ["wait-after-start", "ignore-old-leader"],
                     ["remember-leader", "leader-keeps-timer", "no-repeated-vote"],

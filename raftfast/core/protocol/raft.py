@@ -48,6 +48,7 @@ quirks:
   remember-leader     CockroachDB           stop                         leases.txt
   ignore-old-leader   raft-rs               on_lower_term                quirks.txt
   no-repeated-vote    PySyncObj             refuses_by_option            quirks.txt
+  recheck-if-late     hashicorp/raft        miss_quorum                  quorum_checks.txt
 """
 
 from __future__ import annotations
@@ -599,9 +600,10 @@ class RaftServers:
         With `recheck_ms` (`checks_again`), the leader gets a second chance, because it may have
         been paused and missed its heartbeats. It sends heartbeats, and checks again at a time that
         the caller chooses. These heartbeats restart the followers' timers, whatever the second
-        check finds.
+        check finds. With `rechecks_only_late`, a leader whose timer is on time has no such chance.
         """
-        if self.checks_again and not self.missed_quorum[server]:
+        has_excuse = self.is_timer_late or not self.rechecks_only_late
+        if self.checks_again and has_excuse and not self.missed_quorum[server]:
             self.missed_quorum[server] = 1
             self.timer_events |= ON_QUORUM_MISSED
             self.send_heartbeat(server)
@@ -846,6 +848,7 @@ class RaftServers:
         self.wait_for = voting.wait_for
         self.checks_quorum = voting.checks_quorum
         self.checks_again = voting.checks_again
+        self.rechecks_only_late = voting.rechecks_only_late
         self.pre_votes_own_term = voting.pre_votes_own_term
         self.pre_votes_any_log = voting.pre_votes_any_log
         self.ignores_shorter_logs = voting.ignores_shorter_logs
@@ -896,6 +899,8 @@ class RaftServers:
         self.heartbeats_left = integers(nodes)
         # Whether a leader missed its quorum at its last check (for `checks_again`).
         self.missed_quorum = integers(nodes)
+        # Whether the timer that is being handled had to wait for a paused or busy server.
+        self.is_timer_late = 0
         # The term in which a server campaigns because its leader asked it to.
         self.transfer_term = integers(nodes)
         # The term in which a leader is transferring its leadership, and so refuses entries.

@@ -329,7 +329,9 @@ def _mean(rows: Sequence[Comparison]) -> Difference:
     p = 1.0
     if difference:
         end = low if difference > 0 else high
-        if end is not None and end != difference:
+        if end == difference:  # No group varies, so the weakest group that differs decides.
+            p = max(row.p for row in rows if row.difference)
+        elif end is not None:
             p = math.erfc(abs(difference) * Z / abs(difference - end) / math.sqrt(2))
     testable = any(row.ci95 != (0.0, 0.0) for row in rows)
     ratio = quotient(value, reference)

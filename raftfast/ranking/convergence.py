@@ -192,10 +192,11 @@ class Judge:
                 forms = _numberings(fault, cluster, numberings if differ else 1, rng)
             if forms:
                 faults += [forms, [form._replace(has_writes=True) for form in forms]]
-        scope = f"{'a sample of' if is_sample else 'all'} {counted(len(faults), 'lasting fault')}"
-        if differ and not is_sample:
-            scope += f" in a sample of {counted(numberings, 'numbering')} of the servers"
+        scope = f"{'a sample of' if is_sample else 'all'} {counted(len(faults), 'combination')}"
+        scope += " of crashes, cut links and stale logs"
         scope += f", for {duration(VERDICT.end * self.timeout_ms / 1000)} each"
+        if differ and not is_sample:
+            scope += f" and with {counted(numberings, 'random order')} of the server ids"
         return sorted(faults, key=lambda forms: forms[0].size), scope
 
     def screen(self, fault: Fault) -> float:

@@ -31,7 +31,7 @@ def paper(overrides=""):
 def test_five_servers_fail_in_the_known_ways(scenario, failures):
     found = search(scenario, numberings=1)
     assert {name for name, count in found.counts.items() if count} == {CONVERGES, *failures}
-    assert found.scope.startswith("all 178 lasting faults")
+    assert found.scope.startswith("all 178 combinations")
     assert all(found.smallest(name).fault.size <= 3 for name in failures)
 
 
@@ -86,4 +86,7 @@ def test_a_larger_cluster_gets_a_seeded_sample_that_spares_a_quorum(monkeypatch)
     first, again, other = (search(paper(f"cluster.nodes=7 seed={x}")) for x in (1, 1, 2))
     assert first == again
     assert [x.fault for x in first.findings] != [x.fault for x in other.findings]
-    assert first.scope == "a sample of 4 lasting faults, for 60 s each"
+    assert (
+        first.scope
+        == "a sample of 4 combinations of crashes, cut links and stale logs, for 60 s each"
+    )

@@ -65,7 +65,7 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
     per = Dimension.of(ranking.per, [[]] * len(ranking.per))
     axes.set_ylabel(shorten(per.label, _LABEL_MAX))
     if ranking.settings:
-        axes.set_title(f"best {_names(ranking.settings)}", loc="right")
+        axes.set_title(_names(ranking.settings), loc="right")
     known = np.flatnonzero(np.isfinite(values)).tolist()
     texts = [_words(best[i], ranking, [ranking.by]) for i in known]
     explain(axes, values[known], places[known], texts)

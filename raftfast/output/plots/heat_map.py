@@ -229,7 +229,7 @@ class _Cells:
     def explanation(self) -> str:
         text = "; with 95 % intervals" if self.has_intervals else ""
         if self.has_text and self.unsure.sum() > 1:
-            text += f"; {_UNSURE} may be as good as the best"
+            text += f"; {_UNSURE} may equal the outlined value"
         return text
 
     def draw(self, axes: Axes, places: NDArray[np.intp]) -> None:

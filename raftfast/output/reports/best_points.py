@@ -168,7 +168,7 @@ def doubts(ranking: BestPoints) -> list[str]:
             f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
         )
     environment = [key for key in ranking.settings if key.startswith(ENVIRONMENT)]
-    if ranking.unlike:
+    if ranking.unlike and {*ranking.settings} - {*ranking.unlike, *environment}:
         keys = ",".join(dict.fromkeys([*ranking.per, *ranking.unlike, *environment]))
         notes.append(
             f"The rows also differ in {joined(ranking.unlike)}; to compare like with like, use "
@@ -207,7 +207,11 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     columns: list[tuple[str, list[str]]] = [(CodeText("point"), points)]
     groups = [group for group in ranking.groups for _ in group.rows]
     columns += [(CodeText(key), [text(x.values[key]) for x in groups]) for key in ranking.per]
-    columns += [(CodeText(key), [text(row[key]) for row in rows]) for key in ranking.settings]
+    # A group without any known value has no best setting.
+    known = [x.rows[0][ranking.by] is not None or ranking.worst or not ranking.per for x in groups]
+    for key in ranking.settings:
+        texts = [text(row[key]) if x else "-" for row, x in zip(rows, known, strict=True)]
+        columns.append((CodeText(key), texts))
     if ranking.ends:
         factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
         intervals = [

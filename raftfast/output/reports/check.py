@@ -11,7 +11,7 @@ from ..._util.wording import counted, joined
 from ...checks.github import benchmarks
 from ...checks.result import ADVICE, CHANGED, CheckResult
 from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
-from ...checks.thresholds import BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
+from ...checks.thresholds import ALL, BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
 from ...errors import BaselineError
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .elections import defects
@@ -274,20 +274,13 @@ def _split_rest(
 def _folded(rest: Sequence[CheckResult]) -> Iterator[tuple[str, str]]:
     """Yield a status and a summary for the metrics covered only by the wildcard threshold "*", and
     for the metrics without a threshold."""
-    if covered := [result for result in rest if result.status != CHANGED]:
-        yield OK, _rest_words(covered)
+    covered = [result for result in rest if result.threshold]
+    for status, words in (UNDECIDED, "too few trials for"), (OK, "unchanged, or within"):
+        if own := [x for x in covered if (x.status == UNDECIDED) == (status == UNDECIDED)]:
+            which = "every metric" if own[0].metric == ALL else counted(len(own), "metric")
+            yield status, f"{which}: {words} {own[0].threshold and own[0].threshold.text}"
     if changed := len(rest) - len(covered):
         yield CHANGED, f"{counted(changed, 'metric')} without a threshold; --verbose lists them"
-
-
-def _rest_words(rest: Sequence[CheckResult]) -> str:
-    """Return a one-line summary of the unbreached metrics covered only by the wildcard "*"."""
-    text = rest[0].threshold.text if rest[0].threshold is not None else ""
-    undecided = sum(result.status == UNDECIDED for result in rest)
-    if len(rest) == 1 and not undecided:
-        return f"every metric within {text}"
-    line = f"{len(rest) - undecided} metrics within {text}"
-    return f"{line}, {undecided} undecided (too few trials)" if undecided else line
 
 
 def _result_lines(result: CheckResult) -> list[str]:

@@ -14,7 +14,7 @@ import numpy as np
 from ..._util.wording import counted, joined, plural, shorten_all, time
 from ...comparisons.api import MAX_TRIALS
 from ...comparisons.metric_rows import Comparison
-from ...comparisons.metrics import OF_LEASES
+from ...comparisons.metrics import OF_LEASES, plain
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
 from ...comparisons.sweep_points import averages, text_of
@@ -226,9 +226,10 @@ class ComparisonReport(Report):
     def _verdict_counts(self) -> Table:
         """Return a table of how many groups have each verdict, by value and metric."""
         counts: dict[tuple[str, str], Counter[str]] = {}
+        main = {plain(row.metric) for mean in self._averages for row in self._main_rows(mean)}
         for pair in self.compared.pairs:
-            for row in self._main_rows(pair):
-                names = self._label(pair.name), CodeText(row.metric)
+            for row in (row for row in pair.rows if plain(row.metric) in main):
+                names = self._label(pair.name), CodeText(plain(row.metric))
                 counts.setdefault(names, Counter())[row.verdict] += 1
         verdicts = ("lower", "higher", "same", "undecided")
         rows = [(*names, *(f"{count[x]:,}" for x in verdicts)) for names, count in counts.items()]

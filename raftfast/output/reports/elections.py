@@ -291,7 +291,7 @@ class FilesReport(Report):
             and mean.verdict in {"lower", "higher"} - {median.verdict}
         ):
             # Mention the mean, because `raftfast check` tests it as well as the median.
-            texts.insert(0, f"Measured by the mean, it is {_slower(mean.ratio)}{_range(mean)}.")
+            texts = [f"Measured by the mean, it is {_slower(mean.ratio)}{_range(mean)}."]
         if self.are_means:
             texts.append("Only means are compared, because a file lacks the individual times.")
         texts += (f"{x.metric} is {x.words}." for x in self._shown(other) if CUT_OFF in x.words)

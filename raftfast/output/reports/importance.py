@@ -73,11 +73,14 @@ def sections(ranking: Importance, *, largest: bool) -> list[Sequence[Item]]:
     return [[Strong(first)], [table], notes]
 
 
+def has_intervals(ranking: Importance) -> bool:
+    return any(effect.ci95 != (None, None) for effect in ranking.effects)
+
+
 def _top(ranking: Importance) -> Effect | None:
     """Return the largest effect that is clearly more than chance."""
     known = [effect for effect in ranking.effects if effect.difference is not None]
-    has_intervals = any(effect.ci95 != (None, None) for effect in known)
-    comparable = (effect for effect in known if effect.ci95[0] is not None or not has_intervals)
+    comparable = (x for x in known if x.ci95[0] is not None or not has_intervals(ranking))
     top = next((effect for effect in comparable if not _may_be_chance(effect)), None)
     return top if top and top.difference else None
 
@@ -95,7 +98,6 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
     """Return sentences on the most important key, the negligible keys, the strongest interaction,
     and the points that were left out."""
     known = [effect for effect in ranking.effects if effect.difference is not None]
-    has_intervals = any(effect.ci95 != (None, None) for effect in known)
     notes = [largest_effect(ranking)]
     if top := _top(ranking):
         notes[0] += f" {_change(ranking.by, top, largest)}"
@@ -107,7 +109,7 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
     if any(map(_may_be_chance, known)):
         notes.append(f"{_UNSURE} marks effects that may be due to chance.")
     notes += [f"{_names(x.best)} {x.problem}." for x in ranking.effects if x.problem]
-    if known and not has_intervals:
+    if known and not has_intervals(ranking):
         why = "some trials reached their limit" if ranking.limited else "there are too few trials"
         notes.append(f"Intervals are missing because {why}, so the order may be due to chance.")
     if ranking.limited:
@@ -157,7 +159,7 @@ def _ratio(ratio: float) -> str:
 
 def _relative_rows(ranking: Importance) -> list[list[str]]:
     """Return the header and rows of a table that shows effects on a time metric as ratios."""
-    rows = [["", "effect", "95 % interval", _MOST, "best", "worst"]]
+    rows = [["", "mean effect", "95 % interval", _MOST, "best", "worst"]]
     for effect in ranking.effects:
         cells = ["?", "", "", "", ""]
         if (relative := effect.relative) is not None:
@@ -202,7 +204,7 @@ def _rows(ranking: Importance) -> list[list[str]]:
         ]
         for effect, interval in zip(ranking.effects, ends, strict=True)
     ]
-    return [[unit_of_all, "effect", "95 % interval", "best", "worst"], *rows]
+    return [[unit_of_all, "mean effect", "95 % interval", "best", "worst"], *rows]
 
 
 def _marked_name(effect: Effect) -> str:

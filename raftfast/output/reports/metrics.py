@@ -194,7 +194,7 @@ class SideTable:
             known = next(row for row in column if row is not None)
             values = [known.reference, *(row.value if row else None for row in column)]
             costs = costs_of(pairs, metric)
-            marks = _marks(costs, ties[metric] if ties else _with_reference(column, costs))
+            marks = _marks(costs, _may_be_best(column, costs, ties[metric] if ties else None))
             if Metric.of(metric).winner is not None or Metric.of(metric).statistic == "max":
                 marks = [""] * len(marks)  # No server is the right one, and a maximum is chance.
             if is_ranking and not self.columns:
@@ -257,8 +257,14 @@ def _marks(costs: Sequence[float], ties: Sequence[bool]) -> list[str]:
     return [BEST if i == best else MAYBE if tie else "" for i, tie in enumerate(ties)]
 
 
-def _with_reference(rows: Sequence[Comparison | None], costs: Sequence[float]) -> list[bool]:
-    """Return which sides may be as good as the best, if only the reference was tested."""
-    best = costs.index(min(costs))
-    is_open = [True, *(row is None or row.verdict in ("same", "undecided") for row in rows)]
-    return [i == best or 0 not in (i, best) or is_open[max(i, best)] for i in range(len(costs))]
+def _may_be_best(
+    rows: Sequence[Comparison | None], costs: Sequence[float], ties: Sequence[bool] | None
+) -> list[bool]:
+    """Return which sides may be as good as the best. `ties` has the direct tests, if there are any.
+
+    A side is never beaten if the table shows no difference between it and the best side.
+    """
+    best, sides = costs.index(min(costs)), range(len(costs))
+    is_open = [True, *(row.verdict in ("same", "undecided") if row else not ties for row in rows)]
+    ties = ties or [i == best or 0 not in (i, best) for i in sides]
+    return [ties[i] or (0 in (i, best) and is_open[max(i, best)]) for i in sides]

@@ -175,7 +175,7 @@ class RunReport(Report):
             places = max(2, decimals([self.metrics["leader_changes"]["ci95"]["mean"]]))
             often = f"{changes:.{places}f} changes of leader"
             return f"{text} A trial of {duration(lasting_s)} has {often} on average."
-        return f"{text} The leader never changed in {counted(self.result.trials, 'trial')}."
+        return f"{text} No new leader was elected in {counted(self.result.trials, 'trial')}."
 
     def _lost_quorum(self) -> list[Item]:
         result, cluster = self.result, self.result.scenario.cluster

@@ -77,8 +77,10 @@ class SweepReport(BestPointsReport):
         elif not parts:
             groups = [replace(x, rows=x.rows[:_BEST]) for x in ranking.groups]
             parts = sections(replace(ranking, groups=groups), width)
+        # Without intervals, no interaction is found, so opposite effects would cancel unnoticed.
+        has_effects = size > _LISTED_MAX or importance.has_intervals(self.importance)
         # The effects would call a timeout the best without regard to its needless elections.
-        if len(self.importance.effects) > 1 and not self.result.table.added:
+        if has_effects and len(self.importance.effects) > 1 and not self.result.table.added:
             parts += importance.sections(self.importance, largest=ranking.largest)
         about = [f"{self.path}: {done}" if self.path else done, *faults(self.result.spec)]
         return Document([*parts, self._next()], about)

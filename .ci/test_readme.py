@@ -7,14 +7,15 @@ from pathlib import Path
 
 text = (Path(__file__).parents[1] / "README.md").read_text(encoding="utf-8").replace("\\\n", "")
 # An example is a line of a code block, or inline code.
-EXAMPLE = re.compile(r"^(?:\$ )?(raftfast \w+ .*?--.*)$|`(raftfast [^`\n]*--[^`\n]*)`", re.M)
+EXAMPLE = re.compile(r"^(?:\$ )?(raftfast \w+ .*)$|`(raftfast [^`\n]*--[^`\n]*)`", re.M)
 examples = [line or inline for line, inline in EXAMPLE.findall(text)]
 
 with tempfile.TemporaryDirectory() as folder:
     for example in examples:
         if "binary=./old,./new" not in example:  # The README says that it needs two builds.
             print("$", example, flush=True)
-            subprocess.run(example, shell=True, check=True, cwd=folder, stdout=subprocess.DEVNULL)
+            status = subprocess.call(example, shell=True, cwd=folder, stdout=subprocess.DEVNULL)
+            assert status == (3 if "--against" in example else 0)  # The check shows a regression.
     for code in re.findall(r"^```python\n(.*?)^```", text, re.M | re.S):
         subprocess.run(["python", "-c", code], check=True, cwd=folder, stdout=subprocess.DEVNULL)
     for plot in re.findall(r"--plot (\S+)", text):

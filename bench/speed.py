@@ -18,7 +18,6 @@ import resource
 import subprocess
 import sys
 import tempfile
-import textwrap
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -40,7 +39,7 @@ DOCUMENT = BENCH.parent / "docs/background/performance.md"
 README = BENCH.parent / "README.md"
 PICTURE = DOCUMENT.parents[1] / "images" / "speed.svg"
 FIGURES = re.compile(r"(?<=<!-- by bench/speed.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
-HEADLINE = re.compile(r"\*\*Speed\.\*\*.*?(?=\[Performance\])", re.DOTALL)
+HEADLINE = re.compile(r"(?:^\| Speed .*\n)+", re.MULTILINE)
 
 MEAN_MS = 180.8
 """The mean time to a first leader, which every program must reproduce: all have the same model."""
@@ -236,24 +235,20 @@ def table(now: Mapping[Row, float], before: Mapping[Row, float]) -> list[str]:
 
 
 def headline(now: Mapping[Row, float]) -> str:
-    """The README's paragraph on speed."""
+    """The README's rows on speed."""
     first, seconds = next(iter(now.values())), {row.name: x for row, x in now.items()}
 
     def rounded(number: float) -> str:
         return f"{float(f'{number:.2g}'):,g}"
 
-    text = (
-        f"**Speed.** On one core of {_processor()}, the engine simulates and records "
-        f"{rounded(1e-6 / first)} million elections a second, each of them the first election of a "
-        f"five-server cluster. That is {rounded(seconds[IN_C] / first)} times the speed of a "
-        f"hand-tuned event loop in C, and {rounded(seconds[IN_SIMPY] / first)} times the speed of "
-        "a SimPy model. The whole command `raftfast run -n 1e7`, with its start and its summary, "
-        f"reaches {rounded(1e-6 / seconds[COMMAND])} million elections a second, or "
-        f"{rounded(seconds[IN_C] / seconds[COMMAND])} times the speed of the C program. If you "
-        "have no C compiler, the same code runs as plain Python. It then gives the same results, "
-        f"but takes {rounded(seconds[INTERPRETED] / first)} times as long."
+    return (
+        f"| Speed on one core of {_processor()} | {rounded(1e-6 / first)} million first elections "
+        "of five servers a second |\n"
+        f"| Speed relative to other programs | {seconds[IN_C] / first:.1f} times a hand-tuned "
+        f"event loop in C, and {rounded(seconds[IN_SIMPY] / first)} times a SimPy model |\n"
+        "| Speed without a C compiler | The same source runs as plain Python with the same "
+        f"results, and takes {rounded(seconds[INTERPRETED] / first)} times as long. |\n"
     )
-    return textwrap.fill(text, 110, break_on_hyphens=False) + "\n"
 
 
 @style()

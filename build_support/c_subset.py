@@ -1,7 +1,7 @@
 """Rejects code in raftfast/core that is valid Python but would behave differently in C.
 
-The build runs these checks before it compiles. CONTRIBUTING.md describes the permitted subset of
-Python, and the mistakes that only the debug build can detect.
+The build runs these checks before it compiles. raftfast/core/README.md describes the permitted
+subset of Python, and the mistakes that only the debug build can detect.
 """
 
 from __future__ import annotations

@@ -114,7 +114,8 @@ class RunError(RaftfastError):
 class Interrupted(KeyboardInterrupt):
     """The base class of the Ctrl-C exceptions that carry a partial result.
 
-    The subclasses are `RunInterrupted` and `ComparisonInterrupted`.
+    The subclasses are `RunInterrupted`, `ComparisonInterrupted`, `RankingInterrupted` and
+    `MeasurementInterrupted`.
 
     Example:
         >>> try:

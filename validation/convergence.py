@@ -15,11 +15,8 @@ from raftfast.scenarios import preset
 PAGE = Path(__file__).parents[1] / "docs" / "background" / "convergence.md"
 RULE = "|---|---|---|\n"
 CONFIRMED = {
-    ("gist-2015", "S0 led; nothing fails; nobody writes"): "program, measured",
-    (
-        "pysyncobj",
-        "S0 led; S0-S1, S0-S2 and S0-S3 are cut; clients write",
-    ): "library, measured once",
+    ("gist-2015", "S0 led; nothing fails; nobody writes"),
+    ("pysyncobj", "S0 led; S0-S1, S0-S2 and S0-S3 are cut; clients write"),
 }
 
 
@@ -29,7 +26,7 @@ def outcome(name: str) -> tuple[str, str]:
     worst = found.smallest(NO_LEADER) or found.smallest(FLAPS)
     if worst is None:
         return "converged |", f"`{name}`"
-    finding = f"{worst.fault} | {CONFIRMED.get((name, str(worst.fault)), 'model')}"
+    finding = f"{worst.fault} | {'yes' if (name, str(worst.fault)) in CONFIRMED else 'no'}"
     return finding, f"`{name}` ({found.counts[FLAPS]}, {found.counts[NO_LEADER]})"
 
 

@@ -2,7 +2,7 @@
 
     python validation/leaderboard.py
 
-The page holds the unchanged output and plot of `raftfast rank PRESET --suite` for two presets. This
+The page holds the ranking and the plot of `raftfast rank PRESET --suite` for two presets. This
 takes a few minutes on two cores. Afterwards, check that the text around them still holds.
 """
 
@@ -25,7 +25,8 @@ def main() -> None:
         arguments = [sys.executable, "-m", *command, "--plot", str(DOCS / "images" / picture)]
         output = subprocess.run(arguments, check=True, stdout=subprocess.PIPE, text=True).stdout
         start = f"```text\n$ {' '.join(command)}\n"
-        result = output.partition("\nTo repeat:")[0]
+        setup, _answer, ranking, *_ = output.split("\n\n")
+        result = f"{setup}\n\n...\n\n{ranking}\n"
         before, after = re.split(f"{re.escape(start)}.*?```", page.read_text("utf-8"), flags=re.S)
         page.write_text(f"{before}{start}{result}```{after}", "utf-8")
 

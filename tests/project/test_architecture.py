@@ -18,10 +18,10 @@ import raftfast
 from ..support.command import environment
 
 ROOT = Path(raftfast.__file__).parent
-DIAGRAM = re.search(r"```text\n(.*?)```", (ROOT.parent / "CONTRIBUTING.md").read_text(), re.S)[1]
+DIAGRAM = re.search(r"```text\n(.*?)```", (ROOT.parent / "ARCHITECTURE.md").read_text(), re.S)[1]
 ROWS = [re.findall(r"(\w+)/", line[:29]) for line in DIAGRAM.splitlines() if "/" in line[:29]]
 LEVELS = {name: -row for row, names in enumerate(ROWS) for name in names}
-"""The folders in the diagram of CONTRIBUTING.md. Each may import those with a lower level."""
+"""The folders in the diagram of ARCHITECTURE.md. Each may import those with a lower level."""
 PUBLIC_MODULES = {"callbacks", "engine", "errors", "version"}
 OUTPUT = ("plots", "reports", "formats", "pages")
 OPTIONAL = {"tuning": "tune", "harness": "measure", "ranking": "rank"}
@@ -143,3 +143,11 @@ def test_classes_have_names_of_their_own() -> None:
     bodies = (node for path in ROOT.rglob("*.py") for node in _tree(path).body)
     names = Counter(node.name for node in bodies if isinstance(node, ast.ClassDef))
     assert {name for name, count in names.items() if count > 1} == {"Network", "Stop", "Timeouts"}
+
+
+@pytest.mark.parametrize("page", ["ARCHITECTURE.md", "CONTRIBUTING.md", "raftfast/core/README.md"])
+def test_the_files_that_a_page_names_exist(page):
+    folders = ("raftfast", "tests", "build_support", "validation", ".ci")
+    files = [path.as_posix() for name in folders for path in (ROOT.parent / name).rglob("*.*")]
+    for name in re.findall(r"`([a-z_/\d]+\.(?:py|toml))`", (ROOT.parent / page).read_text("utf-8")):
+        assert any(file.endswith(f"/{name}") for file in files), name

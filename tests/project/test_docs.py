@@ -160,7 +160,12 @@ def test_every_environment_variable_is_documented():
 
 @pytest.mark.parametrize(
     "document",
-    [*DOCUMENTS, *ROOT.glob("C*.md"), *ROOT.glob("[bv]*/README.md")],
+    [
+        *DOCUMENTS,
+        *ROOT.glob("[AC]*.md"),
+        *ROOT.glob("[bv]*/*.md"),
+        ROOT / "raftfast/core/README.md",
+    ],
     ids=lambda x: x.stem,
 )
 def test_links_lead_somewhere(document):

@@ -2,7 +2,7 @@
 
 A trial is one cluster that runs for up to four years, so that its leaders, its timers and what its
 strategy has learnt are those of a long run. The quiet time between faults is left out, and so are
-stalls that are too short to matter. docs/guides/ranking.md describes the method for users.
+stalls that are too short to matter. docs/reference/rank.md describes the method for users.
 """
 
 from __future__ import annotations

@@ -6,11 +6,14 @@ import gc
 import os
 import signal
 import sys
+import time
+from functools import partial
 
 import hypothesis
 import pytest
 
 from raftfast import RaftfastError, engine as engines
+from raftfast.cli import progress
 
 from .support.examples import SEED, examples
 from .support.rough import roughen
@@ -105,6 +108,21 @@ def both() -> tuple[str, str]:
 def _one_core(monkeypatch: pytest.MonkeyPatch) -> None:
     """Start several workers only where a test asks for them: other tests keep the cores busy."""
     monkeypatch.setattr(os, "sched_getaffinity", lambda process: {0}, raising=False)
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _no_waiting_for_clocks():
+    """Make commands in this process independent of time. Other processes keep the real clocks."""
+    from raftfast.checks import throughput  # numpy must wait for OPENBLAS_NUM_THREADS.
+
+    with pytest.MonkeyPatch.context() as patch:
+        # On a slow machine, lines of progress would appear in the stderr of any command.
+        reporter = partial(progress.Reporter, clock=lambda: time.monotonic() / 1000)
+        patch.setattr(progress, "Reporter", reporter)
+        # Each check would spend a quarter of a second on timing the simulator.
+        patch.setattr(throughput, "TURN_S", 2e-4)
+        patch.setattr(throughput, "_reference_work", lambda: lambda: sum(range(5000)))
+        yield
 
 
 @pytest.fixture

@@ -1,6 +1,6 @@
 """Makes the sample data of `raftfast tune --demo`: logs and metrics of a real etcd cluster.
 
-    pip install -e '.[real]' && python validation/sample_data.py raftfast/tuning/clusters/sample
+    pip install -e '.[real]' && python validation/sample_data.py raftfast/clusters/sample
 
 runs three etcd servers for some minutes and pauses the current leader many times. So that the
 data are those of a month, the dates in the logs are changed: the quiet times between the pauses

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from .._util.units import MS_MAX
 from ..comparisons.elections import (
     CENSORED,
     CHANGES,
@@ -33,7 +34,7 @@ from ..comparisons.metrics import AGAINST, is_rate, plain
 from ..comparisons.sides import Trials, TwoSides
 from ..statistics.differences import UNKNOWN, Difference
 from ..statistics.histograms.on_request import Estimate
-from ..statistics.intervals import trials_for
+from ..statistics.intervals import quantile_ranks, trials_for
 from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample
 from ..statistics.ranks import chance_of_ranks
@@ -424,7 +425,21 @@ class MeasuredEvaluation(_Evaluation):
         return election_difference(metric, before, after) if is_possible else None
 
     def _estimate(self, metric: str) -> Estimate:
-        return election_estimate(metric, self._sides[-1].sample_of(metric))
+        sample, named = self._sides[-1].sample_of(metric), Metric.of(metric).like_election
+        estimate = election_estimate(metric, sample)
+        if sample.seen == sample.size or not named.is_time:
+            return estimate
+        # An election without a leader exceeds any limit, and leaves the mean without an upper end.
+        if named.quantile is None:
+            return estimate._replace(high=None)
+        is_failure = (quantile_ranks(sample.size, named.quantile)[0] or 0) > sample.seen
+        return Estimate(None, MS_MAX) if is_failure else estimate
+
+    def _value(self, threshold: Threshold) -> CheckResult:
+        result, sample = super()._value(threshold), self._sides[-1].sample_of(threshold.metric)
+        if result.ends[1] is None and (failed := sample.size - sample.seen):
+            return replace(result, words=f"{failed:,} of {sample.size:,} found no leader")
+        return result
 
 
 def _why_undecided(

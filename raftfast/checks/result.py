@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from .._util.units import MS_MAX
 from .._util.wording import number, number_text, signed
 from ..comparisons.metrics import AGAINST, is_rate
 from ..comparisons.verdicts import detectable, rounded
@@ -86,7 +87,8 @@ class CheckResult:
             words = f"p = {self.rank_p:.2g} in an exact rank test"
             return replace(self, status=BREACHED, words=words)
         if status != UNDECIDED or self.words:
-            words = self.words if status == UNDECIDED else ""
+            is_unexplained = status == UNDECIDED or self.ends[0] == MS_MAX  # No figure is shown.
+            words = self.words if is_unexplained else ""
             return replace(self, status=status, words=words)
         more = more_trials(self.evidence, self.trials, factor)
         if more is None or more > _TRIALS_MAX:

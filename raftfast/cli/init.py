@@ -132,7 +132,8 @@ def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | No
         raise InputError(f"cannot be combined with the file name {word}", key="--output")
     if is_preset_name(word):
         other = f"--check {word} -o {_CHECK}" if is_check else f"{word} -o {_CLUSTER}"
-        advise(f"{word} is taken as a file name; for the preset, run `raftfast init {other}`")
+        remedy = f"for the preset, delete that file and run `raftfast init {other}`"
+        advise(f"{word} is taken as a file name; {remedy}")
     return word if out is None else out
 
 

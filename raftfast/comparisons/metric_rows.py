@@ -16,6 +16,9 @@ from .verdicts import SIGNIFICANT, level, more_trials, verdict, words
 __all__ = ["BAND", "Comparison", "Differences", "Trials", "compare", "find", "judge"]
 
 _TAIL_MIN = 20
+_UNSEEN = 3
+"""A sample of n pairs can miss large differences that occur in up to 3 / n of all pairs (the rule
+of three). Its narrow interval shows sameness only if that share lies within the band."""
 
 BAND = 0.01
 """The default band: the largest negligible difference, as a fraction of the reference's value."""
@@ -152,12 +155,14 @@ def judge(
     needed = level(corrected, correction) / looks
     place = iter(corrected)
 
-    def comparison(metric: str, d: Difference, trials: int) -> Comparison:
+    def comparison(metric: str, d: Difference, trials: int, paired: bool) -> Comparison:
         p = next(place) if d.testable else 1.0
         name, more = verdict(d, p, band), None
         # In a thin tail, an interval does not narrow with the square root of the trials.
         beyond = trials * (1 - (Metric.of(metric).quantile or 0.0))
-        if name == "undecided" and beyond >= _TAIL_MIN:
+        if name == "same" and paired and d.ci95 != (0, 0) and trials * band < _UNSEEN:
+            name = "undecided"
+        elif name == "undecided" and beyond >= _TAIL_MIN:
             more = more_trials(d, trials, band, needed, SIGNIFICANT / looks)
         return Comparison(
             metric, d.reference, d.value, d.difference, d.ci95, d.ratio, d.ratio_ci95, d.p, p,
@@ -165,6 +170,5 @@ def judge(
         )  # fmt: skip
 
     return [
-        [comparison(metric, d, differences.trials) for metric, d in differences.metrics]
-        for differences in unjudged
+        [comparison(metric, d, x.trials, x.paired) for metric, d in x.metrics] for x in unjudged
     ]

@@ -41,7 +41,7 @@ ALL = "all"
 
 _MEANS = ("mean", "restricted_mean")
 _HEADLINE = {
-    *(f"election_ms.{x}" for x in ("mean", "p99", "p99.9", "hazard_ratio")),
+    *(f"election_ms.{x}" for x in ("mean", "p99", "p99.9")),
     *(f"unavailable_ms.{x}" for x in ("mean", "p99", "p99.9")),
     *(f"{x}.mean" for x in ("messages", "leader_changes", "needless_campaigns", "lost_leases")),
     *(f"rate.{x}" for x in ("availability", "split_first_term", "censored")),

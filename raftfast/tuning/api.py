@@ -29,7 +29,8 @@ from .clusters.cluster_files import SINCE_DAYS
 from .inputs import TunedCluster, of_steady, read
 from .recommendation import Objective, Recommendation, recommend
 
-_SAMPLE = Path(__file__).parent / "clusters" / "sample"
+_SAMPLE = Path(__file__).parents[1] / "clusters" / "sample"
+"""The data of --demo. The notebook of earlier releases reads them from this path."""
 
 
 @naming_arguments(place="--for", since_days="--since")

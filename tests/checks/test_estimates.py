@@ -6,14 +6,17 @@ import math
 import re
 import signal
 import threading
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
-from raftfast import Estimate, Scenario, check, run
+from raftfast import Scenario, run
+from raftfast.checks.evaluate import Evaluation
 from raftfast.checks.throughput import Meter, Throughput, throughput_result
 from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
+from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import TIMES
 from raftfast.statistics.intervals import PERCENTILES
 
@@ -29,9 +32,9 @@ SCENARIOS = {
 
 def estimated(metric, result):
     """Return the estimate that a check of the same trials judges."""
-    verdict = check(result.scenario, thresholds={metric: "<= 1"})
-    (found,) = (x for x in verdict.results if x.metric == metric)
-    return Estimate(found.value, *found.ends)
+    record = SimpleNamespace(metrics=result.summary()["metrics"])
+    entry = SimpleNamespace(name="", thresholds=(), off=(), scenario=result.scenario)
+    return Evaluation(entry, result, record, None)._estimate(metric)
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
@@ -122,7 +125,13 @@ def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
         {"node": {"process_ms": 0.001}, "scenario": {"kind": "steady"}, "stop": stop}
     )
 
-    threading.Timer(0.1, signal.raise_signal, [signal.SIGINT]).start()
+    run_trials = Worker.run
+
+    def interrupted(*arguments):
+        threading.Timer(0.05, signal.raise_signal, [signal.SIGINT]).start()
+        return run_trials(*arguments)
+
+    Worker.run = interrupted
     with pytest.raises(KeyboardInterrupt):
         Meter(minutes)
 

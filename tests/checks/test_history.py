@@ -11,7 +11,6 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from ..support.checks import shorten_turns
 from ..support.command import raftfast
 from ..support.known_elections import population_ms, steps_found
 
@@ -39,13 +38,6 @@ def history(folder, *words):
     done = raftfast("history", *words, "--format", "json", cwd=folder)
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
-
-
-@pytest.fixture(scope="module", autouse=True)
-def short_turns():
-    with pytest.MonkeyPatch.context() as monkeypatch:
-        shorten_turns(monkeypatch)
-        yield
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,4 @@
-"""Following the advice in an error or a warning gets past that message.
+"""Following the advice in an error, a warning or a report gets past that message.
 
 A row has a command, a pattern for its message, and optionally the next command. Each group of the
 pattern is one piece of advice, which replaces {} in the next command. A next command that begins
@@ -12,7 +12,6 @@ import shutil
 
 import pytest
 
-from tests.support.checks import shorten_turns
 from tests.support.command import raftfast
 
 MS = [200 + i * 37 % 91 for i in range(48)]
@@ -64,9 +63,14 @@ FILES = {
     "checks.toml": '[thresholds]\n[[scenario]]\nname = "a"',
 }  # fmt: skip
 SWEEP = "sweep -L nodes=3,5 -n 5 -j 1"
+STALLS = "--stalls 1/day --stall-ms 100..400"
+RANK = "rank paper --fixed-parameters --no-verify -n 100 --strategy uniform"
 PREPARATION = [
     f"{SWEEP} -o s.db",
+    f"{SWEEP} -L latency=1,9 -L pre_vote=on,off -o wide.db",
+    f"{SWEEP} --scenario rejoin -o running.db",
     "check paper -n 20 --save paper.json",
+    "check paper -n 20 --measured a.csv --save both.json",
     "check minus.csv --failed-if 'took (ms)=-1' --save rule.json",
     "check alike.csv --per 1 --save groups.json",
 ]
@@ -166,12 +170,68 @@ ROWS = [
     ("run paper nodes=3", "write (-p) before", "run paper -n 5 {} nodes=3"),
     ("run --heartbeat 20", r"mean (-p \S+=)VALUE", "run -n 5 {}20"),
     ("run --trails 5", r"mean (\S+)\?", "run {} 5"),
-    ("run -p zzzzzz=1", "`raftfast (.*)`", "{}"),
+    ("run -p zzzzzz=1", "unknown.*?`raftfast (.*)`", "{}"),
+    ("run -n 5 -p kind=steady", "add faults, use (--scenario)", "+ {} rejoin"),
+    ("run -n 5 -p scenario=rejoin", "scenario with (--scenario)", "run -n 5 {} rejoin"),
+    ("run -n 5 --clients pd", r"too, use (--preset \w+)"),
+    ("run etcd -n 2 --clients patroni --scenario slow-member", r"them, use (--scenario [\w-]+)"),
+    ("run paper -n 5 -p priority=decay -p priorities=[1,9,1,1,1]", r"add (-p cluster.leader=\d)"),
+    ("init sweep.toml", "use (--force)"),
+    ("init etcd -o a.csv", "or add (-o a.csv --force)", "init etcd {}"),
+    ("init etcd", "delete that file and run `raftfast (.*?)`", "rm etcd; {}"),
+    ("presets", "older versions, add (--all)"),
+    ("strategies", "systems, add (--verbose)"),
+
+    ("check paper -n 20 --against both.json", "add (--measured)", "+ {} a.csv"),
+    ("check paper -n 20 -p latency=90 --against paper.json --allow-changed --save paper.json",
+     "use (--save) alone", "check paper -n 20 -p latency=90 {} paper.json"),
+    ("check paper -n 20 -p latency=90 --against paper.json --allow-changed --threshold 'p50<=+5%'",
+     "(--verbose) lists them"),
+
+    ("compare paper etcd -n 20", "more metrics, add (--metrics all)"),
+    ("compare paper -L nodes=3,5 -n 5 --metrics mean", "use (--until decided)"),
+    ("compare paper -L nodes=3,4,5,6,7,9 -n 20", "use (--format csv)"),
+    ("compare paper etcd -n 20 --crashes 1/day", "needs (--stalls)", f"+ {STALLS}"),
+    ("compare paper -L seed=1,2", "set it with (-s)", "compare paper etcd -n 20 {} 2"),
+    ("compare default a.csv -n 50", r"add (--scenario [\w-]+)"),
+    ("compare ab.txt ./ab.txt", "in full, add (--column)", "+ {} BenchmarkA"),
+    ("compare wide.db --by nodes", "groups, use (--format csv)"),
+    ("compare s.db --by nodes", "sweep with (--samples)",
+     f"{SWEEP} {{}} -o t.db; compare t.db --by nodes"),
+
+    ("export s.db --point 0 --samples p.csv", "sweep with (--samples)",
+     f"{SWEEP} {{}} -o t.db; export t.db --point 0 --samples p.csv"),
+    ("top running.db --by election_ms.p99", r"try --by (\w+) or (\w+)", "top running.db --by {}"),
+    ("top s.db --largest", "(--worst) finds", "top s.db {}"),
+    ("top wide.db --x nodes", "add (--plot) FILE", "+ {} a.svg"),
+    ("top wide.db", "choose columns with (-c)", "+ {} mean"),
+    ("top wide.db", "name such keys in (--per)", "+ {} latency"),
+    ("top wide.db --per latency -n 4", r"with like, use (--per \S+)", "top wide.db -n 4 {}"),
+    ("top s.db --where 'over_2s<1%'", r"at least (\d+) trials per point",
+     "sweep s.db -j 1 -n {}; top s.db --where 'over_2s<1%'"),
+    (f"{SWEEP} {STALLS} -o t.db", "limit them, use @", "top t.db {}"),
+    (f"{SWEEP} {STALLS} -o t.db; {SWEEP} {STALLS}0 -o t.db", "other stalls.* with (-o)",
+     f"{SWEEP} {STALLS}0 {{}} u.db"),
+
+    (RANK, "cluster, add (--stalls) and --stall-ms", f"+ {STALLS}"),
+    (f"{RANK} -L strategy=slots,escape", "use (--strategy)", f"{RANK} {{}} slots"),
+    (f"{RANK} -P nodes=3..5".replace("--fixed-parameters", ""), "use (-L)",
+     f"{RANK} {{}} nodes=3,5"),
+    (f"{RANK} --strategy slots -L share=0.1,0.2", r"use (-P \S+=)LOW",
+     f"{RANK} --strategy slots {{}}0.1..0.2".replace("--fixed-parameters", "")),
+    (f"{RANK} -p kind=steady -p 'event=[{{do=pause, who=leader, every_ms=1e8, for_ms=300}}]'",
+     "add (--stalls own)"),
 ]  # fmt: skip
 
 
-def run(command, folder):
-    return raftfast(*shlex.split(command), cwd=folder)
+def run(commands, folder):
+    """Run commands that are separated by "; ". Return the last exit code, and what it printed."""
+    for command in commands.split("; "):
+        if command.startswith("rm "):
+            (folder / command[3:]).unlink()
+            continue
+        done = raftfast(*shlex.split(command), cwd=folder)
+    return done.returncode, done.stderr + " ".join(done.stdout.split())
 
 
 @pytest.fixture(scope="module")
@@ -179,23 +239,21 @@ def prepared(tmp_path_factory):
     folder = tmp_path_factory.mktemp("advice")
     for name, text in FILES.items():
         (folder / name).write_text(text)
-    with pytest.MonkeyPatch.context() as patch:
-        shorten_turns(patch)
-        for command in PREPARATION:
-            assert run(command, folder).returncode == 0
-        yield folder
+    for command in PREPARATION:
+        assert run(command, folder)[0] == 0
+    return folder
 
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0].removeprefix(READ).strip())
-def test_advice_gets_past_its_message(prepared, tmp_path, row):
+def test_advice_gets_past_its_message(prepared, tmp_path, rough_rates, row):
     command, pattern, following = (*row, "+ {}")[:3]
     message = re.compile(pattern.replace("@", OPTION))
     folder = shutil.copytree(prepared, tmp_path / "copy")
-    stderr = run(command, folder).stderr
-    match = message.search(stderr)
-    assert match and match.groups(), stderr
+    _, text = run(command, folder)
+    match = message.search(text)
+    assert match and match.groups(), text
     for advice in match.groups():
-        done = run(following.replace("+", command).format(advice), folder)
-        assert done.returncode in (0, 3), done.stderr
-        assert not message.search(done.stderr)
-        assert "seems to mix" not in done.stderr
+        code, text = run(following.format(advice).replace("+ ", f"{command} "), folder)
+        assert code in (0, 3), text
+        assert not message.search(text)
+        assert "seems to mix" not in text

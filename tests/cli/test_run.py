@@ -21,6 +21,7 @@ import pytest
 
 import raftfast as package
 from raftfast import Scenario
+from raftfast.cli.progress import Reporter
 
 from ..support.command import COMMAND, ROOT, environment, raftfast, without_advice
 from ..support.time_limits import PATIENCE_S
@@ -161,7 +162,7 @@ def test_the_table_explains_censored_trials() -> None:
 def test_a_healthy_cluster_has_an_upper_limit_for_what_never_happened() -> None:
     out = raftfast("run", "-n", "1000", *STEADY).stdout
     # 3.84 changes in 2000 s, and 3.84 outages of up to 300 ms.
-    assert "never changed in 1,000 trials." in " ".join(out.split())
+    assert "No new leader was elected in 1,000 trials." in " ".join(out.split())
     rows = dict(re.findall(r"^(\w.*?)  +(\S.*)$", out, re.M))
     assert rows["unavailable_ms"].split() == ["0.0", "0.0", "to", "1.2"]
     assert rows["changes of leader"] == rows["needless campaigns"]
@@ -374,7 +375,7 @@ class _Terminal:
 
 def test_a_terminal_gets_colour_unless_no_color_is_set() -> None:
     for changes, coloured in (({}, True), ({"NO_COLOR": "1"}, False), ({"NO_COLOR": ""}, True)):
-        terminal = _Terminal("stdout", "run", "-n", "100", **changes)
+        terminal = _Terminal("stdout", "run", "-n", "100", "--progress=none", **changes)
         assert ("\x1b[" in terminal.read()) == coloured
         assert terminal.end() == (0, "")
 
@@ -392,7 +393,7 @@ def test_an_interrupt_ends_a_long_run_and_removes_the_bar(
 ) -> None:
     hours = ("-n", "2e7", "-p", "cluster.nodes=101", "-p", "node.process_ms=0.001")
     terminal = _Terminal("stderr", *words, *hours, "--progress", "bar")
-    terminal.read(lambda seen: f"of {total} trials" in seen)
+    terminal.read(lambda seen: re.search(rf"[1-9][\d,]* of {total} trials", seen))
     terminal.process.send_signal(number)
     seen = terminal.read()
     code, out = terminal.end()
@@ -425,18 +426,17 @@ def test_a_key_without_an_effect_is_a_warning() -> None:
 
 
 def test_a_short_run_shows_no_bar() -> None:
-    terminal = _Terminal("stderr", "run", "-n", "100")
-    assert without_advice(terminal.read()) == ""
-    code, out = terminal.end()
-    assert code == 0
-    assert out.startswith("5 servers")
+    reporter = Reporter(100, is_bar=True, clock=lambda: 0.0)
+    reporter(50, 100)
+    assert reporter.bar is None
 
 
 def test_the_interpreted_backend_can_be_interrupted() -> None:
     terminal = _Terminal(
         "stderr", "run", "-n", "1e8", "--progress", "bar", "-j2", RAFTFAST_PURE="1"
     )
-    terminal.read(lambda seen: "of 100,000,000 trials" in seen)
+    # The bar appears before the first trial has ended, when there is nothing to report yet.
+    terminal.read(lambda seen: re.search(r"[1-9][\d,]* of 100,000,000 trials", seen))
     terminal.process.send_signal(signal.SIGINT)
     terminal.read()
     code, out = terminal.end()

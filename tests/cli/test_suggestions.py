@@ -7,7 +7,6 @@ import pytest
 
 from raftfast import Scenario, run as simulate
 from raftfast.ranking.report import run_command
-from tests.support.checks import shorten_turns
 from tests.support.command import raftfast
 from tests.support.fake_system import write_system
 
@@ -30,7 +29,6 @@ def slow(command):
 @pytest.fixture
 def follow(tmp_path, monkeypatch, rough_rates):
     """Return a function that runs commands, and then all that the last command suggests."""
-    shorten_turns(monkeypatch)
     for suffix, text in FILES.items():
         (tmp_path / f"{NAME}{suffix}").write_text(text)
 

@@ -14,7 +14,6 @@ from raftfast.cli import raftfast as commands, repetitions
 from raftfast.scenarios import preset, settings
 from raftfast.sweeps.specs.axes import read_axes
 
-from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
 
 sweep = partial(raftfast.sweep, n=20, executor="threads", jobs=1)
@@ -25,7 +24,6 @@ FILES = ["before.csv", "after.csv"]
 def _here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "80")
-    shorten_turns(monkeypatch)
     for name, factor in zip(FILES, (1, 3), strict=True):
         rows = (f"{factor * ms},{ms},h{ms % 2},z{ms % 3}" for ms in range(200, 260))
         Path(name).write_text("\n".join(["slow_ms,same_ms,host,zone", *rows]), encoding="utf-8")

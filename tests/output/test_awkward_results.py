@@ -18,7 +18,9 @@ from ..support.examples import examples
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
 NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?")
-NO_RESULT = re.compile(r"\./\S+|9[59] % (?:interval|finish)|\d+ of \d+|\d+ (?:trials?|s)\b")
+NO_RESULT = re.compile(
+    r"(?:\./|etcd-)\S+|9[59] % (?:interval|finish)|\d+ of \d+|\d+ (?:trials?|s)\b"
+)
 """Matches the names, the levels and the sizes in an answer."""
 TIMES = (
     lambda draw: draw.choice([100, 200]),
@@ -112,7 +114,7 @@ def test_simulations(seed):
         assert not any(x["mean"] < results[name]["mean"] for x in results.values()), text
     for result in [*results.values()][:2]:
         text = checked_text(result)
-        assert "never changed" not in text or not result.samples["leader_changes"].any()
+        assert "No new leader" not in text or not result.samples["leader_changes"].any()
         assert "Not one" not in text or result.censored == result.trials
 
 
@@ -172,3 +174,42 @@ def test_a_cluster_without_a_leader_never_looks_good():
     assert "changes of" not in str(raftfast.compare(sides[0], "paper", sides[2], n=60))
     with raftfast.sweep("etcd", loss=[0, 1, 0.1], n=10, executor="threads") as points:
         assert points.top(worst=True)[0]["point"] == 1
+
+
+@pytest.mark.parametrize(
+    ("limit", "status"),
+    [
+        ("mean<=800", "undecided"),
+        ("p99<=1s", "breached"),
+        ("p50<=1h", "breached"),
+        ("p1<=1s", "ok"),
+    ],
+)
+def test_elections_without_a_leader_meet_no_limit(limit, status):
+    verdict = raftfast.check(measured=[*range(691, 711), *[math.inf] * 180], thresholds=limit)
+    assert [x.status for x in verdict.results if x.status != "unchecked"] == [status]
+
+
+def test_a_faster_median_does_not_hide_a_slower_tail():
+    usual = [1000.0 + place % 50 for place in range(300)]
+    humps = [2200 if place % 5 == 0 else 0.7 * ms for place, ms in enumerate(usual)]
+    assert re.search(
+        r"faster .* at p90, it is \d+ % slower",
+        checked_text(raftfast.compare(usual, humps, names=["a", "b"])),
+    )
+
+
+@pytest.mark.parametrize("seed", range(1, 9))
+def test_few_trials_show_neither_sameness_nor_a_winner(seed):
+    # With 5 % loss, the true mean is 1.3 % longer.
+    sides = [raftfast.Scenario.of("etcd", loss=loss, seed=seed) for loss in (0, 0.05)]
+    (row,) = raftfast.compare(*sides, trials=12, metrics="mean").pairs[0].rows
+    assert row.verdict != "same" or row.ci95 == (0, 0)
+    text = checked_text(raftfast.compare("etcd", "consul", "tikv", trials=3, seed=seed))
+    if re.search(r"election_ms.mean \S+ \S+ \S+ to \S+ undecided", text):
+        assert not re.search(r"(?<!or) etcd-3.5 has the shortest", text)
+
+
+def test_an_open_interval_makes_no_point_as_good_as_the_best():
+    with raftfast.sweep("etcd", latency=[1, 400], n=100, executor="threads") as points:
+        assert "~" not in str(points) and "Too few trials" in str(points)

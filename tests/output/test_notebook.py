@@ -18,7 +18,7 @@ from raftfast import InputError
 
 from ..support.command import raftfast as command
 
-LOGS = Path(raftfast.__file__).parent / "tuning/clusters/sample"
+LOGS = Path(raftfast.__file__).parent / "clusters/sample"
 SWEEP = {"trials": 50, "sweep": {"cluster.nodes": [3, 5, 7], "timeouts.timer": ["redraw", "keep"]}}
 METRICS = ["messages", "rate.censored"]
 

@@ -425,9 +425,7 @@ def test_a_run_without_a_picture_does_not_import_matplotlib() -> None:
 
 @pytest.mark.usefixtures("rough_rates")
 def test_a_recommendation_shows_the_price_of_each_timeout():
-    found = package.tune(
-        sorted((Path(package.__file__).parent / "tuning/clusters/sample").iterdir())
-    )
+    found = package.tune(sorted((Path(package.__file__).parent / "clusters/sample").iterdir()))
     figure = draw_tuning(found, "a title", "facts")
     assert_fits(figure)
     (axes,) = figure.axes

@@ -7,14 +7,12 @@ import shlex
 
 import pytest
 
-from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
 
 
 @pytest.mark.parametrize("name", ["::error::zone", "x " * 36 + "::error::b", "a ##[error]b"])
 @pytest.mark.parametrize("form", ["table", "md", "csv", "json"])
 def test_a_name_is_no_workflow_command(tmp_path, monkeypatch, name, form):
-    shorten_turns(monkeypatch)
     (tmp_path / "c.toml").write_text(f"trials = 10\n[[scenario]]\nname = {json.dumps(name)}\n")
     for option in ("--save", "--against"):
         done = command("check", "c.toml", "--github", option, "b", "--format", form, cwd=tmp_path)

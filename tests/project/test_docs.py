@@ -41,7 +41,6 @@ import raftfast
 from raftfast.scenarios import builtin, schema
 
 from ..support import manual
-from ..support.checks import shorten_turns
 from ..support.command import ROOT
 from ..support.documents import BLOCK, Session, shown
 from ..support.key_reference import default_file, entries
@@ -59,7 +58,6 @@ LINK = re.compile(r"\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)")
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
 def test_commands_print_what_is_shown(document, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    shorten_turns(monkeypatch)
     text = document.read_text(encoding="utf-8")
     session = Session()
     renewed = BLOCK.sub(session.renew, text)
@@ -142,7 +140,6 @@ def test_the_reference_is_current(name, page):
 @pytest.mark.parametrize("name", raftfast.SUPPORTED)
 def test_the_example_of_a_public_name_is_right(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    shorten_turns(monkeypatch)
     names = {name: getattr(raftfast, name) for name in raftfast.__all__} | {"tune": TUNE}
     test = doctest.DocTestParser().get_doctest(names[name].__doc__, names, name, None, 0)
     failed, attempted = doctest.DocTestRunner().run(test)

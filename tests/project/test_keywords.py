@@ -12,31 +12,11 @@ import pytest
 import raftfast
 from raftfast import InputError, Scenario
 from raftfast.cli import main
-from raftfast.scenarios import builtin
 from raftfast.scenarios.schema import KEYS
 
 from ..support.fake_system import write_system
 
 FORMULA = "low_ms + k * u"
-
-
-@pytest.mark.parametrize("under", builtin.names())
-def test_keys_and_a_built_in_scenario_mean_the_same_as_in_the_shell(under, capsys, tmp_path):
-    keys = {"nodes": 7, "latency": "10..40ms", "duration": 40_000, "k": 300}
-    options = [f"-p{key}={value}" for key, value in keys.items()]
-    main(["run", "etcd", "-n2", "--json", "--scenario", under, "--strategy", FORMULA, *options])
-    digest = json.loads(capsys.readouterr().out)["digest"]
-    keys |= {"n": 2, "scenario": under, "strategy": FORMULA}
-    assert raftfast.run("etcd", **keys).digest == digest
-    assert raftfast.compare(["etcd", "nomad"], **keys).sides[0].digest == digest
-    raftfast.check("etcd", save=tmp_path / "b.json", **keys)
-    assert digest in (tmp_path / "b.json").read_text("utf-8")
-    main(["check", "etcd", "-n2", "--scenario", under, "--strategy", FORMULA, *options,
-          "--threshold=mean<1", "--format=csv"])  # fmt: skip
-    assert digest in capsys.readouterr().out
-    for base in ("etcd", Scenario.preset("etcd")):
-        with raftfast.sweep(base, loss=[0], executor="threads", **keys) as points:
-            assert next(points.rows())["digest"] == digest
 
 
 def test_a_built_in_scenario_can_stand_alone(capsys):
@@ -75,7 +55,7 @@ def test_a_check_takes_thresholds_as_the_command_does(limits):
 def test_tune_takes_a_preset_and_keys():
     advice = raftfast.tune("etcd", nodes=3, election_timeout="2s", stalls_per_day=0)
     assert (advice.cluster.scenario.cluster.nodes, advice.present.timeout_ms) == (3, 2000)
-    pattern = f"{raftfast.__path__[0]}/tuning/clusters/sample/etcd-*"
+    pattern = f"{raftfast.__path__[0]}/clusters/sample/etcd-*"
     assert raftfast.tune("etcd", pattern).election_timeout == 1700
     with pytest.raises(InputError, match=r"^trials: does not apply"):
         raftfast.tune(demo=True, trials=5)

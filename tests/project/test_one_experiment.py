@@ -15,7 +15,6 @@ from raftfast.checks.baseline import identity
 from raftfast.scenarios import builtin, preset
 from raftfast.scenarios.named_strategies import named
 
-from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
 from ..support.examples import seeds
 
@@ -176,7 +175,6 @@ def ways(q):
 @pytest.mark.parametrize("seed", seeds(20))
 def test_all_ways_to_ask_simulate_the_same(seed, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    shorten_turns(monkeypatch)
     question = Question.drawn(random.Random(seed))
     agreed, refusals, every = {}, {}, ways(question)
     for name, ask in every.items():

@@ -136,7 +136,7 @@ def test_one_metric_needs_no_list_and_a_band_is_a_share():
 
 
 @pytest.mark.parametrize(
-    "old", [*moved.MODULES, "clusters.cluster_data", "live.machine", "specs.spec"]
+    "old", sorted({*moved.MODULES, "clusters.cluster_data", "live.machine"} - {"clusters"})
 )
 def test_an_old_path_warns_and_has_the_same_objects(old, monkeypatch):
     monkeypatch.delitem(sys.modules, f"raftfast.{old}", raising=False)

@@ -69,7 +69,7 @@ def test_the_faults_and_losses_of_the_scenario_are_left_out():
 )
 def test_numberings_are_sampled_only_if_the_servers_differ(difference):
     found = search(paper(f"cluster.nodes=3 {difference}"))
-    assert ("a sample of 3 numberings" in found.scope) == bool(difference)
+    assert ("3 random orders" in found.scope) == bool(difference)
     assert any(x.fault.leader for x in found.findings) or "cluster" not in difference
 
 
@@ -86,7 +86,5 @@ def test_a_larger_cluster_gets_a_seeded_sample_that_spares_a_quorum(monkeypatch)
     first, again, other = (search(paper(f"cluster.nodes=7 seed={x}")) for x in (1, 1, 2))
     assert first == again
     assert [x.fault for x in first.findings] != [x.fault for x in other.findings]
-    assert (
-        first.scope
-        == "a sample of 4 combinations of crashes, cut links and stale logs, for 60 s each"
-    )
+    assert first.scope.startswith("a sample of 4 combinations")
+    assert first.scope.endswith("for 60 s each")

@@ -26,7 +26,6 @@ from raftfast.harness.system import System
 from raftfast.sweeps.storage import results_file
 
 from ..conftest import HAS_COMPILED
-from ..support.checks import shorten_turns
 from ..support.command import raftfast as run
 from . import record
 
@@ -79,7 +78,6 @@ def read(release: str, name: str) -> Any:
 @pytest.fixture
 def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.chdir(tmp_path)
-    shorten_turns(monkeypatch)
     record.write_files(tmp_path)
     return tmp_path
 

@@ -23,7 +23,6 @@ from raftfast.callbacks import SIGNATURE
 from raftfast.scenarios.formulas import INPUTS
 from raftfast.scenarios.strategy_code import loaded
 
-from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
 
 SOURCE = """
@@ -291,7 +290,6 @@ def test_no_file_loads_code_and_a_sweep_resumes_only_with_its_source(tmp_path) -
 
 
 def test_a_check_compares_a_changed_source_with_its_baseline(tmp_path, monkeypatch) -> None:
-    shorten_turns(monkeypatch)
     (tmp_path / "raftfast.toml").write_text('trials = 200\n[[scenario]]\nname = "a"')
     (tmp_path / "mine.py").write_text(FILE)
     options = "b.json", "--strategy", "mine.py:Mine"

@@ -22,7 +22,7 @@ def test_trials_are_kept_only_if_the_workers_were_awaited(monkeypatch, is_repeat
             if is_repeated:
                 raise KeyboardInterrupt
 
-    monkeypatch.setattr("raftfast.runs.result.run_batch", interrupted)
+    monkeypatch.setattr("raftfast.runs.api.run_batch", interrupted)
     with pytest.raises(KeyboardInterrupt) as caught:
         raftfast.run(trials=10)
     assert isinstance(caught.value, raftfast.RunInterrupted) != is_repeated

@@ -18,10 +18,10 @@ from ..support.clocks import ELECTED, FOLLOWS, VOTE, Clock, at_ms, found, quick,
 
 
 def test_a_cluster_takes_as_long_as_it_says_and_sleeps_meanwhile() -> None:
-    began, worked = time.monotonic(), time.process_time()
+    began, worked = time.monotonic(), time.thread_time()
     result, _ = run(quick(), None, 1.0, 0.2)
     assert time.monotonic() - began >= 1.0
-    assert time.process_time() - worked < 0.5
+    assert time.thread_time() - worked < 0.5
     assert result["violations"] == 0
 
 

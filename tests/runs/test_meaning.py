@@ -12,7 +12,6 @@ from raftfast.comparisons.sweep_points import averages
 from raftfast.runs.meaning import void_of
 from raftfast.scenarios import builtin
 
-from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
 
 METRICS = [x for x in names() if x.endswith(".mean") or x.startswith("rate.")]
@@ -28,7 +27,6 @@ REGRESSIONS = [
 @pytest.fixture(autouse=True)
 def _here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    shorten_turns(monkeypatch)
 
 
 @pytest.mark.parametrize("under", builtin.names())

@@ -11,7 +11,6 @@ from raftfast import InputError, Notice, Scenario, Spec
 from raftfast.checks.baseline import identity
 from raftfast.scenarios import builtin
 
-from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
 
 TIMED = [*filter(builtin.has_times, builtin.names())]
@@ -27,7 +26,6 @@ AXES = [
 @pytest.fixture(autouse=True)
 def _here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    shorten_turns(monkeypatch)
 
 
 def shell(line):

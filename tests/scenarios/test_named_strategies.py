@@ -17,7 +17,6 @@ from raftfast.output.reports.comparison import ComparisonReport
 from raftfast.scenarios import preset
 from raftfast.scenarios.named_strategies import named
 
-from ..support.checks import shorten_turns
 from ..support.command import raftfast as command
 from ..support.examples import examples
 
@@ -107,7 +106,6 @@ def test_a_timer_that_ignores_heartbeats_gets_a_note():
 
 @pytest.mark.parametrize("strategy", ["slots", "low_ms + max(20*server, 9*u)", "mine.py:Slots"])
 def test_every_command_simulates_the_same(tmp_path, monkeypatch, strategy):
-    shorten_turns(monkeypatch)
     (tmp_path / "mine.py").write_text(
         "class Slots:\n    def timeout_ms(self, draw):\n        return draw.low_ms + 99*draw.server"
     )

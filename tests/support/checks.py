@@ -7,7 +7,6 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from raftfast.checks import throughput
 from raftfast.cli import main
 
 LAN = """
@@ -16,12 +15,6 @@ trials = 2000
 name = "lan"
 preset = "paper"
 """
-
-
-def shorten_turns(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let throughput be measured in milliseconds. Other processes keep the real yardstick."""
-    monkeypatch.setattr(throughput, "TURN_S", 2e-4)
-    monkeypatch.setattr(throughput, "_reference_work", lambda: lambda: sum(range(5000)))
 
 
 class Done(NamedTuple):
@@ -33,7 +26,7 @@ class Done(NamedTuple):
 
 
 class Folder:
-    """A folder in which `raftfast check` is run; its throughput is measured in short turns."""
+    """A folder in which `raftfast check` is run."""
 
     def __init__(
         self, path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -41,7 +34,6 @@ class Folder:
         self.path = path
         self.capsys = capsys
         monkeypatch.chdir(path)
-        shorten_turns(monkeypatch)
         for name in ("GITHUB_STEP_SUMMARY", "GITHUB_WORKSPACE", "NO_COLOR"):
             monkeypatch.delenv(name, raising=False)
 

@@ -41,7 +41,7 @@ def in_own_process(test):
         code = f"from {test.__module__} import {test.__name__} as test; test.__wrapped__()"
         restore = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"
         command = [sys.executable, "-c", f"{restore}; {code}"]
-        subprocess.run(command, cwd=ROOT, env=environment(), check=True, timeout=300)
+        subprocess.run(command, cwd=ROOT, env=environment(), check=True, timeout=PATIENCE_S)
 
     return functools.wraps(test)(run_alone)
 

@@ -18,7 +18,7 @@ import pytest
 from .command import ROOT, environment, raftfast as run
 from .rough import roughen
 
-SAMPLE = ROOT / "raftfast/tuning/clusters/sample"
+SAMPLE = ROOT / "raftfast/clusters/sample"
 BLOCK = re.compile(r"(?:\bas\s`([^`]+)`:\n\n)?^```(\w+)\n(.*?)^```$", re.M | re.S)
 INPUT = re.compile(r"^(\$ (?:.*\\\n)*.*\n|>>> .*\n(?:\.\.\. .*\n)*)", re.M)
 VARIES = re.compile(

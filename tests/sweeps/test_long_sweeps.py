@@ -16,6 +16,7 @@ from raftfast.sweeps.specs.spec import Spec
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as command
+from ..support.time_limits import PATIENCE_S
 
 SAMPLED = """trials = 20
 [base]
@@ -120,14 +121,17 @@ def test_estimates_scale_with_the_trials_the_points_and_the_workers(monkeypatch)
 def test_an_interrupted_block_is_continued(tmp_path, monkeypatch):
     spec, path = {"trials": 60, "sweep": {"cluster.nodes": [5]}}, tmp_path / "s.db"
     run, stopped, counts = Worker.run, threading.Event(), []
+    has_run = threading.Event()
 
     def cut_short(self, seed, first, count):
         done = run(self, seed, first, 40)
-        assert stopped.wait(30)
+        has_run.set()
+        assert stopped.wait(PATIENCE_S)
         return done
 
     def interrupt(_):
         if Worker.run is cut_short and len(counts) > 1:
+            assert has_run.wait(PATIENCE_S)
             raise KeyboardInterrupt
         counts.append(0)
 

@@ -14,6 +14,7 @@ from raftfast import InputError
 from raftfast._util.files import read_text, whole_file
 
 from ..support.command import raftfast
+from ..support.time_limits import PATIENCE_S
 
 
 def test_a_file_is_replaced_when_the_new_one_is_complete(tmp_path):
@@ -50,7 +51,7 @@ def test_a_pipe_is_written_to_and_stays(tmp_path):
     reader.start()
     done = raftfast("run", "-n", "20", "-q", "--samples", str(pipe))
     assert done.returncode == 0, done.stderr
-    reader.join(20)
+    reader.join(PATIENCE_S)
     assert read[0].count(b"\n") == 21
     assert stat.S_ISFIFO(pipe.stat().st_mode)
 
@@ -89,7 +90,7 @@ def test_a_scenario_is_read_from_a_pipe(tmp_path):
     writer = threading.Thread(target=pipe.write_text, args=(text,), daemon=True)
     writer.start()
     assert read_text(pipe, "a scenario", most_mib=1) == text
-    writer.join(20)
+    writer.join(PATIENCE_S)
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])

@@ -69,7 +69,8 @@ def headline(ranking: BestPoints) -> str:
     unit = " ms" if Metric.of(ranking.by).is_time or ranking.by.startswith("failover") else ""
     place = f", with {values}" if values else ""
     alike = "large" if ranking.largest else "small"
-    others = f"; others may be as {alike}" if any(_unsure_rows(ranking)) else ""
+    is_unsure = any(_unsure_rows(ranking)) or (ranking.total > 1 and _open_ends(ranking))
+    others = f"; others may be as {alike}" if is_unsure else ""
     price = ""
     if _NEEDLESS in first and ranking.by != _NEEDLESS:
         price = f" That point has {first[_NEEDLESS]} needless elections a month."
@@ -130,7 +131,7 @@ def _common(spec: Spec) -> list[str]:
 
 def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
     """Return notes on the marks in the visible cells, and on the points that are left out."""
-    notes: list[str] = _few_trials(ranking)
+    notes = _few_trials(ranking) + _open_ends(ranking)
     if empty := [values_of(group) for group in ranking.groups if not group.rows]:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
         notes.append(Strong(f"No point qualifies with {'; '.join(empty[:_EMPTY_SHOWN])}{more}."))
@@ -196,7 +197,7 @@ def values_of(group: Group) -> str:
 
 def _has_rivals(ranking: BestPoints) -> bool:
     """Return whether the table should count the other points of each group that may be as good."""
-    groups = ranking.groups
+    groups = [] if _open_ends(ranking) else ranking.groups
     return any(group.rivals for group in groups) and all(len(group.rows) < 2 for group in groups)
 
 
@@ -251,15 +252,20 @@ def _unsure_rows(ranking: BestPoints) -> list[bool]:
 
 
 def _is_unsure(ranking: BestPoints, row: PointRow, best: PointRow) -> bool:
-    """Return whether a point's interval overlaps the best point's interval. An unknown end counts
-    as infinite."""
+    """Return whether a point's interval overlaps the first point's, if both its ends are known."""
     if row is best or len(ranking.ends) < 2 or row[ranking.by] is None or ranking.frontier:
         return False
-    (low, high), (best_low, best_high) = (
-        (-math.inf if low is None else low, math.inf if high is None else high)
-        for low, high in ([point[end] for end in ranking.ends] for point in (row, best))
-    )
-    return bool(low <= best_high and best_low <= high)
+    (low, high), (least, most) = ([x[end] for end in ranking.ends] for x in (row, best))
+    if least is None or most is None:
+        return False
+    return (low is None or low <= most) and (high is None or least <= high)
+
+
+def _open_ends(ranking: BestPoints) -> list[str]:
+    """Return a note if the first point of some group has too few trials for an interval."""
+    firsts = (x.rows[0] for x in ranking.groups if x.rows and x.rows[0][ranking.by] is not None)
+    note = f"Too few trials ended to bound {ranking.by}, so the order may be due to chance."
+    return [note] if any(row[end] is None for row in firsts for end in ranking.ends) else []
 
 
 @dataclass
@@ -433,7 +439,8 @@ def every_point(ranking: BestPoints, width: float) -> list[Item]:
             names.remove(name)
     lines = [*zip(*map(columns.__getitem__, names), strict=True)]
     table = Table(names, lines, (), _GAP, vital=range(len(names)))
-    return [table, *([_UNKNOWN_NOTE] if any(row[ranking.by] is None for row in rows) else [])]
+    unknown = [_UNKNOWN_NOTE] if any(row[ranking.by] is None for row in rows) else []
+    return [table, *unknown, *_open_ends(ranking)]
 
 
 def sections(

@@ -159,6 +159,10 @@ class ComparisonReport(Report):
 
     def _largest(self, means: Pairs) -> str:
         """Return a sentence with the verdicts on the value that has the largest effect."""
+        pairs = self.compared.pairs
+        verdicts = {(x.name, row.verdict) for x in pairs for row in self._main_rows(x)[:1]}
+        if any({(x.name, "lower"), (x.name, "higher")} <= verdicts for x in means):
+            return f"The direction of the effect of {self.compared.by} depends on the other keys."
         if len(means) > _DETAILED_MAX and any(map(self._main_rows, means)):
             return self._sides(means, only_main=True).best_sentence()
         return self._finding(max(means, key=lambda mean: abs(mean.rows[0].difference or 0.0)))
@@ -212,10 +216,6 @@ class ComparisonReport(Report):
         """Return the average effect of each value over several groups of points."""
         means, groups = self._averages, self.groups
         averaged = f"These are averages over {len(groups):,} groups of points."
-        pairs = self.compared.pairs
-        verdicts = {(x.name, row.verdict) for x in pairs for row in self._main_rows(x)[:1]}
-        if any({(x.name, "lower"), (x.name, "higher")} <= verdicts for x in means):
-            averaged += " The direction of the effect differs between the groups."
         sections: list[Section] = [[Strong(self._largest(means)), averaged]]
         sections += self._tables(means, width)
         sections.append([Topic("Groups of points"), self._verdict_counts()])

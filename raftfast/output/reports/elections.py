@@ -225,7 +225,7 @@ class FilesReport(Report):
         if median is None or median.ratio is None:
             most = [side.path for side in (self.first, other) if side.sample.quantile(0.5) is None]
             return f"At least half of the elections in {' and in '.join(most)} found no leader."
-        first, p99 = self.first.path, other.row("p99")
+        first = self.first.path
         words = {
             "same": f"{other.path} is as fast as {first}",
             "undecided": f"The result is undecided for {other.path} against {first}",
@@ -235,9 +235,11 @@ class FilesReport(Report):
             words += f": {change} (95 % interval: {ends})." if any(median.ratio_ci95) else "."
         else:
             words = f"{other.path} is {_slower(median.ratio)} than {first}{_range(median)}."
-        is_clear = p99 in self._shown(other) and p99 and p99.verdict in ("lower", "higher")
-        if is_clear and p99 and p99.ratio is not None and not other.row("failover_ms.p50"):
-            words += f" At p99, it is {_slower(p99.ratio)}."
+        for name in () if other.row("failover_ms.p50") else ("p99", "p90"):
+            tail = other.row(name)
+            news = {"lower", "higher"} - {median.verdict if name == "p90" else ""}
+            if tail and tail in self._shown(other) and tail.ratio and tail.verdict in news:
+                return f"{words} That is the median; at {name}, it is {_slower(tail.ratio)}."
         return words
 
     def _stability(self, other: Measured, row: Comparison) -> str:

@@ -34,6 +34,8 @@ from .words import WIDTH, assumptions, describe, fault_lines
 _BARS, _SERVERS_MAX = 8, 9
 _BEYOND_MIN = 10
 """The number of trials beyond a percentile that the table of the tail needs."""
+_LOSSES_MIN = 20
+"""Fewer lost leases are too uncertain for a rate."""
 _DIGEST_SHOWN = 16
 
 _STATISTICS = ("mean", "p10", "p50", "p90", "p95", "p99", "p99.9")
@@ -266,6 +268,8 @@ class RunReport(Report):
             lasting_ms = scenario.stop.lasting_ms
             if lasting_ms and any(event.every_ms for event in scenario.scenario.event):
                 often, worst = f"every {duration(lasting_ms / 1000 * result.trials / lost)}", ""
+                if lost < _LOSSES_MIN:
+                    often = f"{counted(lost, 'time')} in {counted(result.trials, 'trial')}"
             text = (
                 f"{lease.system} loses its lease {often}, and then nobody holds it for "
                 f"{time_text(away_ms / lost)} on average.{worst}"

@@ -69,7 +69,7 @@ def test_the_sample_data_tell_what_was_done() -> None:
     """validation/sample_data.py made these pauses. Those above two heartbeats are in the logs."""
     draw = random.Random("2 0").lognormvariate
     pauses_ms = [1000 * draw(math.log(0.4), 0.7) for _ in range(40)]
-    data = read_cluster((Path(raftfast.__file__).parent / "tuning/clusters/sample").iterdir())
+    data = read_cluster((Path(raftfast.__file__).parent / "clusters/sample").iterdir())
     stalls = iter(data.stalls)
     for pause_ms in filter(lambda ms: ms > 200, pauses_ms):
         assert any(pause_ms < stall.length_ms < pause_ms + 100 + 20 for stall in stalls)

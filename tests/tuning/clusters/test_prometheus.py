@@ -29,6 +29,7 @@ from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.scenario_file import to_scenario
 
 from ...support.command import raftfast as command
+from ...support.time_limits import PATIENCE_S
 
 DAYS = 5
 STEP_S = 300
@@ -120,7 +121,7 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         stderr=subprocess.DEVNULL,
     )
     try:
-        for _ in range(100):
+        for _ in range(10 * PATIENCE_S):
             with suppress(OSError), urllib.request.urlopen(f"http://{address}/-/ready"):
                 break
             time.sleep(0.1)

@@ -242,8 +242,8 @@ def headline(now: Mapping[Row, float]) -> str:
         return f"{float(f'{number:.2g}'):,g}"
 
     return (
-        f"| Speed on one core of {_processor()} | {rounded(1e-6 / first)} million first elections "
-        "of five servers a second |\n"
+        f"| Speed on one core of {_processor()} | {rounded(1e-6 / first)} million elections a "
+        "second, each a cold start of five servers |\n"
         f"| Speed relative to other programs | {seconds[IN_C] / first:.1f} times a hand-tuned "
         f"event loop in C, and {rounded(seconds[IN_SIMPY] / first)} times a SimPy model |\n"
         "| Speed without a C compiler | The same source runs as plain Python with the same "

@@ -128,6 +128,7 @@ class CheckResult:
                 return f"these {self.counted} are too few to show a {way}"
             size = f"{number(100 * (bound + least), 2)} points"
         elif self.reference:
+            way = f"uniform {way}"  # A change in only the slowest times can stay hidden.
             size = f"{number(100 * (bound + least) / abs(self.reference), 2)} %"
         else:
             size = number(bound + least, 2) + unit_of(self.metric)

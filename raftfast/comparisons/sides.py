@@ -133,8 +133,11 @@ class TwoSides:
                 is_chosen = any((self._values(i, column) > 0).any() for i in range(2))
             if is_chosen and metric == "election_ms.hazard_ratio":
                 is_chosen = any(x.limited for x in self._columns(column))
+            is_named = metric in extra or (
+                isinstance(chosen, Named) and self.both[0].stop.lasting_ms
+            )
             if not is_chosen or (
-                column == "unavailable_ms" and metric not in extra and self._repeats_elections
+                column == "unavailable_ms" and not is_named and self._repeats_elections
             ):
                 continue
             if (difference := self._difference(metric)) is not None:

@@ -26,6 +26,7 @@ SURE = 2.0
 needs. That number grows with the inverse square of the distance, so noise distorts it greatly."""
 
 _WAYS = {
+    **dict.fromkeys(TIMES, ("shorter", "longer", "long")),
     "unavailable_ms": ("less", "more", "much"),
     "rate": ("less often", "more often", "often"),
     **dict.fromkeys(TIMES[:3], ("faster", "slower", "long")),

@@ -162,7 +162,7 @@ def test_an_answer_does_not_hide_the_opposite_result():
     usual = [1000.0 + place for place in range(400)]
     with_tail = [9000 if place % 10 == 0 else 0.8 * ms for place, ms in enumerate(usual)]
     text = checked_text(raftfast.compare(usual, with_tail, names=["a", "b"]))
-    assert re.search(r"% faster .* by the mean, it is \d+ % slower", text)
+    assert re.search(r"% faster .* On average, it is \d+ % slower", text)
     vary = {"election-timeout": [500, 1000], "latency": [1, 400]}
     with raftfast.sweep("etcd", vary=vary, n=100, executor="threads") as points:
         assert "direction" in str(raftfast.compare(points, by="election-timeout"))
@@ -194,7 +194,7 @@ def test_a_faster_median_does_not_hide_a_slower_tail():
     usual = [1000.0 + place % 50 for place in range(300)]
     humps = [2200 if place % 5 == 0 else 0.7 * ms for place, ms in enumerate(usual)]
     assert re.search(
-        r"faster .* at p90, it is \d+ % slower",
+        r"faster .* At p90, it is \d+ % slower",
         checked_text(raftfast.compare(usual, humps, names=["a", "b"])),
     )
 
@@ -212,4 +212,4 @@ def test_few_trials_show_neither_sameness_nor_a_winner(seed):
 
 def test_an_open_interval_makes_no_point_as_good_as_the_best():
     with raftfast.sweep("etcd", latency=[1, 400], n=100, executor="threads") as points:
-        assert "~" not in str(points) and "Too few trials" in str(points)
+        assert "~" not in str(points) and "open end" in str(points)

@@ -39,7 +39,10 @@ _DESCRIBED = 50
 """The number of points that are compared to find out what all points have in common."""
 
 _UNSURE = "~"
-_UNKNOWN_NOTE = '"-" means unknown, because too many trials reached their limit (stop.limit_ms).'
+_UNKNOWN_NOTE = (
+    'If {} is "-", its value and its rank are unknown, because too many trials reached their limit '
+    "(stop.limit_ms)."
+)
 _RIVALS, _INTERVAL = "as good", "95 % interval"
 _NEEDLESS = "needless_per_month"
 _GAP = 2
@@ -144,7 +147,7 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
     if Metric.of(ranking.by).column in TIMES and any(
         row[ranking.by] is None for row in ranking.rows
     ):
-        notes.append(_UNKNOWN_NOTE)
+        notes.append(_UNKNOWN_NOTE.format(ranking.by))
     if ranking.without_election:
         notes.append(
             f"The table omits {counted(ranking.without_election, 'point')} without an election. "
@@ -262,9 +265,10 @@ def _is_unsure(ranking: BestPoints, row: PointRow, best: PointRow) -> bool:
 
 
 def _open_ends(ranking: BestPoints) -> list[str]:
-    """Return a note if the first point of some group has too few trials for an interval."""
+    """Return a note if the first point of some group has no complete interval."""
     firsts = (x.rows[0] for x in ranking.groups if x.rows and x.rows[0][ranking.by] is not None)
-    note = f"Too few trials ended to bound {ranking.by}, so the order may be due to chance."
+    note = f"The interval of {ranking.by} has an open end, so the order may be due to chance."
+    note += " More trials may close it."
     return [note] if any(row[end] is None for row in firsts for end in ranking.ends) else []
 
 
@@ -439,7 +443,7 @@ def every_point(ranking: BestPoints, width: float) -> list[Item]:
             names.remove(name)
     lines = [*zip(*map(columns.__getitem__, names), strict=True)]
     table = Table(names, lines, (), _GAP, vital=range(len(names)))
-    unknown = [_UNKNOWN_NOTE] if any(row[ranking.by] is None for row in rows) else []
+    unknown = [_UNKNOWN_NOTE.format(ranking.by)] if "-" in cells[ranking.by] else []
     return [table, *unknown, *_open_ends(ranking)]
 
 

@@ -228,18 +228,19 @@ class FilesReport(Report):
         first = self.first.path
         words = {
             "same": f"{other.path} is as fast as {first}",
-            "undecided": f"The result is undecided for {other.path} against {first}",
+            "undecided": f"the result is undecided for {other.path} against {first}",
         }.get(median.verdict)
         if words:
             _, _, change, ends = change_cells(median)
             words += f": {change} (95 % interval: {ends})." if any(median.ratio_ci95) else "."
         else:
             words = f"{other.path} is {_slower(median.ratio)} than {first}{_range(median)}."
+        words = f"{'On average' if self.are_means else 'At the median'}, {words}"
         for name in () if other.row("failover_ms.p50") else ("p99", "p90"):
             tail = other.row(name)
             news = {"lower", "higher"} - {median.verdict if name == "p90" else ""}
             if tail and tail in self._shown(other) and tail.ratio and tail.verdict in news:
-                return f"{words} That is the median; at {name}, it is {_slower(tail.ratio)}."
+                return f"{words} At {name}, it is {_slower(tail.ratio)}."
         return words
 
     def _stability(self, other: Measured, row: Comparison) -> str:
@@ -280,7 +281,7 @@ class FilesReport(Report):
             if self.are_stalls and (median.reference or 0) + least <= 1:
                 texts = [f"{would} a rise of {100 * least:.0f} points."]
             elif not self.are_stalls and median.reference:
-                texts = [f"{would} a slowdown of {_digits(least / median.reference)} %."]
+                texts = [f"{would} a uniform slowdown of {_digits(least / median.reference)} %."]
         if self.are_stalls and median is not None and median.reference == 1 and texts:
             texts = [f"{self.first.path} lost its leader every time, so no rise could show."]
         mean = other.row("failover_ms.mean") or other.row("mean")
@@ -293,7 +294,7 @@ class FilesReport(Report):
             and mean.verdict in {"lower", "higher"} - {median.verdict}
         ):
             # Mention the mean, because `raftfast check` tests it as well as the median.
-            texts = [f"Measured by the mean, it is {_slower(mean.ratio)}{_range(mean)}."]
+            texts = [f"On average, it is {_slower(mean.ratio)}{_range(mean)}."]
         if self.are_means:
             texts.append("Only means are compared, because a file lacks the individual times.")
         texts += (f"{x.metric} is {x.words}." for x in self._shown(other) if CUT_OFF in x.words)

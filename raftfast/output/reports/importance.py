@@ -114,8 +114,9 @@ def sentences(ranking: Importance, *, largest: bool) -> list[str]:
         notes.append(f"Intervals are missing because {why}, so the order may be due to chance.")
     if ranking.limited:
         notes.append(
-            f"In {counted(ranking.limited, 'point')}, {ranking.by} exceeds the time limit of the "
-            "trials (stop.limit_ms). The limit is used instead, so the true effects may be larger."
+            f"In {counted(ranking.limited, 'point')}, {ranking.by} is unknown, because trials "
+            "reached their limit (stop.limit_ms). Their times count as that limit, so the true "
+            "effects may be larger."
         )
     if ranking.single:
         notes.append(f"This analysis omits {counted(ranking.single, 'point')} outside the grid.")

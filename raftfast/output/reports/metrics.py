@@ -31,7 +31,7 @@ _CLAUSES = {
     "unavailable_ms.mean": (_THERE_IS, "{} unavailable time"),
     "unavailable_ms.restricted_mean": (_THERE_IS, "{} unavailable time"),
     "rate.availability": ("availability is", "{}"),
-    "rate.split_first_term": ("split votes occur", "{}"),
+    "rate.split_first_term": ("the first term ends without a leader", "{}"),
     "messages.mean": (_THERE_ARE, "{} messages"),
     "messages.restricted_mean": (_THERE_ARE, "{} messages"),
     "lost_leases.mean": (_THERE_ARE, "{} lost leases"),
@@ -48,7 +48,7 @@ _NAMES = {
     "lost_leases": "lost leases",
     "leader_changes": "changes of leader",
     "needless_campaigns": "needless campaigns or pre-votes",
-    "split_first_term": "split votes",
+    "split_first_term": "first terms without a leader",
     "censored": "censored trials",
 }
 
@@ -267,4 +267,5 @@ def _may_be_best(
     best, sides = costs.index(min(costs)), range(len(costs))
     is_open = [True, *(row.verdict in ("same", "undecided") if row else not ties for row in rows)]
     ties = ties or [i == best or 0 not in (i, best) for i in sides]
-    return [ties[i] or (0 in (i, best) and is_open[max(i, best)]) for i in sides]
+    tied = {costs[i] for i in sides if ties[i] or (0 in (i, best) and is_open[max(i, best)])}
+    return [cost in tied for cost in costs]

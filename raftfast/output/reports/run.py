@@ -333,9 +333,6 @@ class RunReport(Report):
             places = max(2, decimals([ends]))
             if entry["mean"] is not None:
                 rows.append([label, f"{entry['mean']:.{places}f}", between(ends, places)])
-            elif entry["p50"] is not None:
-                ends = between(entry["ci95"]["p50"], 0)
-                rows.append([f"{label} (median)", f"{entry['p50']:.0f}", ends])
         if self.result.violations:
             rows.append(["safety violations in total", f"{self.result.violations:,}", ""])
         return Table([each, "", "95 % interval"], rows)

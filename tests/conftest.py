@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 import time
+from collections import Counter
 from functools import partial
 
 import hypothesis
@@ -42,23 +43,31 @@ gc.set_threshold(50_000)
 # As in raftfast/__main__.py, this lets glibc keep freed memory, which avoids page faults.
 bytes(30 << 20)
 
+SAMPLE_STEP = 7
+"""Without --slow, a `sampled` test runs every seventh case. A prime varies all its parameters."""
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--slow", action="store_true", help="also run the tests that are marked slow")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if not config.getoption("--slow"):
-        for item in items:
-            if item.get_closest_marker("slow"):
-                item.add_marker(pytest.mark.skip(reason="is slow; add --slow"))
+    if config.getoption("--slow"):
+        return
+    cases, kept, left_out = Counter(), [], []
+    for item in items:
+        is_kept = not item.get_closest_marker("slow")
+        if is_kept and item.get_closest_marker("sampled"):
+            is_kept = cases[item.function] % SAMPLE_STEP == 0
+            cases[item.function] += 1
+        (kept if is_kept else left_out).append(item)
+    items[:] = kept
+    config.hook.pytest_deselected(items=left_out)
 
 
 def pytest_terminal_summary(terminalreporter, config: pytest.Config) -> None:
-    skipped = terminalreporter.stats.get("skipped", [])
-    slow = sum("slow" in report.keywords for report in skipped)
-    if slow and not config.getoption("--slow"):
-        terminalreporter.line(f"Slow tests left out: {slow}. `pytest --slow` runs every test.")
+    if not config.getoption("--slow"):
+        terminalreporter.line("Slow tests and cases are left out. `pytest --slow` runs them, too.")
 
 
 def pytest_collection_finish() -> None:

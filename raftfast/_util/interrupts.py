@@ -71,7 +71,7 @@ def in_threads(
 ) -> list[T]:
     """Run all functions at once, each in its own thread, and return their results.
 
-    `poll` is called every POLL_S seconds, and whenever the thread currently being awaited ends.
+    `poll` is called every POLL_S seconds, and once more when all threads have ended.
     `stop` is always called at the end, including after Ctrl-C or an exception in any thread. It
     must cause any functions that are still running to return promptly.
     """
@@ -84,6 +84,7 @@ def in_threads(
                 # Avoid `join`: after Ctrl-C in it, Python 3.11 takes a running thread for ended.
                 thread.ended.wait(POLL_S)
                 poll()
+        poll()  # The last thread may have ended just after the previous call.
     finally:
         stop()
         for thread in threads:

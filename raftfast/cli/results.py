@@ -159,7 +159,7 @@ def top(
             )
         report = BestPointsReport(result, ranking, layout(result.spec), unfinished)
         if importance:
-            show(ImportanceReport(report.importance, ranking.largest, unfinished), page=report)
+            show(ImportanceReport(report.importance, unfinished), page=report)
         else:
             show(report)
 

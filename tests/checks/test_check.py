@@ -314,7 +314,7 @@ def test_names_and_the_order_of_scenarios_do_not_matter(here: Folder) -> None:
     here.write(f"trials = 2000\n{wan}{again}")
     done = here.check("--against", "b.json")
     assert (done.code, done.err) == (0, "")
-    assert "Nothing changed in any of 2 scenarios" in done.out
+    assert "Nothing changed in 2 scenarios" in done.out
 
 
 def test_allow_changed_compares_a_changed_scenario(here: Folder) -> None:

@@ -186,7 +186,7 @@ def test_an_undecided_check_says_what_it_would_have_found(tmp_path):
     verdict = raftfast.check(measured=draw(rng, "exact", 300), against=tmp_path / "b.json")
     (mean,) = (x for x in verdict.results if x.metric == "election_ms.mean")
     assert mean.more_trials is None
-    percent = float(mean.words.removesuffix(" %").rpartition("a rise of ")[2])
+    percent = float(mean.words.removesuffix(" %").rpartition("rise of ")[2])
     found = 0
     for _ in range(60):
         raftfast.check(measured=draw(rng, "exact", 300), save=tmp_path / "b.json")

@@ -219,6 +219,8 @@ def test_the_words_of_a_source_give_the_same_source(source: ScenarioSource) -> N
         ("raftfast comp", {"compare"}),
         ("raftfast compare paper etcd-3.5 pap", {"paper"}),
         ("raftfast compare --file lan.toml cons", {"consul", "consul-1.19"}),
+        ("raftfast run --scenario rej", {"rejoin"}),
+        ("raftfast run --strategy slo", {"slots"}),
         ("raftfast pre", {"presets"}),
         ("raftfast run --preset pap", {"paper"}),
         ("raftfast run -p cluster.n", {"cluster.nodes="}),

@@ -205,7 +205,7 @@ def test_conditions_hold_for_pictures_and_importance(swept: str, tmp_path: Path)
 
 def test_which_keys_matter(swept: str) -> None:
     lines = raftfast("top", swept, "--importance", "--by", "election_ms.mean").stdout.splitlines()
-    assert lines[0].startswith("timeouts.election_ms has the largest effect on election_ms.mean. ")
+    assert lines[0].startswith("timeouts.election_ms has the largest effect on election_ms.mean.")
     keys = [line.split()[0].lstrip("~") for line in lines[lines.index("") + 2 :][:3]]
     assert sorted(keys) == ["cluster.nodes", "network.loss", "timeouts.election_ms"]
     assert max(map(len, lines)) <= WIDTH

@@ -17,9 +17,11 @@ from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.harness.api import is_decided
 from raftfast.harness.times_file import writing
 from raftfast.harness.verdicts import GateRules
+from raftfast.output.pages.notebook import report
 from raftfast.readers.method import RESTARTS, Method
 
 from ..support.command import raftfast as command
+from ..support.figures import assert_fits
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
@@ -244,3 +246,21 @@ def test_one_leaderless_failover_is_a_certain_breach_only_of_a_limit_of_zero(lim
 def test_the_simulator_refuses_a_fault_that_it_cannot_repeat(fault):
     variant("real", method={"fault": fault})
     assert said("compare", "etcd", "real.csv")[0] == 2
+
+
+def test_one_variant_has_a_table_and_a_plot():
+    measured = variant("old")
+    assert "election_ms,p50,309.5" in measured.to_csv()
+    assert repr(measured) == "<Failovers of 'old': 20 rows, kill>"
+    assert_fits(report(measured).figure())
+
+
+def test_stalls_are_compared_with_a_scenario():
+    variant(
+        "old",
+        method={"fault": "pause", "stall_ms": (100.0, 101.0)},
+        stall_ms=100,
+        leader_changed=True,
+    )
+    text = said("compare", "etcd", "old.csv", "-n50")[1]
+    assert "in 100 % of the rows of old.csv, and in 0 % of the trials" in text

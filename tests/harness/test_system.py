@@ -57,6 +57,9 @@ def test_a_wrong_file_is_refused(tmp_path, keys, variables, said):
         ("-p habit=a -L habit=a,b", "both set and varied"), ("-p habit", "must be NAME=VALUE"),
         ("-o fake.toml", "would overwrite"), ("-o no/t.csv", "cannot be written"),
         ("-L habit=a,b --servers 5 --clusters 31", "would start 310 servers"),
+        ("--loss much", "must be a share"),
+        ("--strict", "needs --check"),
+        ("-p servers=5", "use --servers"),
     ],
 )  # fmt: skip
 def test_wrong_options_are_refused(tmp_path, words, said):

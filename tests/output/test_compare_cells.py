@@ -112,7 +112,7 @@ def test_the_sentence_has_differences_then_equal_and_undecided_metrics():
     assert metrics.verdicts(rows, 0.01) == [
         "elections are 10 % faster on average and 3 times as long at p99",
         "any difference in messages is below 1 %",
-        "the result is undecided for split votes",
+        "the result is undecided for first terms without a leader",
     ]
 
 

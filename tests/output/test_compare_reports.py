@@ -60,8 +60,9 @@ def test_measured_times_are_faster_or_slower_by_their_ratio():
 def test_an_undecided_result_says_what_would_decide_it():
     median, mean = row(P50, 200.0, 190.0, (-24.0, 9.0), **OPEN), row(value=120.0, verdict="higher")
     # With a power of 80 %, a test finds (1 + 0.84 / 1.96) * 14 ms.
-    expected = "undecided for b against a ... mean, it is 20 % slower ... a slowdown of 10 %."
-    assert_says(files(median, mean), expected)
+    expected = "undecided for b against a ... a uniform slowdown of 10 %."
+    assert_says(files(median), expected)
+    assert_says(files(median, mean), "On average, it is 20 % slower", ["slowdown"])
     assert_says(files(replace(median, more_trials=1234)), "About 1,300 more elections")
     assert_says(files(median, mean, are_means=True), "b is 20 % slower", ["undecided", "[["])
 

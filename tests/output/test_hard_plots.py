@@ -5,6 +5,7 @@ import shutil
 import numpy as np
 import pytest
 
+from raftfast import sweep
 from raftfast.output.plots import style
 from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.sweep import draw_sampled
@@ -31,6 +32,10 @@ COMMANDS = {
     "best": "top grid.db --per timeouts.election_ms,cluster.nodes",
     "frontier": "top grid.db --frontier messages.mean",
     "frontiers": "top grid.db --frontier messages.mean --per cluster.nodes",
+    "ranges": "top sample.db --per latency --where over_1s<5%",
+    "best ranges": "top sample.db --per latency",
+    "sample": "top sample.db",
+    "sampled map": "top sample.db --x latency --y election.low",
     "line": f"sweep -L timeouts.election_ms.low=20,21,22,23,2000,200000 {FAST} -n 20",
     "narrow line": "sweep -L network.latency_ms=1000.001,1000.002,1000.003 -n 5",
     "measured": f"compare {FILES}",
@@ -51,6 +56,10 @@ def grid(tmp_path_factory):
     path = tmp_path_factory.mktemp("grid") / "grid.db"
     words = f"sweep -L {DECADES} -P cluster.nodes=3..14 {FAST} -n 10 -j 1 -o"
     assert raftfast(*words.split(), str(path)).returncode == 0
+    keys = {"latency": {"log": [1, 30]}, "election.low": {"log": [100, 2000]}}
+    keys["duplicate"] = {"low": 0, "high": 0.01}
+    spec = {"trials": 60, "sample": {"points": 400, "keys": keys}}
+    sweep(spec, path.with_name("sample.db"), jobs=1).close()
     return path
 
 
@@ -62,7 +71,7 @@ def test_texts_stay_apart(words, grid, tmp_path, monkeypatch):
     for i, name in enumerate(FILES.split()):
         times = 10.0 ** (i // 3) * np.random.default_rng(i // 2).uniform(100, 101, 30)
         (tmp_path / name).write_text("election_ms\n" + "\n".join(map(str, times)))
-    shutil.copy(grid, tmp_path)
+    shutil.copytree(grid.parent, tmp_path, dirs_exist_ok=True)
     if "b.json" in words:
         raftfast("check", "--measured", FILES.split()[0], "--save", "b.json", cwd=tmp_path)
     done = raftfast(*words.split(), "--plot", "plot.svg", cwd=tmp_path)

@@ -32,10 +32,13 @@ def test_a_running_cluster_has_the_time_between_its_troubles():
     )
     _, usual, most = map(time, np.sort(result.samples["longest_outage_ms"]))
     expected = f"""has {changes / 3:.2f} changes of leader ... median of {usual} and a maximum of
-        {most}. ... its lease every
-        {duration(600 / lost)}, ... for {time(away / lost)} on average. This excludes crashes; ...
+        {most}. ... its lease {lost:.0f} times in 3 trials,
+        ... for {time(away / lost)} on average. This excludes crashes; ...
         changes of leader | {changes / 3:.2f} | ... pre-votes | {needless / 3:.2f} |"""
     assert_says(RunReport(result), expected, ["worst trial", "--preset", "No server stalls"])
+    result = result.extended(30)
+    every_s = 200 / result["lost_leases.mean"]
+    assert_says(RunReport(result), f"its lease every {duration(every_s)},")
 
 
 def test_only_the_nine_most_frequent_winners_are_listed():

@@ -30,13 +30,12 @@ def test_effects_on_a_rate_are_in_percentage_points():
         Effect({"b": 3}, {"b": 4}, 0.05, (0.01, 0.08), negligible=True),
     ]
     found = Importance("rate.censored", effects, [replace(BY_B, least=0.1, most=0.6)], 2, 7)
-    expected = """a has a clear effect ... from 2 to 1 lowers rate.censored by 30 percentage ...
+    expected = """a has a clear effect ...
         ~c | 50 % | 0 to 90 % | 5 | 6 / a | 30 % | 20 to 40 % | 1 | 2 / ... ignore b.
         ... is 60 percentage points when b is 4, but 10 percentage points when it is 3
         ... ~ marks ... In 2 points, ... omits 7 points"""
-    assert_says(ImportanceReport(found, False), expected)
-    assert_says(ImportanceReport(found, True), "from 2 to 1 raises")
-    assert_says(ImportanceReport(replace(found, effects=effects[:1]), False), "No key has an")
+    assert_says(ImportanceReport(found), expected)
+    assert_says(ImportanceReport(replace(found, effects=effects[:1])), "No key has an")
 
 
 def test_effects_on_a_time_are_ratios():
@@ -44,12 +43,11 @@ def test_effects_on_a_time_are_ratios():
     small = Ratio({"b": 3}, {"b": 4}, 1.03, (1.01, 1.06), 1.5)
     effects = [Effect(x.best, x.worst, 80, (60, 90), "", x, x is small) for x in (large, small)]
     found = Importance(P99, effects, [], 0, 0, [BY_B])
-    expected = """a has the largest ... from 1 to 2 makes election_ms.p99 3 times as long
+    expected = """a has the largest effect on election_ms.p99.
         ... a | 3 times | 2 to 5 | 7 times | 1 | 2 / b | +3 % | 1 to 6 % | +50 % | 3 | 4
         ... a factor of 2.5 when b is 4, but +25 % when it is 3"""
-    assert_says(ImportanceReport(found, False), expected, ["~"])
-    assert_says(ImportanceReport(found, True), "from 2 to 1 makes")
-    row = ImportanceReport(found, False).csv()[1][0]
+    assert_says(ImportanceReport(found), expected, ["~"])
+    row = ImportanceReport(found).csv()[1][0]
     assert row[:-1] == ["a", 80, 60, 90, "1", "2", "", 3, 2, 5, 7]
 
 
@@ -62,9 +60,9 @@ def test_the_notes_on_the_best_points_count_what_is_left_out():
     groups = [Group({"n": n}) for n in range(7)]
     groups.append(Group({"n": 7}, [4, 5], [{"point": 5, "n": 7, "t": 30, P99: None}], 3))
     found = best_for_each(groups, edges={"t": "largest"}, without_election=6, trials_needed=900)
-    expected = """The point with the smallest election_ms.p99 for each n ... / 5 | 7 | 30 | 3 | - /
+    expected = """The point with the smallest election_ms.p99 for each n ... / 5 | 7 | - | 3 | - /
         ... at least 900 trials ... with n = 0; ... n = 4; and 2 more. ... the largest t that was
-        tried ... "-" means unknown ... omits 6 points"""
+        tried ... its rank are unknown ... omits 6 points"""
     assert_says(best_points.sections(found), expected, ["mildest", "n = 5"])
 
 

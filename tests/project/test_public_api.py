@@ -121,6 +121,9 @@ def test_the_supported_functions_return_supported_types():
         (lambda: raftfast.rank(SMALL, ["slots"], stalls=5), "stalls"),
         (lambda: raftfast.sweep(SWEEP, jobs=1, stalls=5), "stalls"),
         (lambda: raftfast.sweep(SWEEP, jobs=1).top("election_ms.p99", -1), "count"),
+        (lambda: raftfast.trace(SMALL, 1.5), "trial"),
+        (lambda: raftfast.measure("etcd", who="all"), "who"),
+        (lambda: raftfast.measure("etcd", "nats", thresholds="p50<=1s"), "thresholds"),
     ],
 )
 def test_arguments_are_checked_as_options_are(call, key):
@@ -167,3 +170,9 @@ def test_public_names_stay_in_the_module_that_released_them():
     from raftfast.runs.result import RunInterrupted, run
 
     assert (run, RunInterrupted) == (raftfast.run, raftfast.RunInterrupted)
+
+
+def test_a_sweep_takes_another_strategy():
+    assert Spec.from_dict(SWEEP).with_strategy("slots").scenario(1).strategy == "slots"
+    with pytest.raises(InputError, match="varies"):
+        Spec.from_dict({"sweep": {"strategy": ["slots", "fixed"]}}).with_strategy("uniform")

@@ -81,9 +81,9 @@ def test_a_sweep_answers_the_questions_of_top(capsys):
                 points.top(**{name: value})
         with pytest.warns(Notice, match="pass largest=True"):
             points.top("rate.availability")
-    for where, differs in (("trials>0", True), ("nodes=3", False)):
-        assert main(["top", "r.db", "--per=latency", "-n2", "--where", where]) == 0
-        assert ("rows also differ in cluster.nodes" in capsys.readouterr().out) == differs
+    # Advice to group by the only other key would leave nothing to compare.
+    assert main(["top", "r.db", "--per=latency", "-n2"]) == 0
+    assert "like with like" not in capsys.readouterr().out
     compared = raftfast.compare("r.db", by="nodes", where="latency=1", metrics="mean", names=None)
     assert len(compared.pairs) == 1
 

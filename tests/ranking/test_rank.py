@@ -13,7 +13,7 @@ from matplotlib import pyplot
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.ranking import entrants, environments, fit, search
+from raftfast.ranking import api, entrants, fit, search
 from raftfast.runs.long_run.stalls import with_stalls
 from raftfast.scenarios.named_strategies import named
 
@@ -218,7 +218,7 @@ def test_the_command_ranks_an_invented_strategy_across_the_suite(tmp_path):
     text = " ".join(done.stdout.split())
     assert done.returncode == 0
     assert "slots is the best" in text and "slots does worst in" in text and "an assumption" in text
-    assert all(name in text for name in environments.suite())
+    assert all(name in text for name in api.suite())
     assert max(map(len, done.stdout.splitlines())) <= 80
     winner = Scenario.load(saved)
     assert (winner.strategy, winner.cluster.nodes) == ("slots", 3)

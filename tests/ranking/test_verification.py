@@ -5,7 +5,7 @@ import json
 import pytest
 
 import raftfast
-from raftfast.ranking import environments, verification
+from raftfast.ranking import api, verification
 from raftfast.ranking.convergence import CONVERGES, NO_LEADER, Fault, Judge
 from raftfast.ranking.report import run_command
 
@@ -72,7 +72,7 @@ def test_a_strategy_must_recover_after_the_whole_network_has_failed(tmp_path):
 
 
 def test_random_candidates_break_the_cycle_that_traps_rotating_slots():
-    rack = raftfast.Scenario.preset("paper").replace(**environments.suite()["rack-5"])
+    rack = raftfast.Scenario.preset("paper").replace(**api.suite()["rack-5"])
     rack = rack.replace(**{"timeouts.election_ms.ratio": 1.71, "timeouts.parameters.share": 0.1})
     trap = Fault(down=(1,), cut=((0, 4), (2, 4)), stale=(3,), leader=1)
     assert Judge(rack.with_strategy("rotating-slots"))(trap).outcome == NO_LEADER
@@ -125,9 +125,7 @@ def test_rotating_slots_get_stuck_only_where_uniform_timeouts_do(pre_vote):
 def test_the_audit_crashes_the_leaders_of_a_long_run():
     """These slots elect only servers 0 and 1, and split their votes if another leader crashes."""
     narrow = {"timeouts.election_ms.ratio": 1.5, "timeouts.parameters.share": 0.1}
-    regions = raftfast.Scenario.preset("paper").replace(
-        **environments.suite()["renumbered"], **narrow
-    )
+    regions = raftfast.Scenario.preset("paper").replace(**api.suite()["renumbered"], **narrow)
     board, _ = ranked("slots", scenario=regions, verify=False)
     (fit,) = board.standings[0].fits.values()
     for seed in range(10):

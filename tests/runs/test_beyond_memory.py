@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.runs import batch, result as results
+from raftfast.runs import api, batch, capacity
 from raftfast.statistics.columns import BLOCK, CHUNK_MAX
 from raftfast.statistics.histograms.counted import CountedTrials
 
@@ -23,7 +23,7 @@ compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the i
 def test_histograms_give_the_same_answers_as_samples(keys, jobs, monkeypatch):
     scenario, trials = {"preset": "etcd-3.5", **keys}, 2 * CHUNK_MAX + BLOCK + 17
     kept = raftfast.run(scenario, trials)
-    monkeypatch.setattr(results, "_memory_bytes", lambda *_: 600)
+    monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: 600)
     counted = pickle.loads(pickle.dumps(raftfast.run(scenario, trials, jobs=jobs)))
     assert not counted.has_samples
     assert (counted.digest, counted.slowest_trials) == (kept.digest, kept.slowest_trials)
@@ -37,7 +37,7 @@ def test_histograms_give_the_same_answers_as_samples(keys, jobs, monkeypatch):
 
 @compiled
 def test_the_command_says_so_and_shows_the_tail(monkeypatch, tmp_path):
-    monkeypatch.setattr(results, "_memory_bytes", lambda *_: 600)
+    monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: 600)
     done = command(
         "run", "etcd-3.5", "-n", "1e5", "--clients", "kubernetes", "--plot", "p.png", cwd=tmp_path
     )
@@ -56,8 +56,8 @@ def test_an_interruption_keeps_the_trials_without_a_gap(monkeypatch, memory_byte
         raise KeyboardInterrupt
 
     expected = raftfast.run(trials=kept).digest
-    monkeypatch.setattr(results, "_memory_bytes", lambda *_: memory_bytes)
-    monkeypatch.setattr(results, "run_batch", interrupted)
+    monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: memory_bytes)
+    monkeypatch.setattr(api, "run_batch", interrupted)
     with pytest.raises(raftfast.RunInterrupted) as caught:
         raftfast.run(trials=1_000_000)
     assert caught.value.result.digest == expected

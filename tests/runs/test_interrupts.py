@@ -52,3 +52,21 @@ def test_a_sweep_ends_although_other_code_has_swallowed_ctrl_c():
     with pytest.raises(KeyboardInterrupt):
         raftfast.sweep(nodes=[3, 5], trials=10, executor="threads", progress=swallow)
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
+
+
+def test_the_last_progress_follows_the_end_of_the_work():
+    polled, seen, results = threading.Event(), [], []
+
+    def work():
+        polled.wait()
+        results.append(threading.current_thread())
+
+    def poll():
+        seen.append(len(results))
+        polled.set()
+        while not results:
+            time.sleep(0.001)
+        results[0].join()
+
+    in_threads([work], lambda: None, poll)
+    assert seen == [0, 1]

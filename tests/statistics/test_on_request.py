@@ -114,3 +114,12 @@ def test_run_shows_who_wins_if_the_servers_differ(words, is_shown):
 def test_a_share_of_few_hits_begins_at_the_limit_of_a_poisson_mean(hits, events):
     assert share(hits, 5000).low == pytest.approx(events / 5000, rel=0.003)
     assert share(hits, 5000, unknown=7) == (None, share(hits, 5000).low, share(hits + 7, 5000).high)
+
+
+@pytest.mark.parametrize("column", ["election_ms", "messages", "detect_ms"])
+def test_percentiles_of_censored_runs_agree_with_the_summary(column):
+    result = raftfast.run(loss=0.5, limit_ms=600, trials=500)
+    entry = result.summary()["metrics"][column]
+    assert result.censored and entry["p10"]
+    for name in ("p10", "p90", "p95"):
+        assert result.estimate(f"{column}.{name}").value == pytest.approx(entry[name])

@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 
 from raftfast.errors import RunError
+from raftfast.runs.worker import Worker
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
 
@@ -245,3 +246,18 @@ def test_a_full_disk_keeps_what_was_finished(spec, undisturbed, tmp_path):
     assert 0 < len(contents(kept)) < len(expected)
     finish(spec, kept)
     assert contents(kept) == expected
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(multiprocessing.get_all_start_methods()[0] != "fork", reason="needs forks")
+def test_a_point_that_always_kills_its_worker_fails_alone(tmp_path, monkeypatch):
+    run_trials, parent = Worker.run, os.getpid()
+
+    def run_or_die(worker, *arguments):
+        if len(worker.config.up) == 4 and os.getpid() != parent:
+            os._exit(1)
+        return run_trials(worker, *arguments)
+
+    monkeypatch.setattr(Worker, "run", run_or_die)
+    with sweep(nodes=[3, 4, 5], trials=10, jobs=2, executor="processes") as points:
+        assert (points.status()["done"], points.status()["failed"]) == (2, 1)

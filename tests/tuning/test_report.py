@@ -150,3 +150,15 @@ def test_rates_have_a_convenient_unit():
 def test_the_plot_marks_rates_that_leave_out_elections(others):
     figure = report("longer", 2000, evidence=Evidence(others=others)).figure()
     assert ("leave out elections" in figure.get_supxlabel()) == bool(others)
+
+
+@pytest.mark.parametrize(
+    ("reason", "best", "said"),
+    [
+        ("profiles", 2000, "Use 2000 ms: OpenShift offers only its profiles"),
+        ("changed", 1000, "expect 6.0 needless elections a month. The timeout has been changed"),
+        ("unseen", 1000, "shorter stalls, which these logs do not show"),
+    ],
+)
+def test_a_rare_reason_is_explained(reason, best, said):
+    assert_says(report(reason, best), said)

@@ -316,7 +316,7 @@ class BestPointsReport(Report):
         about += faults(self.result.spec)
         if self.ranking.worst:
             return Document([[Strong(self.headline())], *sections(self.ranking)], about)
-        effects = importance.sections(self.importance, largest=self.ranking.largest)
+        effects = importance.sections(self.importance)
         ranges = regions(self.ranking)[1:] if self.ranking.regions else []
         among = " among the points that qualify" if self.ranking.where else ""
         points = sections(self.ranking) if self.ranking.rows else []

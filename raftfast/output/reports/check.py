@@ -163,11 +163,9 @@ class CheckReport(Report):
         if self.report.baseline is None:
             return f"Ran {scenarios}; {standing}."
         same = sum(checked.same for checked in self.report.checked)
-        if same == size and self.report.measured:
-            return f"Nothing changed in {scenarios}, as the digests are equal; {standing}."
         if same == size:
-            which = "Nothing changed" if size == 1 else f"Nothing changed in any of {scenarios}"
-            return f"{which}, as the digests are equal; {standing}."
+            where = f" in {scenarios}" if size > 1 or self.report.measured else ""
+            return f"Nothing changed{where}, as the digests are equal; {standing}."
         which = "The scenario" if size == 1 else f"{size - same} of {scenarios}"
         return f"{which} changed; {standing}."
 

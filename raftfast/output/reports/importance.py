@@ -29,20 +29,14 @@ _RELATIVE_FIELDS = ("ratio", "ratio.low", "ratio.high", "ratio.max")
 
 @dataclass
 class ImportanceReport(Report):
-    """The report of `raftfast top --importance`.
-
-    Attributes:
-        largest: Whether large values are best.
-        unfinished: A note on the points that are not finished.
-    """
+    """The report of `raftfast top --importance`. `unfinished` is a note on unfinished points."""
 
     ranking: Importance
-    largest: bool
     unfinished: Sequence[Item] = ()
 
     def document(self, width: int | None = None) -> Document:
         last = self.unfinished if width else self.repeat()
-        return Document([*sections(self.ranking, largest=self.largest), last])
+        return Document([*sections(self.ranking), last])
 
     def json(self) -> object:
         return asdict(self.ranking)
@@ -60,12 +54,12 @@ def _ratio_cells(relative: Ratio | None) -> list[float | None]:
     return [None] * 4 if relative is None else [relative.ratio, *relative.ci95, relative.most]
 
 
-def sections(ranking: Importance, *, largest: bool) -> list[Sequence[Item]]:
+def sections(ranking: Importance) -> list[Sequence[Item]]:
     """Return a sentence on the most important key, a table of all effects, and then notes."""
     if not ranking.effects:
         why = "no point has a value" if ranking.limited else "no finished point is in a grid"
         return [[f"Nothing can be said about {ranking.by}: {why}."]]
-    first, *notes = sentences(ranking, largest=largest)
+    first, *notes = sentences(ranking)
     header, *rows = (_relative_rows if _is_relative(ranking) else _rows)(ranking)
     last = len(header) - 1
     # The headline has the largest effect, so the "up to" column matters least.
@@ -94,16 +88,14 @@ def largest_effect(ranking: Importance) -> str:
     return f"{_names(top.best)} {how} on {ranking.by}."
 
 
-def sentences(ranking: Importance, *, largest: bool) -> list[str]:
+def sentences(ranking: Importance) -> list[str]:
     """Return sentences on the most important key, the negligible keys, the strongest interaction,
     and the points that were left out."""
     known = [effect for effect in ranking.effects if effect.difference is not None]
     notes = [largest_effect(ranking)]
-    if top := _top(ranking):
-        notes[0] += f" {_change(ranking.by, top, largest)}"
-        if little := [effect for effect in known if effect.negligible and effect is not top]:
-            keys = joined([_names(effect.best) for effect in little])
-            notes.append(f"For {ranking.by}, you can ignore {keys}.")
+    top = _top(ranking)
+    if top and (little := [_names(x.best) for x in known if x.negligible and x is not top]):
+        notes.append(f"For {ranking.by}, you can ignore {joined(little)}.")
     interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
     notes += [_interaction(ranking, interaction) for interaction in interactions[:1]]
     if any(map(_may_be_chance, known)):
@@ -131,24 +123,8 @@ def _may_be_chance(effect: Effect) -> bool:
     return effect.relative.ci95[0] == 1 if effect.relative else effect.ci95[0] == 0
 
 
-def _change(by: str, effect: Effect, largest: bool) -> str:
-    """Return a sentence on how a column changes between the best and the worst value of a key."""
-    if (relative := effect.relative) is None:
-        step = f"Changing it from {_values(effect.worst)} to {_values(effect.best)}"
-        return (
-            f"{step} {'raises' if largest else 'lowers'} {by} by {_number(by, effect.difference)}."
-        )
-    shorter, longer = map(_values, [relative.best, relative.worst][:: -1 if largest else 1])
-    step = f"Changing it from {shorter} to {longer}"
-    return f"{step} makes {by} {_longer(relative.ratio)} on average."
-
-
 def _factor(ratio: float) -> str:
     return f"a factor of {number(ratio, 2)}" if ratio >= _DOUBLE else _ratio(ratio)
-
-
-def _longer(ratio: float) -> str:
-    return f"{_ratio(ratio).removeprefix('+')} {'as long' if ratio >= _DOUBLE else 'longer'}"
 
 
 def _ratio(ratio: float) -> str:

@@ -81,7 +81,7 @@ class SweepReport(BestPointsReport):
         has_effects = size > _LISTED_MAX or importance.has_intervals(self.importance)
         # The effects would call a timeout the best without regard to its needless elections.
         if has_effects and len(self.importance.effects) > 1 and not self.result.table.added:
-            parts += importance.sections(self.importance, largest=ranking.largest)
+            parts += importance.sections(self.importance)
         about = [f"{self.path}: {done}" if self.path else done, *faults(self.result.spec)]
         return Document([*parts, self._next()], about)
 

@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 VALUES_MAX = 20_000_000
 """The largest number of sampled points times keys. Every process holds all of these values."""
 
-RANDOM, LATIN = METHODS = ("random", "latin-hypercube")
+RANDOM = "random"
+METHODS = (RANDOM, "latin-hypercube")
 
 _KEYS = ("method", "points", "seed", "keys")
 _FORMS = "{ low = 0, high = 1 }, { log = [1, 100] }, { int = [3, 9] } or { choice = [a, b] }"

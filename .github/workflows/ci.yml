@@ -45,7 +45,7 @@ jobs:
           python-version: "3.14"
       - run: pip install -e '.[test]'
       - run: python .ci/test_wheel.py
-      - run: pytest tests/core tests/runs/test_golden.py
+      - run: pytest --slow tests/core tests/runs/test_golden.py
 
   commands:
     strategy:

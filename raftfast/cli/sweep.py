@@ -21,13 +21,9 @@ from .._util.printable import as_argument
 from .._util.wording import counted, duration
 from ..errors import InputError
 from ..output import formats
-from ..scenarios.caveats import late_events
-from ..scenarios.scenario import Scenario
 from ..sweeps.export import FORMATS as EXPORT_FORMATS, export
-from ..sweeps.heartbeats import warn_if_rounded
-from ..sweeps.specs.spec import Spec
 from .invocation import asked, divert_prints, is_given, repeat
-from .messages import advise, advise_once, tell
+from .messages import advise, tell
 from .options import (
     RunOptions,
     examples,
@@ -38,7 +34,6 @@ from .options import (
     stall_options,
 )
 from .output import axes_options, check_safety, draw, layout, picture_options
-from .run import equal_timeouts
 from .scenario_options import (
     builtin_option,
     keys_option,
@@ -59,7 +54,6 @@ if TYPE_CHECKING:
 
 _SHOWN = 5
 _FORECAST_AFTER_S = 2.0
-_CAVEAT_POINTS = 20
 
 
 def _shard(text: str) -> tuple[int, int]:
@@ -180,8 +174,7 @@ def command(
     from ..sweeps.specs.arguments import names_code, spec_of
     from ..sweeps.storage.database import is_database
     from .progress import reporting
-
-    pass
+    from .sweep_warnings import varied, warn
 
     file, preset, builtin = sort_argument(file, preset, builtin)
     how |= {"stalls": given_stalls(stalls, stall_ms), "crashes_per_month": per_month(crashes)}
@@ -380,42 +373,3 @@ def _report_failures(result: SweepResult) -> None:
     check_safety(zip(*result.table.columns(["point", "violations"]), strict=True))
     if failures:
         raise click.exceptions.Exit(1)
-
-
-def warn(spec: Spec) -> None:
-    advise_once(spec.scenario(point).strategy_note for point in spec.strategy_points())
-    _warn_equal_timeouts(spec)
-    warn_if_rounded(spec)
-    _warn_late_events(spec)
-    advise_once(text for point in _telling(spec) for text in spec.scenario(point).caveats)
-
-
-def _warn_equal_timeouts(spec: Spec) -> None:
-    """Warn once if some points have timeouts without any randomness."""
-    for point in spec.distinct_points("timeouts"):
-        if warning := equal_timeouts(spec.table("timeouts", point)):
-            remedy = "to move the whole range, vary timeouts.election_ms.low"
-            advise(f"point {point}: {warning}; {remedy}")
-            return
-
-
-def _warn_late_events(spec: Spec) -> None:
-    """Warn once if the trials of some points end before one of their events."""
-    for point in sorted({*spec.distinct_points("scenario"), *spec.distinct_points("stop")}):
-        for warning in late_events(spec.table("scenario", point), spec.table("stop", point)):
-            advise(f"point {point}: {warning}")
-            return
-
-
-def _telling(spec: Spec) -> list[int]:
-    """Return the points to check for caveats: the first, the last, and a few with different
-    clusters or events."""
-    others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in ("cluster", "scenario"))
-    return sorted({0, spec.size - 1}.union(*others))
-
-
-def varied(spec: Spec) -> Iterator[Scenario]:
-    """Yield the scenarios of a few points that differ in the tables on which shortcuts depend."""
-    tables = ("timeouts", "protocol", "network", "node")
-    others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in tables)
-    yield from map(spec.scenario, sorted({*_telling(spec)}.union(*others)))

@@ -49,6 +49,7 @@ def _mutant(folder: Path, before: str, after: str) -> None:
     module.write_text(text.replace(before, after), encoding="utf-8")
 
 
+@pytest.mark.slow
 def test_a_changed_constant_of_the_state_machine_is_a_regression_that_names_the_metric(
     here: Folder,
 ) -> None:
@@ -358,6 +359,7 @@ def test_other_seeds_raise_few_false_alarms() -> None:
     assert alarms <= 7
 
 
+@pytest.mark.slow
 def test_ctrl_c_ends_a_check_and_leaves_the_baseline(tmp_path: Path) -> None:
     (tmp_path / "raftfast.toml").write_text(
         LAN.replace("2000", "100_000_000") + "cluster.nodes = 101\n"

@@ -218,6 +218,7 @@ def test_a_change_of_a_shared_file_is_one_cause(here: Folder) -> None:
     assert "(near)" in found and "(far)" in found
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("system", sorted({one for all_ in known().values() for one in all_}))
 def test_changes_are_described_by_the_settings_of_the_system(system: str) -> None:
     before = Scenario.preset(system)

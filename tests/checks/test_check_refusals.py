@@ -155,6 +155,7 @@ DAMAGES: dict[str, Any] = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("damage", DAMAGES)
 def test_a_damaged_baseline_is_invalid_input(here: Folder, damage: str) -> None:
     here.save(LAN, "-n", 20)

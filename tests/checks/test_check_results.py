@@ -143,7 +143,8 @@ def test_the_report_counts_the_changed_scenarios_and_lists_the_worst_first(lan):
     assert table.rows[0][0] == f"lan: changed, digest {'f' * 16} was {lan[1].digest[:16]}"
     assert [row[-1] for row in table.rows[:6]] == [
         "breached", "undecided", "ok", "1 metric: too few trials for +-1%",
-        "2 metrics: unchanged, or within +-1%", "1 metric without a threshold; --verbose lists them",
+        "2 metrics: unchanged, or within +-1%",
+        "1 metric without a threshold; --verbose lists them",
     ]  # fmt: skip
 
 

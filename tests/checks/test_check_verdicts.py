@@ -17,6 +17,7 @@ BEFORE = [150.0 + 7 * i % 150 for i in range(100)]
 AFTER = [*BEFORE[:92], *[math.inf] * 8]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("shape", "sizes"), [("slow rounds", (30, 300)), ("polled", (300, 30))])
 def test_unchanged_elections_rarely_breach_a_threshold(shape, sizes):
     """validation/intervals.py has the whole table."""

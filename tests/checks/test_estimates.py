@@ -118,6 +118,7 @@ def test_throughput_is_measured_in_turns(monkeypatch: pytest.MonkeyPatch) -> Non
     assert Meter(Scenario.preset("paper"), 10**12).measure().trials < 10**7
 
 
+@pytest.mark.slow
 @in_own_process
 def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
     stop = {"on": "duration", "duration_ms": 1e9}

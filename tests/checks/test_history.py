@@ -53,6 +53,7 @@ def creeping(tmp_path_factory):
     return folder
 
 
+@pytest.mark.slow
 def test_a_drift_is_shown_and_can_fail_a_check(creeping, tmp_path):
     document = history(creeping)
     (trend,) = document["trends"]
@@ -129,6 +130,7 @@ def test_files_with_a_step_in_their_times_and_one_in_their_failures(tmp_path):
     assert "is not a baseline" in raftfast("history", names[0], cwd=tmp_path).stderr
 
 
+@pytest.mark.slow
 def test_steps_are_found_and_noise_is_none():
     """validation/intervals.py has many more series."""
     assert steps_found(1.08, 0, 20) >= 0.9

@@ -87,6 +87,7 @@ def exit_code(path, times_ms, write, **options):
         return error.exit_code
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", FILES)
 def test_a_planted_regression_never_passes(tmp_path, kind):
     rng, alarms = np.random.default_rng([SEED, len(kind)]), 0

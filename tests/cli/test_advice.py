@@ -244,6 +244,7 @@ def prepared(tmp_path_factory):
     return folder
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0].removeprefix(READ).strip())
 def test_advice_gets_past_its_message(prepared, tmp_path, rough_rates, row):
     command, pattern, following = (*row, "+ {}")[:3]

@@ -29,6 +29,7 @@ from ..support.time_limits import PATIENCE_S
 HEAVY = ("numpy", "scipy", "rich", "msgspec")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "arguments",
     [

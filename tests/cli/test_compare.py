@@ -257,6 +257,7 @@ def failovers(here: Path) -> str:
     return "failovers.csv"
 
 
+@pytest.mark.slow
 def test_measured_failovers(failovers, capsys):
     words = ["--measured", failovers, "etcd-3.5", "-n", "2000"]
     found = document(capsys, *words)
@@ -273,6 +274,7 @@ def test_measured_failovers(failovers, capsys):
     assert compare(capsys, *words, "--format", "md").startswith("**The measured times differ")
 
 
+@pytest.mark.slow
 def test_the_preset_and_settings_that_fit_measured_failovers_best(failovers, capsys):
     words = ["--measured", failovers, "-n", "2000"]
     found = document(capsys, *words, "consul", "etcd-3.5", "nomad")
@@ -327,6 +329,7 @@ def test_undecided_elections_and_those_without_a_leader(two_files, capsys):
     assert re.search(r" over [\d.]+ 0.00 % █+ 10.00 %", out)
 
 
+@pytest.mark.slow
 def test_several_files_against_a_scenario_are_all_used(two_files, capsys):
     alone = document(capsys, "--measured", "after.csv", "etcd-3.5", "-n", "500")
     both = document(capsys, *two_files, "etcd-3.5", "-n", "500")
@@ -348,6 +351,7 @@ def test_elections_without_a_time_are_mentioned_if_a_scenario_is_compared(here, 
     assert "some.csv: 1 of 3 elections have no time and are left out" in err
 
 
+@pytest.mark.slow
 def test_two_files_have_a_picture(two_files, capsys):
     pytest.importorskip("matplotlib")
     compare(capsys, *two_files, "--plot", "both.svg", "--report", "both.html")

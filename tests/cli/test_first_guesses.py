@@ -86,6 +86,7 @@ def test_init_says_that_a_preset_is_only_a_file_name(capsys):
     assert "`raftfast init consul -o cluster.toml`" in capsys.readouterr().err
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", preset.names())
 def test_init_writes_a_scenario_and_a_check_for_every_preset(name):
     assert main(["init", name, "-o", "a.toml"]) == main(["init", "--check", name, "-ob.toml"]) == 0
@@ -101,6 +102,7 @@ def swept():
         yield points
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "line",
     [
@@ -183,6 +185,7 @@ def test_an_absolute_limit_leaves_the_relative_limit_of_the_file(text, before, a
         assert main([*words, "--threshold", limit]) == code
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("under", builtin.names())
 def test_systems_with_different_timeouts_are_compared_for_the_longest_duration(under, capsys):
     assert main(["compare", "etcd", "consul", "--scenario", under, "-n2", "--json"]) == 0
@@ -209,6 +212,7 @@ def test_init_carries_keys_and_files_into_what_it_writes():
         assert main(["init", *line.split()]) == 2
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "line",
     [
@@ -238,6 +242,7 @@ def test_the_remedy_for_an_existing_check_file_spares_the_scenario(capsys):
     assert raftfast.Scenario.load("prod.toml").name == "consul"
 
 
+@pytest.mark.slow
 def test_the_json_of_tune_has_the_uncertainty_that_its_text_names(capsys):
     assert main(["tune", "--demo", "--json", "--since", "7d"]) == 0
     printed = capsys.readouterr()

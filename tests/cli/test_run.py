@@ -115,6 +115,7 @@ TABLES = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("arguments", TABLES.values(), ids=TABLES)
 def test_the_table_fits_80_columns_without_escapes(arguments: tuple[str, ...]) -> None:
     done = raftfast("run", "-n", "500", "-q", *arguments)
@@ -373,6 +374,7 @@ class _Terminal:
         return self.process.returncode, without_advice((out or err or b"").decode())
 
 
+@pytest.mark.slow
 def test_a_terminal_gets_colour_unless_no_color_is_set() -> None:
     for changes, coloured in (({}, True), ({"NO_COLOR": "1"}, False), ({"NO_COLOR": ""}, True)):
         terminal = _Terminal("stdout", "run", "-n", "100", "--progress=none", **changes)
@@ -380,6 +382,7 @@ def test_a_terminal_gets_colour_unless_no_color_is_set() -> None:
         assert terminal.end() == (0, "")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("number", "words", "total"),
     [

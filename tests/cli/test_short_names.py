@@ -64,6 +64,7 @@ def outputs(folder, commands, spell):
     return re.sub(r'"\w+_s": ?[\d.e+-]+', "", done.stdout)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "commands",
     [

@@ -44,6 +44,7 @@ def follow(tmp_path, monkeypatch, rough_rates):
     return run
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "commands",
     [
@@ -64,6 +65,7 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
     assert before == after or "--format" in commands
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "commands",
     [
@@ -89,6 +91,7 @@ def test_a_system_file_can_be_measured_once_it_is_edited(follow, tmp_path):
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("system", ["paper", "etcd", "consul", "kafka", "jraft", "nats"])
 @pytest.mark.parametrize("strategy", ["slots", "escape", "mine=low_ms+9*server", "low_ms+90*u"])
 def test_the_command_for_a_fault_of_rank_repeats_the_scenario(system, strategy):

@@ -276,6 +276,7 @@ def test_results_and_errors_of_another_thread_are_returned():
         interruptible(lambda: 1 // 0)
 
 
+@pytest.mark.slow
 @in_own_process
 def test_an_interrupt_does_not_wait_for_another_thread():
     stopped = threading.Event()

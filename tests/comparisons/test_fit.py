@@ -245,6 +245,7 @@ ELECTIONS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "sizes"),
     [("uniform timeouts", (50, 50)), ("heavy tail", (50, 300))],

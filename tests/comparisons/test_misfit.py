@@ -59,6 +59,7 @@ def verdict(folder, times_ms, *words):
     return json.loads(command("compare", "t.csv", *words, "--json", cwd=folder).stdout)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("keys", "delay_ms", "kind"),
     [({"cluster.nodes": 3}, 0, "size"), ({}, 120, "delay"), ({"node.persist_ms": 25}, 0, "disk")],
@@ -73,6 +74,7 @@ def test_the_suggested_option_makes_the_scenario_fit(tmp_path, keys, delay_ms, k
     assert "do not differ clearly" in again["words"][0]
 
 
+@pytest.mark.slow
 def test_other_differences_are_described_without_a_cause(tmp_path):
     times_ms = times_of("paper", 300, 5)
     for changed in (2 * times_ms, np.where(np.arange(300) % 3, times_ms, times_ms + 900)):

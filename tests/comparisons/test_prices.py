@@ -29,6 +29,7 @@ def prices(*sides, stalls, **options):
     }
 
 
+@pytest.mark.slow
 def test_long_stalls_cost_the_leadership_and_short_ones_do_not():
     found = prices(FAST, SLOW, stalls=(2, (900, 901)), names=["fast", "slow"])
     # With a pause of 900 ms, every timeout of up to 300 ms expires, and none of 1500 ms.
@@ -100,6 +101,7 @@ def test_the_stored_prices_are_those_of_today(capsys):
         assert cost == pytest.approx(stored[name], rel=0.05)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_the_command_says_and_draws_which_are_worth_considering(tmp_path):
     picture = tmp_path / "frontier.svg"

@@ -114,6 +114,7 @@ def test_plots_name_the_best_settings(result):
     assert line.get_xydata().tolist() == [[row[P99], 100 * row[SPLIT]] for row in ranking.rows]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("more", [("--per", LATENCY), ("--frontier", SPLIT)])
 @pytest.mark.parametrize("where", ["trials>0", "trials=0", "point=3"])
 def test_pages_of_any_number_of_points(path, tmp_path, more, where):

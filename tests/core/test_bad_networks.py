@@ -24,6 +24,7 @@ def block(sender, to, at_ms=0, **more):
     return {"do": "block", "from": sender, "to": to, "at_ms": at_ms, **more}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", [3, pytest.param(5, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("name", preset.names())
 def test_a_cluster_is_available_without_loss_and_not_with_heavy_loss(name, nodes):

@@ -193,6 +193,7 @@ def test_with_constant_latency_the_timeout_is_the_round_trip(
         assert 3988 <= row["messages"] <= 4000
 
 
+@pytest.mark.slow
 def test_loss_makes_heartbeats_more_frequent(engine: str) -> None:
     """A loss of 0.139 needs 4 heartbeats per timeout of 20 ms, so the interval is 5 ms.
 
@@ -262,6 +263,7 @@ def test_detection_is_faster_than_with_the_configured_timeouts() -> None:
     assert tuned["election_ms"].mean() < 0.6 * configured["election_ms"].mean()
 
 
+@pytest.mark.slow
 def test_a_leader_crash_starts_in_the_state_of_a_steady_cluster() -> None:
     """Crashes at the start and after one second are detected equally fast."""
     crash = {**STEADY, "event": [{"do": "crash", "who": "leader", "at_ms": 1000}]}
@@ -346,6 +348,7 @@ def test_a_restarted_server_uses_the_configured_timeout(engine: str) -> None:
 # Both backends, and invalid combinations.
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(10), suppress_health_check=list(HealthCheck))
 @given(tables(large=False), st.integers(0, 2**64 - 1))
 def test_both_backends_agree(both: tuple[str, str], drawn: dict[str, Any], seed: int) -> None:

@@ -48,11 +48,13 @@ def test_every_guard_has_an_entry():
     assert sorted(WITNESSES) == sorted(guards())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", [name for name in WITNESSES if "scenario" in WITNESSES[name]])
 def test_a_witness_changes_only_without_its_guard(name):
     assert witnessed(guards()[name], WITNESSES[name]) == (False, True)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", [name for name in WITNESSES if "test" in WITNESSES[name]])
 def test_a_test_fails_without_its_guard(name):
     with removed(guards()[name]), pytest.raises(AssertionError):
@@ -84,6 +86,7 @@ def test_a_trace_has_every_event():
         assert trace(keys, 0) == trace(keys, 1)
 
 
+@pytest.mark.slow
 def test_a_round_gives_up_if_a_refusal_could_carry_a_skipped_term():
     """The voter's lease must outlast a whole election for that, which is too rare for a witness."""
     keys = {"protocol.pre_vote": "on", "protocol.priority": "escape", "network.loss": 0.3}

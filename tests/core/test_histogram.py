@@ -43,6 +43,7 @@ def test_bins_and_sums_equal_plain_counting(both, values):
         assert_counted(counted(new_builder(engine), values), values)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("share", [0.0, 0.3])
 @pytest.mark.parametrize("path", VECTOR_WIDTHS)
 def test_every_vector_path_counts_and_stores_columns_that_change(both, monkeypatch, path, share):
@@ -100,6 +101,7 @@ def test_every_value_has_a_bin_and_every_bin_a_value():
     assert [expected_bin(int(center)) for center in centers] == list(range(HISTOGRAM_BINS))
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(10))
 @given(columns(most=60), st.lists(st.integers(0, 60), max_size=4), st.integers(0, 5))
 def test_the_histogram_does_not_depend_on_chunks(engine, values, cuts, before):
@@ -115,6 +117,7 @@ def test_the_histogram_does_not_depend_on_chunks(engine, values, cuts, before):
     assert Histograms.from_builder(builder) == whole
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("share", "again"), [(0.0, 1.0), (0.5, 0.7), (0.5, 0.0), (1.0, 1.0)])
 def test_the_histogram_does_not_depend_on_blocks(both, share, again):
     kinds = ["top", "tail", "times", "counts", "some", "anything", *["top"] * (len(COLUMNS) - 6)]
@@ -133,6 +136,7 @@ def test_the_histogram_does_not_depend_on_blocks(both, share, again):
             )
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(8))
 @given(columns(most=60), columns(most=60))
 def test_a_cleared_builder_is_as_new(engine, values, others):

@@ -29,6 +29,7 @@ def built_in(name: str, nodes: int) -> list[Scenario]:
     return scenarios
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "nodes"), [*zip(preset.names(), cycle((3, 5)), strict=False)])
 def test_built_in_scenarios(name, nodes):
     scenarios = built_in(name, nodes) or built_in(name, Scenario.preset(name).cluster.nodes)
@@ -37,6 +38,7 @@ def test_built_in_scenarios(name, nodes):
         assert_shortcuts_change_nothing(scenario, 2)  # Only a second trial shows leaked state.
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", seeds(8))
 def test_random_clusters_that_run_for_long(seed):
     cases = shortcuts.scenarios(shortcut_scenarios.running_cluster, seed)
@@ -44,6 +46,7 @@ def test_random_clusters_that_run_for_long(seed):
         shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", seeds(4))
 def test_random_clusters_with_cuts(seed):
     for scenario, first in islice(shortcuts.scenarios(shortcut_scenarios.cut_cluster, seed), 40):
@@ -58,6 +61,7 @@ def test_most_heartbeats_beside_a_cut_are_skipped(name, cut):
     assert worker.ensemble.quiet_time.events > 0.94 * events
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", seeds(4))
 def test_random_clusters_with_long_round_trips_and_pauses(seed):
     cases = shortcuts.scenarios(shortcut_scenarios.distant_cluster, seed)

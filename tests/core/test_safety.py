@@ -82,6 +82,7 @@ def command(path: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("mutant", MUTANTS)
 def test_a_violation_is_reported_with_a_command_to_replay_it(mutant, broken_raftfast):
     old, new, invariant = MUTANTS[mutant]
@@ -100,6 +101,7 @@ def test_a_violation_is_reported_with_a_command_to_replay_it(mutant, broken_raft
     assert json.loads(trace.stdout)["outcome"]["violations"] > 0
 
 
+@pytest.mark.slow
 def test_votes_of_learners_are_no_majority(broken_raftfast):
     """A candidate that also asks learners and counts their votes violates safety."""
     path = broken_raftfast(

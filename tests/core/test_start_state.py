@@ -110,6 +110,7 @@ def test_both_ends_of_a_link_can_be_random(do, more, one_way):
     assert max(counts.values()) < 1.6 * min(counts.values())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", ["site-loss", "rolling-upgrade"])
 @pytest.mark.parametrize("keys", [[], ["cluster.leader=2"], ["cluster.log=[1,2,1,2,1]"]])
 def test_built_in_scenarios_have_one_change_of_leader(name, keys):

@@ -50,6 +50,7 @@ def said(*words):
     return done.returncode, " ".join(done.stdout.split())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("cells", "metric", "words"),
     [({"unplanned": 2}, "rate.unplanned", "unplanned elections"),

@@ -51,6 +51,7 @@ def rows_of(path):
     return [*csv.DictReader(x for x in path.read_text().splitlines() if not x.startswith("#"))]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("fault", "habit", "keys"),
     [("kill", "forks", {}), ("freeze", "floods", {}), ("pause", "plain", {"time": r"^(\S+)"}),
@@ -68,6 +69,7 @@ def test_each_fault_is_timed(tmp_path, fault, habit, keys):
     assert ("A probe looked" in str(measured)) == ("probe" in keys)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("keys", "habit", "said"),
     [
@@ -91,6 +93,7 @@ def test_a_failure_names_the_key_and_shows_the_log(tmp_path, keys, habit, said):
     assert re.search(said, done.stderr), done.stderr
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("habits", "options", "code"),
     [("plain,crashes", ["--check"], 3), ("plain,crashes", [], 1), ("plain,exits", ["--check"], 3),
@@ -117,6 +120,7 @@ def test_a_failover_without_a_leader_is_a_row_and_the_cluster_starts_anew(tmp_pa
     assert (tmp_path / "starts").read_text() == "1\n1\n"
 
 
+@pytest.mark.slow
 def test_variants_are_compared_in_one_run_and_from_their_file(tmp_path):
     words = ["-L", "delay_ms=10,40", "-n", "4", "--clusters", "2", "-o", "t.csv", "--json"]
     words += ["--plot", "t.svg", "--report", "t.html", "--logs", "logs"]
@@ -149,6 +153,7 @@ def test_stalls_are_reported_and_compared(tmp_path):
     assert raftfast.compare(old, new).pairs[0].rows[0].metric == "rate.leader_changed"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 @pytest.mark.parametrize("moment", range(examples(1)))
 def test_a_signal_leaves_no_server_and_loses_no_row(tmp_path, number, moment):

@@ -95,6 +95,7 @@ def measured(**options):
     return raftfast.measure("fake.toml", vary={"habit": ["old", "new"]}, suite=True, **options)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("fault", suite.FAULTS)
 def test_a_breach_ends_the_gate_and_its_command_repeats_the_same_experiment(rows, fault):
     rows[1, fault] = worse
@@ -107,6 +108,7 @@ def test_a_breach_ends_the_gate_and_its_command_repeats_the_same_experiment(rows
     assert said(f"compare all-{fault}.csv")[0] == 0
 
 
+@pytest.mark.slow
 def test_without_the_gate_every_fault_runs_and_every_format_has_the_verdict(rows):
     rows[1, "kill"] = worse
     code, text = said(GATE.replace("--check", "--json --plot p.svg --report r.html"))
@@ -127,6 +129,7 @@ def test_only_a_fault_that_looks_worse_gets_further_rounds(rows, monkeypatch):
     assert measured().passed
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("fault", "make", "words"),
     [

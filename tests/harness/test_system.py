@@ -186,3 +186,9 @@ def test_etcd_inherits_no_settings_and_gets_pre_vote_only_if_it_is_set(monkeypat
 def test_an_impossible_experiment_is_refused(tmp_path, words, said):
     done = command("measure", str(write_system(tmp_path)), *words.split())
     assert (done.returncode, said in done.stderr) == (2, True), done.stderr
+
+
+@pytest.mark.parametrize(("name", "value"), [("who", "all"), ("thresholds", "p50<=1s")])
+def test_wrong_arguments_are_refused(tmp_path, name, value):
+    with pytest.raises(raftfast.InputError, match=f"^{name}: "):
+        raftfast.measure(write_system(tmp_path), vary={"delay_ms": [5, 6]}, **{name: value})

@@ -63,6 +63,7 @@ def test_a_scenario_takes_the_size_and_the_start_from_the_file(tmp_path):
     assert ",=b" not in (tmp_path / "t.csv").read_text()
 
 
+@pytest.mark.slow
 def test_failovers_and_stalls_are_gated_side_by_side(tmp_path):
     save(tmp_path / "t0.csv", variant(etcd(1)))
     save(tmp_path / "t1.csv", variant([0.5 * x for x in etcd(2)] + [math.inf]))
@@ -135,6 +136,7 @@ def false_alarms(runs):
     return alarms
 
 
+@pytest.mark.slow
 def test_repeated_looks_keep_the_rate_of_false_alarms():
     assert false_alarms(examples(40)) <= 0.065 * examples(40)
     once, often = (

@@ -73,6 +73,7 @@ def assert_possible(text):
     assert all(float("".join(figure)) <= 100 for figure in (*falls, *rises)), text
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(examples(25)))
 def test_measured_times(seed):
     draw = random.Random(seed)
@@ -97,6 +98,7 @@ def test_checks(seed, tmp_path):
     assert ("All thresholds hold" in text) == all(x.status == "ok" for x in verdict.results)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(examples(12)))
 def test_simulations(seed):
     draw = random.Random(seed)

@@ -63,6 +63,7 @@ def grid(tmp_path_factory):
     return path
 
 
+@pytest.mark.sampled
 @pytest.mark.usefixtures("rough_rates")
 @pytest.mark.parametrize("words", COMMANDS.values(), ids=COMMANDS)
 def test_texts_stay_apart(words, grid, tmp_path, monkeypatch):
@@ -79,6 +80,7 @@ def test_texts_stay_apart(words, grid, tmp_path, monkeypatch):
     assert_fits(figures[0])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("layout", [Layout(), Layout(x="a"), Layout(x="a", y=LONG)])
 def test_a_hundred_thousand_points(layout):
     rng, size = np.random.default_rng(1), 100_000

@@ -51,6 +51,7 @@ def test_presets_and_files_are_given_by_name(tmp_path: Path) -> None:
         raftfast.compare("etcd-3.5", "etcd-35")
 
 
+@pytest.mark.sampled
 def test_a_result_shows_itself_without_other_packages(
     found: tuple[Any, str, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -110,6 +111,7 @@ def test_measured_times_are_shown_as_by_the_command(tmp_path: Path) -> None:
     pyplot.close()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "words",
     [

@@ -87,6 +87,7 @@ def test_a_curve_ends_at_the_limit() -> None:
     assert not any("99 %" in text for text in written(figure))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("scenario", "trials"),
     [
@@ -126,6 +127,7 @@ def test_a_comparison_has_all_scenarios_and_their_differences() -> None:
     assert colours == [line.get_color() for line in curves.lines[1:]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("count", "scenario", "trials"),
     [
@@ -221,6 +223,7 @@ def test_more_keys_are_small_multiples_around_the_best_point() -> None:
 LISTS = ("network.loss=0,0.1,0.2,0.3", "cluster.nodes=3,5", "seed=1,2,3", "node.drift_ppm=0,1,2,3")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("chosen", "x", "y", "panels", "held"),
     [
@@ -273,6 +276,7 @@ SAMPLE = {
 }
 
 
+@pytest.mark.slow
 def test_random_points_are_drawn_as_the_median_of_bins() -> None:
     with swept(sample={**SAMPLE, "points": 400}, trials=10) as result:
         panels = draw_sweep(result, "messages.mean", "", "").axes
@@ -287,6 +291,7 @@ def test_random_points_are_drawn_as_the_median_of_bins() -> None:
     assert {"timer = keep", "0.001\N{EN DASH}0.002"} <= {*written(maps)}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("lists", "tables"),
     [
@@ -341,6 +346,7 @@ def test_the_style_does_not_depend_on_the_users_and_leaves_it_unchanged() -> Non
     assert axes.texts[0].get_color() == before.texts[0].get_color() == style.INK
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("form", "begin"),
     [
@@ -358,6 +364,7 @@ def test_equal_pictures_are_equal_files(form: str, begin: bytes) -> None:
     assert files[0].getvalue().startswith(begin)
 
 
+@pytest.mark.slow
 def test_run_prints_the_same_with_a_picture(tmp_path: Path) -> None:
     picture = tmp_path / "a.PNG"
     arguments = ("run", "-n", "50", "--format", "md")
@@ -369,6 +376,7 @@ def test_run_prints_the_same_with_a_picture(tmp_path: Path) -> None:
     assert picture.read_bytes().startswith(b"\x89PNG")
 
 
+@pytest.mark.slow
 def test_a_sweep_writes_a_picture(tmp_path: Path) -> None:
     """test_docs.py draws those of the other commands."""
     picture = tmp_path / "sweep.svg"
@@ -423,6 +431,7 @@ def test_a_run_without_a_picture_does_not_import_matplotlib() -> None:
     assert "matplotlib" not in modules
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_a_recommendation_shows_the_price_of_each_timeout():
     found = package.tune(sorted((Path(package.__file__).parent / "clusters/sample").iterdir()))

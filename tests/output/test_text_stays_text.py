@@ -10,6 +10,7 @@ import pytest
 from ..support.command import raftfast as command
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", ["::error::zone", "x " * 36 + "::error::b", "a ##[error]b"])
 @pytest.mark.parametrize("form", ["table", "md", "csv", "json"])
 def test_a_name_is_no_workflow_command(tmp_path, monkeypatch, name, form):

@@ -13,7 +13,7 @@
   raftfast/scenarios/schema.py and builtin.py say.
 - docs/guides/notebook.ipynb has what Jupyter shows below its cells. Its pictures are not compared.
 
-    RAFTFAST_UPDATE_DOCS=1 pytest tests/project/test_docs.py
+    RAFTFAST_UPDATE_DOCS=1 pytest --slow tests/project/test_docs.py
 
 writes the current outputs into the documents, and the plots. Times, rates and versions may
 differ.
@@ -54,6 +54,7 @@ PNG = re.compile(r'"image/png": ".*"')
 LINK = re.compile(r"\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)")
 
 
+@pytest.mark.sampled
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="the documents show the compiled one")
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
 def test_commands_print_what_is_shown(document, tmp_path, monkeypatch):
@@ -92,6 +93,7 @@ def outputs_of(source: str, variables: dict[str, object]) -> list[dict[str, obje
     return [{"data": one, "metadata": {}, "output_type": "display_data"} for one in data]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="the notebook shows the compiled one")
 def test_the_notebook_has_the_outputs_of_its_cells():
     matplotlib.use("agg")
@@ -136,6 +138,7 @@ def test_the_reference_is_current(name, page):
     assert path.read_text(encoding="utf-8") == page()
 
 
+@pytest.mark.sampled
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
 @pytest.mark.parametrize("name", raftfast.SUPPORTED)
 def test_the_example_of_a_public_name_is_right(name, tmp_path, monkeypatch):

@@ -52,6 +52,7 @@ def test_a_check_takes_thresholds_as_the_command_does(limits):
     assert [row["status"] for row in verdict.to_dict()["results"]][:2] == ["ok", "breached"]
 
 
+@pytest.mark.slow
 def test_tune_takes_a_preset_and_keys():
     advice = raftfast.tune("etcd", nodes=3, election_timeout="2s", stalls_per_day=0)
     assert (advice.cluster.scenario.cluster.nodes, advice.present.timeout_ms) == (3, 2000)
@@ -61,6 +62,7 @@ def test_tune_takes_a_preset_and_keys():
         raftfast.tune(demo=True, trials=5)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("name", "arguments", "keywords", "options"),
     [
@@ -114,6 +116,7 @@ def test_metrics_are_attributes_of_a_result():
         _ = result.times
 
 
+@pytest.mark.slow
 def test_a_recommendation_has_its_settings_as_items():
     advice = raftfast.tune(demo=True)
     assert advice["election_timeout"] == advice["election-timeout"] == 1700

@@ -33,6 +33,7 @@ def test_names_are_there_before_they_are_used() -> None:
     assert set(raftfast.__all__) <= set(out.stdout.split())
 
 
+@pytest.mark.slow
 def test_a_clone_without_the_extension_says_once_how_to_get_it(tmp_path: Path) -> None:
     """Python finds the clone's folder before the installed package."""
     clone = tmp_path / "raftfast"
@@ -122,8 +123,6 @@ def test_the_supported_functions_return_supported_types():
         (lambda: raftfast.sweep(SWEEP, jobs=1, stalls=5), "stalls"),
         (lambda: raftfast.sweep(SWEEP, jobs=1).top("election_ms.p99", -1), "count"),
         (lambda: raftfast.trace(SMALL, 1.5), "trial"),
-        (lambda: raftfast.measure("etcd", who="all"), "who"),
-        (lambda: raftfast.measure("etcd", "nats", thresholds="p50<=1s"), "thresholds"),
     ],
 )
 def test_arguments_are_checked_as_options_are(call, key):

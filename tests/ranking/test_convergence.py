@@ -55,6 +55,7 @@ def test_the_faults_and_losses_of_the_scenario_are_left_out():
     assert search(paper(f"cluster.nodes=3 cluster.leader=0 {own}")).counts[CONVERGES] == 16
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "difference",
     [

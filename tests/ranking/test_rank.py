@@ -74,6 +74,7 @@ def test_no_strategy_wins_by_being_shorter(seed):
     assert [scales[0] / k] * 2 == pytest.approx(scales[1:], rel=0.03)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_a_class_is_scaled_like_a_formula():
     class Absolute:
@@ -207,6 +208,7 @@ def test_declared_bounds_belong_to_parameters():
         assert strategy.bounds.keys() <= {"ratio", *strategy.parameters}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_the_command_ranks_an_invented_strategy_across_the_suite(tmp_path):
     saved = str(tmp_path / "a.toml")
@@ -225,6 +227,7 @@ def test_the_command_ranks_an_invented_strategy_across_the_suite(tmp_path):
     assert [event.do for event in winner.scenario.event] == ["pause", "crash"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_the_plot_has_a_curve_for_each_ranked_strategy(tmp_path):
     words = ["--strategy", "slots", "--strategy", "mine=150 + 900*u", "--strategy", "fixed"]

@@ -162,6 +162,7 @@ def table(factor):
     return "timeouts,election_ms\n" + "".join(rows)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after", "options", "names"),
     [

@@ -156,6 +156,7 @@ def latencies_in(path, known):
     return [ms for row in latencies.between(known[0]) for ms in row], known[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("write", "read"), [(file_of_times, times_in), (file_of_latencies, latencies_in)]
 )
@@ -174,6 +175,7 @@ def test_a_file_gives_its_values_or_is_refused_for_a_true_cause(tmp_path, write,
     assert refused <= 0.1 * FILES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write", [file_of_times, file_of_latencies])
 def test_damaged_files_raise_only_input_errors(tmp_path, write):
     path, refused = tmp_path / "data.csv", 0

@@ -212,6 +212,7 @@ def test_lines_of_logs_are_no_pings(line):
     assert not is_ping(f"{line}\n" * 5)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "arguments",
     [

@@ -97,6 +97,7 @@ def test_the_version_is_later_than_every_recorded_release() -> None:
     assert now > max(earlier)
 
 
+@pytest.mark.sampled
 @each_release
 def test_stored_values_are_read_without_a_change_of_the_file(here: Path, release: str) -> None:
     unpack(release, *results_files(release))
@@ -106,6 +107,7 @@ def test_stored_values_are_read_without_a_change_of_the_file(here: Path, release
     assert [Path(name).read_bytes() for name in results_files(release)] == before
 
 
+@pytest.mark.sampled
 @each_release
 def test_stored_files_open_with_every_command(here: Path, release: str) -> None:
     unpack(release, *results_files(release), "baseline.json")
@@ -129,6 +131,7 @@ def test_stored_files_open_with_every_command(here: Path, release: str) -> None:
         assert known_rows(merged) == known_rows(whole)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", [x for x in RELEASES if "stalls.db" in results_files(x)])
 def test_stalls_and_the_files_of_measure_open(here, release):
     unpack(release, "stalls.db", "system.toml", "times.csv", "measured.json")
@@ -184,6 +187,7 @@ def known_rows(result: SweepResult) -> list[dict[str, Any]]:
     return [*result.rows([name for name in result if name.partition(".")[0] not in ON_REQUEST])]
 
 
+@pytest.mark.sampled
 @compiled
 @each_release
 def test_an_interrupted_sweep_ends_with_the_same_digests(here: Path, release: str) -> None:
@@ -231,6 +235,7 @@ def test_a_migration_that_is_killed_leaves_the_old_file_whole(
         assert list(result.rows()) == before
 
 
+@pytest.mark.sampled
 @each_release
 def test_trials_that_this_version_would_not_repeat_are_run_again(here: Path, release: str) -> None:
     """615c498 simulated this scenario in another way, which has been corrected."""
@@ -302,6 +307,7 @@ def test_earlier_names_tell_the_new_ones(here: Path) -> None:
     assert rate["value"] == pytest.approx(rates["availability"]["value"])
 
 
+@pytest.mark.sampled
 @each_release
 def test_earlier_presets_are_known(release: str) -> None:
     for name, tables in read(release, "presets").items():

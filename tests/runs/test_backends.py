@@ -153,6 +153,7 @@ def test_workers_do_not_change_the_result(engine, monkeypatch):
     assert one.events == two.events == three.events
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("chunk", [1, 7, 100_000])
 def test_the_chunk_size_does_not_change_the_result(engine, chunk, monkeypatch):
     scenario = Scenario.from_dict({"protocol": {"pre_vote": "on"}})
@@ -232,6 +233,7 @@ def test_scenarios_with_the_same_seed_use_common_random_numbers(both):
 # Capacities grow without changing the results. At their limits the run fails.
 
 
+@pytest.mark.slow
 def test_a_growing_capacity_changes_nothing(engine, monkeypatch):
     expected = raftfast.run(SATURATED, 2, engine=engine)
     monkeypatch.setattr(worker, "_FIRST_CAPACITY", 1)
@@ -240,6 +242,7 @@ def test_a_growing_capacity_changes_nothing(engine, monkeypatch):
     assert (result.digest, result.events) == (expected.digest, expected.events)
 
 
+@pytest.mark.slow
 def test_a_total_delay_beyond_the_limit_is_reported(engine):
     slow = {"do": "slow", "from": 0, "to": 1, "add_ms": 1e9, "at_ms": 1}
     events = {"kind": "steady", "event": [slow] * 1001}

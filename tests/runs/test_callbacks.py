@@ -84,6 +84,7 @@ def test_a_python_class_sets_the_timeouts(engine: str) -> None:
     assert (result.samples["leader"] == 0).all()
 
 
+@pytest.mark.slow
 def test_a_compiled_function_gives_the_same_on_both_backends(both, spread) -> None:
     digests = {
         raftfast.run(CLOSE, 400, strategy=spread, engine=engine, jobs=jobs).digest

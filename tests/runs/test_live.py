@@ -60,6 +60,7 @@ def test_after_each_kill_another_leader_is_elected(engine: str, clock: Clock) ->
         assert {hit[0] for hit in follows if hit[1:] == (leader, term)} == {0, 1, 2} - {leader}
 
 
+@pytest.mark.slow
 def test_a_restarted_server_keeps_its_vote(engine: str, clock: Clock) -> None:
     """Votes are once a term, over all restarts and contested terms (the paper, section 5.2)."""
     scenario = quick("cluster.nodes=5", "timeouts.election_ms=[20, 24]", "timeouts.heartbeat_ms=5",

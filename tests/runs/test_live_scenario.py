@@ -81,6 +81,7 @@ def test_messages_overtake_each_other_unless_ordered(engine: str, ordered: bool)
     assert links.arrivals(1, 0, 0)[0] < 50_000_000
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("ordered", ["true", "false"])
 def test_lost_and_duplicated_messages(engine: str, clock: Clock, ordered: str) -> None:
     """Of 2 * 50 heartbeats a second 0.3 are lost, and 0.5 of the others come twice: 105."""
@@ -157,6 +158,7 @@ def test_the_loop_of_the_gist_is_the_same_on_both_engines(both, clock):
     assert python == compiled and len(python) > 5
 
 
+@pytest.mark.slow
 def test_the_main_program_of_the_gist(clock):
     result, lines = run(Scenario.preset("gist-2015"), None, 18_000)
     assert result["leaders"][0][0] == 1 and said(lines[:6], "elected with 2 of 3 votes") == 1

@@ -146,6 +146,7 @@ def test_the_intervals_cover_the_truth_although_a_trial_remembers():
     assert all(178 <= count <= 199 for count in covered.values()), covered
 
 
+@pytest.mark.slow
 def test_stalls_too_short_to_simulate_still_count_as_time_without_a_leader():
     scenario = with_stalls(Scenario.preset("etcd-3.5"), (10, (200, 400)))
     expected = LongTrials(scenario, of_scenario(scenario), 0).expectation(240)

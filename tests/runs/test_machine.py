@@ -212,6 +212,7 @@ def random_steps(seed: int, length: int) -> list[tuple[str, int]]:
     return [(rng.choice(words), rng.randrange(1000)) for _ in range(length)]
 
 
+@pytest.mark.slow
 def test_random_runs_agree_on_both_engines_and_have_elections(both: tuple[str, str]) -> None:
     """The safety test above is about something: leaders come and go, terms are contested."""
     elections = terms = 0

@@ -29,6 +29,7 @@ def _here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("under", builtin.names())
 def test_every_threshold_can_be_breached_or_is_unchecked(under):
     scenario = Scenario.of("paper", under)
@@ -51,6 +52,7 @@ def test_every_threshold_can_be_breached_or_is_unchecked(under):
     assert "breached" in statuses["unavailable_ms.mean"] & statuses["rate.split_first_term"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "limit",
     [

@@ -9,6 +9,7 @@ from raftfast.runs.traces.timeline import ServerState, server_states, timeline
 from raftfast.runs.traces.trace import trace
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", ["leader-crash", "rolling-restart", "flaky-link"])
 def test_the_last_states_are_those_of_the_timeline(kind: str) -> None:
     scenario = raftfast.Scenario.preset("etcd-3.5").under(kind)

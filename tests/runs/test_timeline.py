@@ -87,6 +87,7 @@ def assert_legible(figure: Figure) -> None:
         assert min(width, height) < 3, (one, other)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("preset", "keys", "scenario", "trial", "finding"),
     [
@@ -120,6 +121,7 @@ def test_any_election_is_legible(
     assert_legible(figure)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("kind", "trial"), [("partition-heal", 0), ("rejoin", 0), ("rolling-restart", 1)]
 )

@@ -154,6 +154,7 @@ AGREEING = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("preset", AGREEING)
 def test_the_summary_agrees_with_the_results(preset):
     scenario = Scenario.preset(preset).replace(**AGREEING[preset])

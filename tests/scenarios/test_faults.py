@@ -38,6 +38,7 @@ def fault(scenario):
     return scenario.scenario.event, scenario.node.persist_ms, scenario.stop.lasting_ms
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("under", builtin.names())
 def test_the_points_of_a_sweep_have_the_fault_of_the_longest_timeout(under):
     for preset, axes in AXES:
@@ -51,6 +52,7 @@ def test_the_points_of_a_sweep_have_the_fault_of_the_longest_timeout(under):
         assert [fault(own.simulated(i)) for i in range(own.size)] == [*map(fault, alone)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("under", builtin.names())
 def test_the_sides_of_a_comparison_have_the_fault_of_the_longest_timeout(under):
     sides = [Scenario.of("etcd", election_timeout=ms) for ms in (500, 4000)]
@@ -64,6 +66,7 @@ def test_the_sides_of_a_comparison_have_the_fault_of_the_longest_timeout(under):
         assert digests == [side["digest"] for side in json.loads(printed)["sides"]]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("under", builtin.names())
 def test_a_check_has_the_fault_of_its_baseline(under):
     raftfast.check("etcd", under=under, n=2, save="b.json")

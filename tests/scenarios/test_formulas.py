@@ -63,6 +63,7 @@ ATOMS = st.sampled_from([*formulas.INPUTS, "u", "u", "lost", "0", "2", "0.1", "2
 EXPRESSIONS = st.recursive(ATOMS, _combined, max_leaves=8)
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(20))
 @given(EXPRESSIONS, st.sampled_from(SCENARIOS), st.booleans())
 def test_random_formulas_agree_with_python_on_both_backends(both, expression, keys, is_clamped):
@@ -77,6 +78,7 @@ def test_random_formulas_agree_with_python_on_both_backends(both, expression, ke
         assert raftfast.run(keys, 4, strategy=formula, engine=engine).digest == expected
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(150))
 @given(EXPRESSIONS, st.integers(0, 1000).map(random.Random))
 def test_no_timeout_lies_below_the_bound_of_its_formula(expression, rng):
@@ -105,6 +107,7 @@ def test_deferred_draws_change_nothing(keys, formula):
     assert raftfast.run(keys, 300, strategy=formula).digest == eager.digest
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", sorted({*preset.names()} - {"etcd-2.3"}))
 def test_uniform_ms_is_the_timeout_without_a_strategy(name):
     """Only the timer of etcd 2.3 does not draw uniformly."""

@@ -27,6 +27,7 @@ def json_of(*arguments, **how):
     return json.loads(done.stdout)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", preset.names())
 @pytest.mark.parametrize(
     "chosen",
@@ -104,6 +105,7 @@ def test_a_timer_that_ignores_heartbeats_gets_a_note():
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("strategy", ["slots", "low_ms + max(20*server, 9*u)", "mine.py:Slots"])
 def test_every_command_simulates_the_same(tmp_path, monkeypatch, strategy):
     (tmp_path / "mine.py").write_text(
@@ -208,6 +210,7 @@ def of_run(result, summary, metric):
     return entry["mean" if is_mean else statistic]
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(10))
 @given(
     st.lists(st.sampled_from(VARIANTS), min_size=2, max_size=4),

@@ -225,6 +225,7 @@ def test_a_worker_gets_the_imported_modules_with_the_class(mine):
     assert received.implementation().timeout_ms(raftfast.Draw(0, False, 0, 0, 1, 2, 0)) == 150
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", [[*SWEEP, "-o"], ["sweep", "-j1", "--strategy", "mine.py:Mine"]])
 def test_a_sweep_with_an_earlier_hash_resumes_if_its_trials_agree(mine, monkeypatch, words):
     load = strategy_code._from_source
@@ -240,6 +241,7 @@ def test_a_sweep_with_an_earlier_hash_resumes_if_its_trials_agree(mine, monkeypa
         assert points["trials"].tolist() == [10, 10]
 
 
+@pytest.mark.slow
 def test_the_hash_of_a_class_covers_its_modules_and_ignores_the_order_of_sets(mine):
     (mine.parents[1] / "own.py").write_text(
         "import raftfast, helpers.limits as limits\nNAMES = [{*'abcdef'}]\nclass Own:\n"

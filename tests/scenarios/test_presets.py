@@ -66,6 +66,7 @@ def longest_timeout_ms(scenario):
     return max(timeouts.election_ms[1], timeouts.candidate_range_ms[1], timeouts.poll_ms[1])
 
 
+@pytest.mark.sampled
 @each_preset
 @each_size
 def test_a_leader_is_followed_after_a_crash_with_a_follower_behind(name, nodes):
@@ -77,6 +78,7 @@ def test_a_leader_is_followed_after_a_crash_with_a_follower_behind(name, nodes):
     assert result.censored <= 10
 
 
+@pytest.mark.sampled
 @each_preset
 @each_size
 def test_a_quorum_follows_a_leader_after_random_cuts_have_healed(name, nodes):
@@ -96,6 +98,7 @@ def test_a_quorum_follows_a_leader_after_random_cuts_have_healed(name, nodes):
     assert (after > before).mean() <= 0.01
 
 
+@pytest.mark.sampled
 @each_preset
 def test_a_steady_hour(name):
     result = run(name, "scenario.kind=steady", "stop.on=duration", "stop.duration_ms=1h", trials=1)
@@ -108,6 +111,7 @@ def test_a_limit_of_the_user_is_not_raised():
         run("tikv", "scenario.kind=steady", "stop.duration_ms=1h", "stop.limit_ms=600000")
 
 
+@pytest.mark.sampled
 @each_preset
 def test_extreme_settings_run_or_are_refused_with_the_true_reason(name):
     declared, defaults = settings.declared(name), Scenario.preset(name).settings

@@ -24,6 +24,7 @@ def run(name, trials=2000, **keys):
         return raftfast.run(raftfast.Scenario.preset(name).replace(**keys), trials, jobs=1)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", preset.names())
 def test_every_preset(name):
     assert preset.describe(name).validated in preset.VALIDATIONS or name == "default"

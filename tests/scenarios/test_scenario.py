@@ -276,6 +276,7 @@ BAD = [
 ]  # fmt: skip
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("key", "value", "hint"), BAD, ids=[f"{k}={v[:20]}" for k, v, _ in BAD])
 def test_invalid_values(key: str, value: str, hint: str, tmp_path: Path) -> None:
     path = file(tmp_path, f"{key} = {value}\n")

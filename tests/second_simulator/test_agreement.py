@@ -138,6 +138,7 @@ def test_the_stored_results_are_those_of_the_model() -> None:
     assert stored()["model"] == model_digest(), "run this: python -m tests.second_simulator.results"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", ALL)
 def test_both_give_the_same_distributions(
     results: dict[str, dict[str, Summary]], name: str
@@ -146,6 +147,7 @@ def test_both_give_the_same_distributions(
     _compare(results[name], tables, trials)
 
 
+@pytest.mark.slow
 def test_a_slower_engine_would_disagree() -> None:
     slower = {"timeouts": {"election_ms": [165, 330]}}
     found = _disagreements(simulated({}, 1000), _samples(slower, 2000))
@@ -153,6 +155,7 @@ def test_a_slower_engine_would_disagree() -> None:
     assert "standard errors" in text and "more or fewer within" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", ["matrix_ms", "matrix_rtt_ms"])
 def test_both_read_a_matrix_the_same_way(key: str, tmp_path: Path) -> None:
     path = tmp_path / "regions.csv"

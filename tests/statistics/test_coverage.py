@@ -33,6 +33,7 @@ median of closely paired samples (97 %), and where few of the 1,000 trials count
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "pairing", "factor"),
     [

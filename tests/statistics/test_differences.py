@@ -214,6 +214,7 @@ def test_paired_trials_that_never_end_tie_and_beat_nobody():
     assert superiority(reference, other, paired=False).value == pytest.approx(np.mean(every))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("paired", [True, False])
 @given(reference=samples, other=samples)
 def test_p_agrees_with_the_interval(paired, reference, other):

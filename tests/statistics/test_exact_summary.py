@@ -62,6 +62,7 @@ def assert_same(columns, jobs=1, **limits):
     assert (edges.tolist(), counts.tolist()) == (expected_edges.tolist(), expected_counts.tolist())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_runs(name, monkeypatch, both):
     monkeypatch.setattr(exact, "_TASK_TRIALS", exact.CHUNK_MAX)
@@ -71,6 +72,7 @@ def test_runs(name, monkeypatch, both):
         assert_same(result.samples, 3, **limits, outage_ms=result.scenario.outage_ms)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_counting_trials_as_they_arrive_changes_nothing(name, monkeypatch, both):
     later = raftfast.run(SCENARIOS[name], BLOCK + 123)
@@ -81,6 +83,7 @@ def test_counting_trials_as_they_arrive_changes_nothing(name, monkeypatch, both)
     assert at_once.summary()["metrics"] == later.summary()["metrics"]
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(20))
 @given(blocks(), st.sampled_from([1e-3, 300.0, 1e12]), st.sampled_from([None, 100.0]))
 def test_any_columns(values, limit_ms, outage_ms):

@@ -53,6 +53,7 @@ def histograms(values, engine=raftfast.backend):
 # Parts and the whole.
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(10))
 @given(columns(most=200), st.lists(st.integers(0, 3), min_size=200, max_size=200))
 def test_any_parts_merge_to_the_whole_to_the_last_bit(both, values, whose):
@@ -84,6 +85,7 @@ def test_more_trials_than_can_be_summed_up_are_refused():
         merge([most, most])
 
 
+@pytest.mark.slow
 def test_the_sums_of_the_most_trials_are_exact():
     values = np.full((len(COLUMNS), 2), 2047)
     values[1] = [TOP, TOP - 1]
@@ -449,6 +451,7 @@ def test_which_was_first_in_a_bin_is_not_a_matter_of_bias():
         assert near(metrics["election_ms"][name], expected["election_ms"][name], SHARE)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("trials", [300, 3000, 30_000])
 def test_quantiles_of_times_are_within_a_bin_of_the_samples_however_many_are_cut(seed, trials):
@@ -480,6 +483,7 @@ SCENARIOS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_a_run_and_its_histograms_say_the_same(name):
     scenario = Scenario.from_dict(SCENARIOS[name])

@@ -18,6 +18,7 @@ WEIGHTED = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", seeds(6))
 def test_metrics_equal_those_of_numpy(seed):
     rng = np.random.default_rng(seed)

@@ -109,6 +109,7 @@ def test_a_percentile_lies_in_its_interval(sample):
         assert lies_in(entry["ci95"][name], entry[name])
 
 
+@pytest.mark.slow
 def test_the_mean_of_a_lognormal_is_covered():
     rng = np.random.default_rng(20)
     truth = math.exp(0.5**2 / 2)
@@ -153,6 +154,7 @@ def test_the_mean_of_rare_events_is_covered(events):
     assert 0.9 <= hits / REPETITIONS <= 0.98
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("size", "closed"),
     [(1000, INTERVALS[:2]), pytest.param(10_000, INTERVALS, marks=pytest.mark.slow)],

@@ -66,6 +66,7 @@ def mixed():
         yield result
 
 
+@pytest.mark.slow
 def test_every_point_is_what_a_run_of_it_is(mixed):
     assert {0, 40} < {*mixed["censored"]}
     for row in mixed.rows():
@@ -84,6 +85,7 @@ def test_every_point_is_what_a_run_of_it_is(mixed):
             assert cells == pytest.approx([rate["value"], *rate["ci95"]])
 
 
+@pytest.mark.slow
 def test_a_block_equals_its_points_alone_to_the_bit(mixed, engine):
     spec = mixed.spec
     pieces = [Piece(point, 0, 40 if engine == "compiled" else 2) for point in range(spec.size)]
@@ -140,6 +142,7 @@ def test_numbers_are_written_as_the_csv_module_does(cells):
     assert _numbers(cells).decode() == text.getvalue()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("columns", [(), ("point", "trials")])
 @pytest.mark.parametrize("form", FORMATS)
 def test_every_export_of_a_large_file_checks_the_checksums(tmp_path, monkeypatch, form, columns):
@@ -179,6 +182,7 @@ def test_columns_follow_a_file_that_grows(tmp_path):
         assert result["election_ms.mean"].size == len(result.ranked("messages")) == 12
 
 
+@pytest.mark.slow
 def test_many_pairs_are_compared_in_processes_with_the_same_values(tmp_path, monkeypatch):
     path = str(tmp_path / "pairs.db")
     sweep(SPEC, path, jobs=1, executor="threads").close()

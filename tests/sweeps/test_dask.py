@@ -95,6 +95,7 @@ def refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_pa
         sweep(late, path, executor="dask", scheduler=address)
 
 
+@pytest.mark.slow
 def test_a_cluster_that_loses_its_processes_one_by_one(cluster, tmp_path, monkeypatch):
     """The steps share one cluster, because starting a cluster takes seconds."""
     monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0.05)
@@ -182,6 +183,7 @@ def test_a_scheduler_that_does_not_answer(tmp_path, monkeypatch):
         sweep(SPEC, tmp_path / "y.db", scheduler=address)
 
 
+@pytest.mark.slow
 def test_the_threads_of_a_worker_do_not_mix_their_points():
     from distributed import LocalCluster
 

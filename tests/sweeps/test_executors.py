@@ -45,6 +45,7 @@ def script(folder, **parts):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["spawn", pytest.param("forkserver", marks=pytest.mark.slow)])
 def test_workers_need_not_be_forked(tmp_path, method):
     path = tmp_path / "other.db"

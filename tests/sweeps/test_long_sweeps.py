@@ -29,6 +29,7 @@ points = 600
 """
 
 
+@pytest.mark.slow
 def test_sampled_keys_are_put_into_bins(tmp_path):
     (tmp_path / "s.toml").write_text(SAMPLED)
     report = command("sweep", "s.toml", "-j", "1", cwd=tmp_path).stdout
@@ -81,6 +82,7 @@ def test_exports_have_the_names_of_points(tmp_path):
         assert "alpha" in command("export", "s.db", "--format", form, cwd=tmp_path).stdout
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "column", ["election_ms.p99", "election_ms.p99.high", "network.latency_ms"]
 )

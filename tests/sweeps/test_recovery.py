@@ -123,6 +123,7 @@ def test_killed_at_random_moments(spec, undisturbed, tmp_path, monkeypatch):
     assert found == sorted(found)
 
 
+@pytest.mark.slow
 def test_interrupted_it_stops_and_says_what_is_kept(spec, tmp_path):
     out = tmp_path / "interrupted.db"
 
@@ -138,6 +139,7 @@ def test_interrupted_it_stops_and_says_what_is_kept(spec, tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == [out.name]
 
 
+@pytest.mark.slow
 def test_an_interrupt_does_not_wait_for_the_end_of_a_trial(endless, tmp_path):
     command = sweep_command(endless, tmp_path / "endless.db", "-j", "2")
     process = subprocess.Popen(command, start_new_session=True)
@@ -151,6 +153,7 @@ def test_an_interrupt_does_not_wait_for_the_end_of_a_trial(endless, tmp_path):
             os.killpg(process.pid, signal.SIGKILL)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
 def test_a_worker_that_ends_costs_nothing(spec, undisturbed, tmp_path, monkeypatch, how):
     monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 2)  # Most tasks come after the signal.
@@ -168,6 +171,7 @@ def test_a_worker_that_ends_costs_nothing(spec, undisturbed, tmp_path, monkeypat
     assert contents(out) == undisturbed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["sweep", "run"])
 def test_workers_do_not_outlive_a_killed_parent(endless, tmp_path, command):
     words = sweep_command(endless, tmp_path / "orphans.db", "-j", "2")
@@ -225,6 +229,7 @@ def test_a_lost_results_file_ends_the_sweep_soon(endless, tmp_path, monkeypatch,
             assert db.execute("SELECT name FROM sqlite_master").fetchall() == [("theirs",)]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("unshare"), reason="a small disk needs a mount of one's own")
 def test_a_full_disk_keeps_what_was_finished(spec, undisturbed, tmp_path):
     expected = undisturbed

@@ -147,6 +147,7 @@ def outcome(spec: Spec, index: int) -> object:
     return scenario, scenario.to_dict(), scenario.to_short_toml(), scenario.settings
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(30))
 @given(tables=specs())
 def test_a_point_is_the_same_whichever_was_built_before(

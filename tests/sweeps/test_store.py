@@ -115,6 +115,7 @@ def exported(path):
         return list(result.rows()), wholes, samples, result.spec.to_dict()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1, 512])
 def test_flipped_bits_and_lost_blocks_give_no_wrong_numbers(file, size):
     """Damage to results is always reported. Other damage is in parts that are not read."""

@@ -90,6 +90,7 @@ def contents(path):
         return [sorted(db.execute(query)) for query in queries]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind", [x if x == "short points" else pytest.param(x, marks=pytest.mark.slow) for x in KINDS]
 )

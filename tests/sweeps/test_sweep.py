@@ -116,6 +116,7 @@ def test_more_trials_are_added_to_every_point(swept, tmp_path):
     }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("trials", [4_999, 5_000, 5_001, 12_345])
 def test_a_point_in_pieces_is_the_same_point(tmp_path, trials, monkeypatch):
     spec = {**SPEC, "trials": trials, "sweep": {"cluster.nodes": [3, 5]}}
@@ -177,6 +178,7 @@ def test_keys_that_vary_together_may_change_places(tmp_path):
         assert list(merged.rows()) == rows
 
 
+@pytest.mark.slow
 def test_samples_of_some_trials_do_not_pass_for_all(tmp_path):
     path = tmp_path / "some.db"
     sweep({**SPEC, "trials": 6000}, path, jobs=2).close()
@@ -203,6 +205,7 @@ def test_what_was_interrupted_in_a_commit_is_committed_after_all(tmp_path, monke
     assert len(contents(path)) >= calls[0]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "function",
     [

@@ -242,6 +242,7 @@ def answer(folder: Path, files: Sequence[Content] | Mapping[str, Content]) -> st
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", CASES)
 def test_the_answer_says_what_the_data_lack(name: str, tmp_path: Path):
     files, expected = CASES[name]

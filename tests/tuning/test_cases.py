@@ -67,6 +67,7 @@ def test_output_of_fio_is_a_disk(tmp_path):
     assert raftfast.run(slow, 200).samples["election_ms"].mean() > 1200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["k3s", "rke2"])
 @pytest.mark.usefixtures("rough_rates")
 def test_a_journal_of_k3s_has_its_defaults_and_its_leases(tmp_path, form):
@@ -210,6 +211,7 @@ def test_a_cluster_without_a_system_gets_a_range_of_timeouts():
     assert advice["text"] == {"configuration": f"timeouts.election_ms = [{low_ms}, {high_ms}]"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("system", "logger", "lengths_s"),
     [

@@ -65,6 +65,7 @@ def eventful(rng):
     return history, true, incidents
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("form", FORMS)
 def test_causes_are_right_or_unknown(tmp_path, form):
     right = total = 0
@@ -77,6 +78,7 @@ def test_causes_are_right_or_unknown(tmp_path, form):
     assert right >= 0.9 * total or "logs" not in form
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", seeds(12))
 def test_a_change_of_the_timeout_needs_evidence(tmp_path, seed):
     history, true, incidents = eventful(random.Random(seed))
@@ -105,6 +107,7 @@ def test_counters_give_no_cause_and_blame_nobody(tmp_path):
     ] * 3
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("goal", ["failover", "availability"])
 @pytest.mark.parametrize("form", ["warnings", "logs", "counters"])
 def test_no_shorter_timeout_without_proof_of_health(tmp_path, form, goal):
@@ -297,6 +300,7 @@ def test_another_system_gets_a_command_that_works(tmp_path, line, system):
     assert tune(system, "--stalls", *rest.split())["preset"] == system
 
 
+@pytest.mark.slow
 def test_seed_jobs_and_strategy():
     given = ["etcd-3.5", *stalls("1/day", "200..2000")]
     plain = tune(*given, "-j", "1")

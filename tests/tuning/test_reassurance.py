@@ -22,6 +22,7 @@ def rates(advice):
     return {x for name, x in advice["recommended"].items() if "per_month" in name} - {None}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("options", [*OPTIONS, stalls("1/day", "100..200")])
 def test_an_outage_prevents_a_shorter_timeout(tmp_path, options):
     history = started(timeout_ms=2000)
@@ -62,6 +63,7 @@ def test_a_report_needs_neither_rates_nor_events(tmp_path):
     assert "no event with a known time" in (tmp_path / "a.html").read_text()
 
 
+@pytest.mark.slow
 def test_a_few_quiet_days_give_a_rate_only_for_a_loose_limit(tmp_path):
     files = started().write_logs(tmp_path, 3)
     assert [bool(rates(tune(*files, *options))) for options in OPTIONS] == [False, False, True]

@@ -104,6 +104,7 @@ def test_a_leader_that_cannot_be_replaced_has_no_best_timeout():
         raftfast.tune(ETCD.replace(**steady))
 
 
+@pytest.mark.sampled
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
 @pytest.mark.parametrize(
     ("system", "members", "do"),
@@ -144,6 +145,7 @@ def test_the_recommendation_is_the_shortest_timeout_with_rare_elections():
         raftfast.tune(scenario, goal="speed")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_a_cluster_is_given_by_its_file_its_tables_or_as_a_scenario(tmp_path: Path):
     stalls = {"do": "pause", "who": "leader", "every_ms": DAY_MS, "for_ms": {"uniform": [1, 3000]}}
@@ -181,6 +183,7 @@ def test_the_command_reads_logs_and_metrics(tmp_path: Path):
     assert observed["elections"] == {"first": 1, "stall": 1, "transfer": 2, "restart": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_inputs_combine(tmp_path: Path):
     """Settings, stalls and pings given beside files replace those in the files."""

@@ -50,6 +50,7 @@ def die_within_a_result(_):
     multiprocessing.connection.Connection._send_bytes = send_half
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(os.name != "posix", reason="Windows sends whole messages")
 @pytest.mark.parametrize("forks", [True, False])
 def test_a_worker_that_dies_within_a_result_breaks_the_pool(forks, monkeypatch):

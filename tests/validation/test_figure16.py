@@ -32,6 +32,7 @@ def test_a_line(case: Case):
         assert check.passes(measured), (check.quantity, measured, check.expected)
 
 
+@pytest.mark.sampled
 @pytest.mark.skipif(
     raftfast.backend != "compiled", reason="100,000 trials per line need the compiled backend"
 )

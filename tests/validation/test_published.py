@@ -25,6 +25,7 @@ compiled = pytest.mark.skipif(
 )
 
 
+@pytest.mark.sampled
 @compiled
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case.section} {case.name}")
 def test_published(case: Case):

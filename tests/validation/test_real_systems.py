@@ -85,6 +85,7 @@ def check_pauses(name: str, measured: list[tuple[float, float | None]]) -> None:
         assert ks_2samp(lost, simulated).pvalue > 0.01, (name, *medians)
 
 
+@pytest.mark.slow
 def test_pauses_of_nomad() -> None:
     groups = [group for group in pauses("nomad").values() if len(group) >= 10]
     assert len(groups) == 7
@@ -107,6 +108,7 @@ def test_a_system_file_is_valid_and_names_its_program(name, monkeypatch) -> None
         System.load(real_systems.FILES[name], {})
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("etcd"), reason="needs etcd")
 def test_a_real_etcd_is_measured_and_compared_with_its_preset() -> None:
     settings = {"heartbeat-interval": 20, "election-timeout": 200}

@@ -160,6 +160,7 @@ FORMATS: dict[str, tuple[str, Callable[[list[str]], list[bytes]]]] = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", FORMATS)
 def test_the_format_of_logs_does_not_matter(name: str, tmp_path: Path) -> None:
     version, convert = FORMATS[name]

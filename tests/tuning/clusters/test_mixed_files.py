@@ -62,6 +62,7 @@ def test_forms_of_a_log(tmp_path, content):
     assert data_of(tmp_path / "other", content) == plain
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("order", ["012", "102", "201", "21", "01"])
 def test_a_log_metrics_and_pings_in_one_file(tmp_path, order):
     hosts = [(2, 0.4), (3, 240), (4, 0.5)]

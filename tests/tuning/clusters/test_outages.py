@@ -188,6 +188,7 @@ def campaigns(first_s, last_s):
     return [(-DAY_S, FOLLOWER), *((at_s, CANDIDATE) for at_s in range(first_s, last_s + 1, 2))]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("system", LINES)
 def test_outages_of_hashicorp_raft(tmp_path, system):
     def found(**logs):

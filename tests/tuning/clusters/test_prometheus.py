@@ -199,6 +199,7 @@ def test_saved_answers(prometheus: str, tmp_path: Path) -> None:
         assert data.elections
 
 
+@pytest.mark.slow
 def test_a_dump_of_the_database(tmp_path: Path) -> None:
     (tmp_path / "dump").write_text(text(("prod", "")))
     assert_history(read_cluster([tmp_path / "dump"]))
@@ -283,6 +284,7 @@ def whole_answer(**more: object) -> Answer:
     return reply(200, json.dumps({"status": "success", "data": data, **more}))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("page", ["", "/", "/graph", "/api/v1/query_range"])
 def test_a_tenant_behind_a_service_proxy_with_warnings(page: str) -> None:
     proxy = "/api/v1/namespaces/monitoring/services/query:9090/proxy"
@@ -301,6 +303,7 @@ def test_a_tenant_behind_a_service_proxy_with_warnings(page: str) -> None:
     assert ("prod" in requests[0][0]) == (len(page) < 2)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
 def test_a_private_ca_and_a_client_certificate(tmp_path, monkeypatch) -> None:
     certificate, key = str(tmp_path / "cert.pem"), str(tmp_path / "key.pem")

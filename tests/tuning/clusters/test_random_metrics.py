@@ -75,6 +75,7 @@ def answer(rng, size, without=()):
     return json.dumps({"status": "success", "data": {"resultType": "matrix", "result": result}})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(3))
 def test_the_rates_are_the_known_ones(tmp_path, seed):
     rng = random.Random(seed)

@@ -115,6 +115,7 @@ class Cluster:
         ]  # fmt: skip
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("system", FORMS)
 @pytest.mark.parametrize(
     ("how", "error"),

@@ -358,7 +358,11 @@ class Evaluation(_Evaluation):
         is_complete = entry.get("mean") is not None and entry["count"] == self.trials
         if named.is_share or (is_complete and not named.quantile):
             return self.result.estimate(plain(metric))
-        return Trials.of(self.result).estimate(named)
+        estimate = Trials.of(self.result).estimate(named)
+        limit_ms = self.result.scenario.stop.horizon_ms
+        if estimate == (None, limit_ms, None):  # A censored trial takes longer than its limit.
+            return Estimate(None, math.nextafter(limit_ms, math.inf))
+        return estimate
 
     @cached_property
     def _sides(self) -> TwoSides:
@@ -453,6 +457,8 @@ def _why_undecided(
     column, statistic = named.column, named.statistic
     if evidence.estimate is None and evidence.ends == UNKNOWN:
         return "there is no value"
+    if named.quantile and evidence.estimate is None:
+        return "too many trials reached their limit (stop.limit_ms)"
     if statistic == "mean" and evidence.estimate == threshold.high == 0:
         return f"no number of trials shows that a mean is 0; use {column}.max"
     if named.over_ms is not None and evidence.estimate is None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from .._util.units import MS_MAX
 from .._util.wording import number, number_text, signed
 from ..comparisons.metrics import AGAINST, is_rate
 from ..comparisons.verdicts import detectable, rounded
@@ -87,7 +86,7 @@ class CheckResult:
             words = f"p = {self.rank_p:.2g} in an exact rank test"
             return replace(self, status=BREACHED, words=words)
         if status != UNDECIDED or self.words:
-            is_unexplained = status == UNDECIDED or self.ends[0] == MS_MAX  # No figure is shown.
+            is_unexplained = status == UNDECIDED or (status == BREACHED and self.value is None)
             words = self.words if is_unexplained else ""
             return replace(self, status=status, words=words)
         more = more_trials(self.evidence, self.trials, factor)

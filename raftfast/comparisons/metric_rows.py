@@ -16,7 +16,7 @@ from .verdicts import SIGNIFICANT, level, more_trials, verdict, words
 __all__ = ["BAND", "Comparison", "Differences", "Trials", "compare", "find", "judge"]
 
 _TAIL_MIN = 20
-_UNSEEN = 3
+UNSEEN = 3
 """A sample of n pairs can miss large differences that occur in up to 3 / n of all pairs (the rule
 of three). Its narrow interval shows sameness only if that share lies within the band."""
 
@@ -160,7 +160,7 @@ def judge(
         name, more = verdict(d, p, band), None
         # In a thin tail, an interval does not narrow with the square root of the trials.
         beyond = trials * (1 - (Metric.of(metric).quantile or 0.0))
-        if name == "same" and paired and d.ci95 != (0, 0) and trials * band < _UNSEEN:
+        if name == "same" and paired and d.ci95 != (0, 0) and trials * band < UNSEEN:
             name = "undecided"
         elif name == "undecided" and beyond >= _TAIL_MIN:
             more = more_trials(d, trials, band, needed, SIGNIFICANT / looks)

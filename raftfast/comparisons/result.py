@@ -19,7 +19,7 @@ from ..statistics.intervals import trials_for
 from ..statistics.metric import Metric
 from ..version import VERSION
 from . import metrics as known
-from .metric_rows import Comparison, Differences, judge
+from .metric_rows import UNSEEN, Comparison, Differences, judge
 
 if TYPE_CHECKING:
     from ..runs.long_run.stalls import Stalls
@@ -212,7 +212,9 @@ class Compared(Displayed):
     @property
     def is_settled(self) -> bool:
         """Whether every displayed verdict is decided or would stay undecided with more trials."""
-        rows = (row for pair in self.pairs for row in self.shown_rows(pair))
+        rows = [row for pair in self.pairs for row in self.shown_rows(pair)]
+        if 0 < self.trials * self.band < UNSEEN and any(row.verdict == "same" for row in rows):
+            return False
         return not any(_needs_more_trials(row, self.band) for row in rows)
 
     def rows(self) -> list[dict[str, Any]]:

@@ -81,13 +81,13 @@ def test_a_restricted_mean_has_the_interval_of_a_mean_where_hardly_any_is_cut() 
 
 def test_a_quantile_beyond_the_limit_has_it_as_lower_bound() -> None:
     result = run(Scenario.from_dict(SCENARIOS["cut"]), 500)
-    assert estimated("election_ms.p99", result).ends == (400.0, None)
+    assert estimated("election_ms.p99", result).ends == (pytest.approx(400), None)
     assert estimated("election_ms.p99", result).value is None
     assert estimated("messages.mean", result).value == pytest.approx(
         result.samples["messages"].mean()
     )
     hopeless = run(Scenario.from_dict({"cluster": {"down": [0, 1, 2]}, "stop": {"limit_ms": 400}}))
-    assert estimated("election_ms.p50", hopeless).ends == (400.0, None)
+    assert estimated("election_ms.p50", hopeless).ends == (pytest.approx(400), None)
     assert estimated("followed_ms.p50", hopeless).value is None
 
 

@@ -208,10 +208,22 @@ def test_few_trials_show_neither_sameness_nor_a_winner(seed):
     (row,) = raftfast.compare(*sides, trials=12, metrics="mean").pairs[0].rows
     assert row.verdict != "same" or row.ci95 == (0, 0)
     text = checked_text(raftfast.compare("etcd", "consul", "tikv", trials=3, seed=seed))
-    if re.search(r"election_ms.mean \S+ \S+ \S+ to \S+ undecided", text):
+    if re.search(r"election_ms.mean \S+ \S+ \S+ to \S+ (undecided|needs more)", text):
         assert not re.search(r"(?<!or) etcd-3.5 has the shortest", text)
 
 
 def test_an_open_interval_makes_no_point_as_good_as_the_best():
     with raftfast.sweep("etcd", latency=[1, 400], n=100, executor="threads") as points:
         assert "~" not in str(points) and "open end" in str(points)
+
+
+def test_a_few_identical_trials_do_not_end_the_search_for_a_difference():
+    sides, keys = ("paper", "uniform", "quick-retry"), {"nodes": 3, "trials": 10}
+    assert "rare difference" in checked_text(raftfast.compare(*sides, **keys))
+    compared = raftfast.compare(*sides, until="decided", max_trials=5000, metrics="mean", **keys)
+    assert compared.pairs[0].rows[0].verdict == "lower"
+
+
+def test_trials_that_reach_their_limit_breach_a_threshold_at_that_limit():
+    (breach,) = raftfast.check("etcd", nodes=2, n=20, thresholds="p99<=60s").breaches
+    assert "reached their limit" in breach.words

@@ -13,7 +13,7 @@ import numpy as np
 
 from ..._util.wording import counted, joined, plural, shorten_all, time
 from ...comparisons.api import MAX_TRIALS
-from ...comparisons.metric_rows import Comparison
+from ...comparisons.metric_rows import UNSEEN, Comparison
 from ...comparisons.metrics import OF_LEASES, plain
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
@@ -153,6 +153,9 @@ class ComparisonReport(Report):
         clauses = metrics.verdicts(self._main_rows(pair), self.compared.band)
         first, *others = clauses or ["the main metrics do not differ"]
         name, reference = map(self._label, (pair.name, self.compared.reference))
+        if sum(pair.have_leaders) == 1:
+            stuck = name if pair.have_leaders[0] else reference
+            return f"With {stuck}, all trials reached the time limit."
         rest = ", and ".join(others)
         rest = rest and f" {rest[0].upper()}{rest[1:]}."
         return f"With {name} instead of {reference}, {first}.{rest}"
@@ -185,7 +188,10 @@ class ComparisonReport(Report):
         return self._sides(pairs, only_main=True).best_sentence()
 
     def _sameness(self, names: Sequence[str]) -> str:
-        return f"{joined([*map(self._label, names)])} give identical results, trial for trial."
+        is_small = 0 < self.compared.trials * self.compared.band < UNSEEN
+        doubt = ", but more trials may show a rare difference" if is_small else ""
+        sides = joined([*map(self._label, names)])
+        return f"{sides} give identical results, trial for trial{doubt}."
 
     def _tables(self, pairs: Pairs, width: int | None) -> list[Section]:
         """Return a table for each pair, or one table of all sides. An HTML report has both."""
@@ -216,9 +222,12 @@ class ComparisonReport(Report):
         """Return the average effect of each value over several groups of points."""
         means, groups = self._averages, self.groups
         averaged = f"These are averages over {len(groups):,} groups of points."
+        counts = self._verdict_counts()
+        if any(f"{len(groups):,}" not in row[2:] for row in counts.rows):
+            averaged += " The verdicts differ between the groups."
         sections: list[Section] = [[Strong(self._largest(means)), averaged]]
         sections += self._tables(means, width)
-        sections.append([Topic("Groups of points"), self._verdict_counts()])
+        sections.append([Topic("Groups of points"), counts])
         if width is None and len(groups) <= GROUPS_MAX:
             sections += ([Strong(x), *self._sides(y).items(width)] for x, y in groups.items())
         return sections
@@ -280,6 +289,8 @@ class ComparisonReport(Report):
             parts.append(f'"Same" means within {100 * compared.band:g} %.')
         if any(x.verdict == "undecided" and x.p < ALPHA <= x.p_corrected for x in judged):
             parts.append("The verdicts allow for the number of tests, but the intervals do not.")
+        if any(row.words.endswith("of cases") for row in judged):
+            parts.append("In a share of cases, a tie counts as half.")
         if compared.only_shown:
             parts.append("Only the main metrics were compared; for all, add --metrics all.")
         elif len(shown) < sum(len(pair.rows) for pair in pairs):
@@ -326,6 +337,7 @@ class ComparisonReport(Report):
             return f"About {rounded(max(more)):,} more trials would settle what is undecided."
         can_go_on = compared.looks == 1 and compared.trials < MAX_TRIALS and not compared.is_settled
         how = "use --until decided" if can_go_on else "raise -n"
+        how = "raise --max-trials" if compared.looks > 1 and not compared.is_settled else how
         return f"To add trials, {'repeat the sweep with a larger -n' if compared.by else how}."
 
     @cached_property

@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from ...sweeps.analysis.importance import Importance
 
 _UNSURE = "~"
-_MOST = "up to"
 _DOUBLE = 2.0  # Ratios of at least this size are written as factors, not as percentages.
 
 _FIELDS = ("key", "effect", "effect.low", "effect.high", "best", "worst", "problem")
@@ -62,8 +61,7 @@ def sections(ranking: Importance) -> list[Sequence[Item]]:
     first, *notes = sentences(ranking)
     header, *rows = (_relative_rows if _is_relative(ranking) else _rows)(ranking)
     last = len(header) - 1
-    # The headline has the largest effect, so the "up to" column matters least.
-    table = Table(header, rows, (0, last - 1, last), spare=[3] if _MOST in header else ())
+    table = Table(header, rows, (0, last - 1, last))
     return [[Strong(first)], [table], notes]
 
 
@@ -108,7 +106,7 @@ def sentences(ranking: Importance) -> list[str]:
         notes.append(
             f"In {counted(ranking.limited, 'point')}, {ranking.by} is unknown, because trials "
             "reached their limit (stop.limit_ms). Their times count as that limit, so the true "
-            "effects may be larger."
+            "effects may be larger, and other values may be the best or the worst."
         )
     if ranking.single:
         notes.append(f"This analysis omits {counted(ranking.single, 'point')} outside the grid.")
@@ -136,9 +134,9 @@ def _ratio(ratio: float) -> str:
 
 def _relative_rows(ranking: Importance) -> list[list[str]]:
     """Return the header and rows of a table that shows effects on a time metric as ratios."""
-    rows = [["", "mean effect", "95 % interval", _MOST, "best", "worst"]]
+    rows = [["", "mean effect", "95 % interval", "best", "worst"]]
     for effect in ranking.effects:
-        cells = ["?", "", "", "", ""]
+        cells = ["?", "", "", ""]
         if (relative := effect.relative) is not None:
             is_double = relative.ratio >= _DOUBLE
             ends = [end and (end if is_double else 100 * (end - 1)) for end in relative.ci95]
@@ -146,11 +144,10 @@ def _relative_rows(ranking: Importance) -> list[list[str]]:
             cells = [
                 _ratio(relative.ratio),
                 "" if relative.ci95 == (None, None) else interval,
-                "" if relative.most is None else _ratio(relative.most),
                 *(_values(x) if effect.difference else "" for x in (relative.best, relative.worst)),
             ]
         rows.append([_marked_name(effect), *cells])
-    return rows if any(row[3] for row in rows[1:]) else [row[:3] + row[4:] for row in rows]
+    return rows
 
 
 def _interaction(ranking: Importance, interaction: Interaction) -> str:

@@ -10,7 +10,7 @@ from ..._util.wording import decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, plain
 from ...comparisons.result import PairwiseResult, by_metric
-from ...comparisons.verdicts import percent
+from ...comparisons.verdicts import excludes_zero, percent
 from ...comparisons.winner import costs_of
 from ...statistics.metric import RATE, Metric
 from .document import Aside, CodeText, Item, Strong, Table
@@ -96,6 +96,8 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
         words = row.verdict if width else row.words
         if row.verdict in ("lower", "higher"):
             words = Strong(row.words)
+        elif width and row.verdict == "undecided" and excludes_zero(row.ci95):
+            words = "needs more trials"
         both = [value(row.metric, side) for side in (row.reference, row.value)]
         cells.append([CodeText(name), *both, difference(row), *[p_value(row)] * has_p, words])
     header = ["", *names, "difference (95 %)", *["p"] * has_p, "" if width else "verdict"]
@@ -112,7 +114,10 @@ def verdicts(rows: Sequence[Comparison], band: float) -> list[str]:
             phrase = phrase.format(row.words)
             phrases.setdefault(start, []).append(phrase)
     clauses = [f"{start} {joined(parts)}" for start, parts in phrases.items()]
-    if same := [metric for metric, row in main.items() if row.verdict == "same"]:
+    same = [metric for metric, row in main.items() if row.verdict == "same"]
+    if zero := [metric for metric in same if main[metric].reference == 0]:
+        clauses.append(f"both sides have 0 for {listed(zero, in_prose=True)}")
+    if same := [metric for metric in same if metric not in zero]:
         names = listed(same, "or", in_prose=True)
         clauses.append(f"any difference in {names} is below {percent(band)}")
     if open_ := [metric for metric, row in main.items() if row.verdict == "undecided"]:

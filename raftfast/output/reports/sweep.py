@@ -149,6 +149,8 @@ class SweepReport(BestPointsReport):
         end = "; others may be as small." if any(x.rivals for x in ranking.groups) else "."
         if len({*best.values()}) == 1:
             return f"{start} for every {joined(ranking.per)}{end}"
+        if len({*best.values()}) > 2:
+            return f"The setting with the smallest {ranking.by} depends on {joined(ranking.per)}."
         last = next(x for x in reversed(others) if best[x] != best[first])
         return f"{start} for {first}, and with {best[last]} for {last}{end}"
 

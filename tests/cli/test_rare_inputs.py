@@ -40,7 +40,7 @@ ANSWERS = {
     "top s.db --by over_200ms --format md": "share of elections over 200 ms",
     "top s.db --frontier followed_ms.mean": "No point has values of both",
     "top sample.db --importance --by mean": "you can ignore network.duplicate",
-    "trace --trial 0 --scenario partition-heal -p duration=3s --format csv": " | ",
+    "trace --trial 0 --scenario partition-heal --format csv": ",partition,",
     "trace --trial 0 -p kind=steady -p writes_per_s=1 -p persist=50": "writes to its disk until",
 }
 REFUSALS = {

@@ -105,6 +105,7 @@ class FilesReport(Report):
         for other, heading in zip(self.others, headings, strict=True):
             names = [first, heading]
             corner = "" if self.are_stalls else CodeText("election_ms")
+            corner = "in ms" if self.noun == "run" else corner
             header = [corner, *names, "change", "95 % interval"]
             has_chart = not (self.are_means or self.are_stalls) and self.first.sample.seen
             sections += [
@@ -296,7 +297,7 @@ class FilesReport(Report):
             # Mention the mean, because `raftfast check` tests it as well as the median.
             texts = [f"On average, it is {_slower(mean.ratio)}{_range(mean)}."]
         if self.are_means:
-            texts.append("Only means are compared, because a file lacks the individual times.")
+            texts.append("The answer compares means, because a file lacks the individual times.")
         texts += (f"{x.metric} is {x.words}." for x in self._shown(other) if CUT_OFF in x.words)
         return texts
 

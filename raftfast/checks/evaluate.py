@@ -240,9 +240,12 @@ class _Evaluation(ABC):
         )
         includes_zero = (threshold.low or 0) <= 0 <= (threshold.high or 0)
         allows_no_change = threshold.of != "value" and includes_zero
+        holds = unmoved and allows_no_change
+        if holds and Metric.of(metric).quantile:  # Different samples can tie at a quantile.
+            holds = np.array_equal(*(sample.ascending for sample in self._samples(metric)))
         reference, value = self._values(metric, difference)
         return self._pending(
-            threshold, evidence, metric=metric, status=OK if unmoved and allows_no_change else "",
+            threshold, evidence, metric=metric, status=OK if holds else "",
             reference=reference, value=value, ends=difference.ci95,
             ratio_ends=difference.ratio_ci95,
             words="" if difference.reference is not None else "the baseline has no value",

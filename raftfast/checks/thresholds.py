@@ -433,5 +433,7 @@ def more_trials(evidence: ThresholdEvidence, trials: int, factor: float) -> int 
     )
     half = max(high - estimate, estimate - low)
     if inside and estimate in (low, high):
-        return max(1, math.ceil(trials * half / nearest) - trials)
+        # Wilson's interval of a rate behaves as if there were Z * Z further trials.
+        size = trials + Z * Z if math.isclose(half, Z * Z / (trials + Z * Z)) else trials
+        return max(1, math.ceil(size * half / nearest - size))
     return further_trials(trials, Z * nearest / half, Z * (1 if inside else factor)) if half else 1

@@ -157,13 +157,16 @@ def judge(
 
     def comparison(metric: str, d: Difference, trials: int, paired: bool) -> Comparison:
         p = next(place) if d.testable else 1.0
-        name, more = verdict(d, p, band), None
+        own_band = band
+        if metric == "rate.availability" and d.reference:  # The band applies to the downtime.
+            own_band *= (1 - d.reference) / d.reference
+        name, more = verdict(d, p, own_band), None
         # In a thin tail, an interval does not narrow with the square root of the trials.
         beyond = trials * (1 - (Metric.of(metric).quantile or 0.0))
         if name == "same" and paired and d.ci95 != (0, 0) and trials * band < UNSEEN:
             name = "undecided"
         elif name == "undecided" and beyond >= _TAIL_MIN:
-            more = more_trials(d, trials, band, needed, SIGNIFICANT / looks)
+            more = more_trials(d, trials, own_band, needed, SIGNIFICANT / looks)
         return Comparison(
             metric, d.reference, d.value, d.difference, d.ci95, d.ratio, d.ratio_ci95, d.p, p,
             name, more, words(metric, d, name, band, more),

@@ -194,8 +194,6 @@ class Compared(Displayed):
         if self.asked:
             return [*pair.rows]
         main = (row for row in pair.rows if known.is_headline(row.metric) and _has_change(row))
-        # Availabilities within the band can still differ severalfold in their unavailable time.
-        main = (row for row in main if (row.metric, row.verdict) != ("rate.availability", "same"))
         return [row for row in main if can_estimate(row.metric, pair.trials)]
 
     @property

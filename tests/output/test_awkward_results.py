@@ -227,3 +227,28 @@ def test_a_few_identical_trials_do_not_end_the_search_for_a_difference():
 def test_trials_that_reach_their_limit_breach_a_threshold_at_that_limit():
     (breach,) = raftfast.check("etcd", nodes=2, n=20, thresholds="p99<=60s").breaches
     assert "reached their limit" in breach.words
+
+
+def test_a_tie_at_the_median_proves_no_limit(tmp_path):
+    old, new = ([1000] * size + [2000] * (200 - size) for size in (160, 110))
+    raftfast.check(measured=old, save=(baseline := tmp_path / "b.json"))
+    for times, status in (new, "undecided"), (old, "ok"):
+        verdict = raftfast.check(measured=times, against=baseline, thresholds="p50<=+5%")
+        assert [x.status for x in verdict.results if x.metric.endswith("p50")] == [status]
+
+
+@pytest.mark.parametrize("trials", [100, 400])
+def test_availability_has_the_verdict_of_the_downtime(trials):
+    sides = [{"preset": "etcd", "election-timeout": ms} for ms in (1000, 1300)]
+    compared = raftfast.compare(
+        *sides, under="site-loss", n=trials, metrics=["mean", "availability"]
+    )
+    assert [row.verdict for row in compared.pairs[0].rows] == ["higher", "lower"]
+
+
+def test_the_predicted_trials_settle_a_rate_of_zero():
+    def result(trials):
+        limit = "split_first_term<=1%"
+        return raftfast.check("paper", strategy="slots", n=trials, thresholds=limit).results[0]
+
+    assert result(20 + result(20).more_trials).status == "ok"

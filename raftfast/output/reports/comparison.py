@@ -168,7 +168,8 @@ class ComparisonReport(Report):
             return f"The direction of the effect of {self.compared.by} depends on the other keys."
         if len(means) > _DETAILED_MAX and any(map(self._main_rows, means)):
             return self._sides(means, only_main=True).best_sentence()
-        return self._finding(max(means, key=lambda mean: abs(mean.rows[0].difference or 0.0)))
+        sizes = [[abs(row.difference or 0.0) for row in self._main_rows(x)] for x in means]
+        return self._finding(means[sizes.index(max(sizes))])
 
     def _sides(self, pairs: Pairs, *, only_main: bool = False) -> metrics.SideTable:
         shown = self._main_rows if only_main else self.compared.shown_rows
@@ -185,7 +186,9 @@ class ComparisonReport(Report):
             return "On every side, all trials reached the time limit."
         if len(pairs) == 1 or not any(map(self._main_rows, pairs)):
             return self._finding(pairs[0])
-        return self._sides(pairs, only_main=True).best_sentence()
+        stuck = [self._label(x.name) for x in self.compared.sides if x.censored == x.trials]
+        rest = f" With {joined(stuck)}, all trials reached the time limit." if stuck else ""
+        return self._sides(pairs, only_main=True).best_sentence() + rest
 
     def _sameness(self, names: Sequence[str]) -> str:
         is_small = 0 < self.compared.trials * self.compared.band < UNSEEN

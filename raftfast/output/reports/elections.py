@@ -237,11 +237,12 @@ class FilesReport(Report):
         else:
             words = f"{other.path} is {_slower(median.ratio)} than {first}{_range(median)}."
         words = f"{'On average' if self.are_means else 'At the median'}, {words}"
-        for name in () if other.row("failover_ms.p50") else ("p99", "p90"):
-            tail = other.row(name)
-            news = {"lower", "higher"} - {median.verdict if name == "p90" else ""}
-            if tail and tail in self._shown(other) and tail.ratio and tail.verdict in news:
-                return f"{words} At {name}, it is {_slower(tail.ratio)}."
+        for tail in () if other.row("failover_ms.p50") else self._shown(other)[::-1]:
+            named = Metric.of(tail.metric)
+            is_tail = named.column == "election_ms" and (named.quantile or 0) > 0.5
+            news = {"lower", "higher"} - {median.verdict if named.statistic == "p90" else ""}
+            if is_tail and tail.ratio and tail.verdict in news:
+                return f"{words} At {named.statistic}, it is {_slower(tail.ratio)}."
         return words
 
     def _stability(self, other: Measured, row: Comparison) -> str:

@@ -187,7 +187,7 @@ class SideTable:
         rows = by_metric(pair.rows for pair in pairs)
         self.metrics = [metric for metric in by_metric(map(shown, pairs)) if metric not in AGAINST]
         # If only some scenarios have censored trials, their restricted means come last.
-        self.metrics.sort(key=lambda metric: metric != plain(metric) and plain(metric) in rows)
+        self.metrics.sort(key=lambda x: (x != plain(x) and plain(x) in rows, x == "rate.censored"))
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]
         self.columns: list[list[str]] = []
         self.marked: set[str] = set()

@@ -32,12 +32,13 @@ from ..comparisons.elections import (
 from ..comparisons.metric_rows import Comparison, compare
 from ..comparisons.metrics import AGAINST, is_rate, plain
 from ..comparisons.sides import Trials, TwoSides
-from ..statistics.differences import UNKNOWN, Difference
+from ..statistics.differences import UNKNOWN, Difference, Ends
 from ..statistics.histograms.on_request import Estimate
 from ..statistics.intervals import quantile_ranks, trials_for
 from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample
 from ..statistics.ranks import chance_of_ranks
+from ..statistics.summary import wilson
 from .baseline import Record
 from .checklist import ChecklistEntry
 from .power import is_blind, limits_by_column
@@ -89,6 +90,7 @@ class _Evaluation(ABC):
         is_compared: Whether there is a baseline.
         same: Whether the results equal the results in the baseline.
         off: The metrics that must not get a threshold.
+        earlier_trials: The number of trials in the baseline.
         counted: What messages call the trials.
     """
 
@@ -98,6 +100,7 @@ class _Evaluation(ABC):
     is_compared: bool
     same: bool = False
     off: Collection[str] = ()
+    earlier_trials = 0
     counted = "trials"
 
     @abstractmethod
@@ -235,6 +238,8 @@ class _Evaluation(ABC):
             low, high = (None if end is None else end - offset for end in (low, high))
         unmoved = difference.p == 1 and difference.difference == 0
         ends = threshold.of == "ratio" and as_changes(difference.reference, difference.ratio_ci95)
+        if ends is None and is_rate(metric) and metric != "rate.availability":
+            ends = _with_noisy_limit(difference, threshold.high, self.earlier_trials)
         evidence = ThresholdEvidence(
             difference.difference, ends or difference.ci95, low, high, unmoved
         )
@@ -282,6 +287,7 @@ class Evaluation(_Evaluation):
         self.result = result
         self.record = record
         self.reference = reference
+        self.earlier_trials = reference.trials if reference else 0
         same = reference is not None and record.repeats(reference)
         is_compared = reference is not None
         self._before = {x.metric: self._earlier(x.metric) for x in entry.thresholds}
@@ -385,6 +391,7 @@ class MeasuredEvaluation(_Evaluation):
     ) -> None:
         self.counted = "runs" if measured.method.tool else "elections"
         self._sides = [measured] if reference is None else [reference, measured]
+        self.earlier_trials = self._sides[0].sample.size
         thresholds = for_measured(own, *self._sides)
         self._unknown = [
             x
@@ -447,6 +454,16 @@ class MeasuredEvaluation(_Evaluation):
         if result.ends[1] is None and (failed := sample.size - sample.seen):
             return replace(result, words=f"{failed:,} of {sample.size:,} found no leader")
         return result
+
+
+def _with_noisy_limit(change: _Change, margin: float | None, trials: int) -> Ends:
+    """Lower the interval of a change in a rate by the noise of its limit, a multiple of the
+    baseline's rate. This is Newcombe's method for the new rate minus that multiple."""
+    (low, high), rate = change.ci95, change.reference
+    if low is None or change.difference is None or not rate or not margin or margin < 0:
+        return change.ci95
+    variance = ((1 + margin) ** 2 - 1) * (wilson(rate * trials, trials)[2] - rate) ** 2
+    return change.difference - math.sqrt((change.difference - low) ** 2 + variance), high
 
 
 def _why_undecided(

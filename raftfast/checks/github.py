@@ -7,6 +7,7 @@ from typing import Any
 
 from .._util.wording import number_text
 from ..comparisons.elections import CHANGES, election_estimate
+from ..comparisons.metrics import COUNTS
 from ..readers.reading import readings
 from ..statistics.metric import Metric
 from ..statistics.summary import RATES
@@ -74,7 +75,10 @@ def _of_scenario(checked: CheckedScenario) -> _Values:
         if entry.get(name) is None and name == "mean":
             name = "restricted_mean"
         unit = unit_of(metric).strip() or "per trial"
-        yield f"{column}.{name}", unit, entry.get(name), entry["ci95"].get(name)
+        value = entry.get(name)
+        if name == "restricted_mean" and column in COUNTS:  # The check averages up to the limit.
+            value = float(record.side().samples[column].mean())
+        yield f"{column}.{name}", unit, value, entry["ci95"].get(name)
     for name in RATES:
         rate = record.rates[name]
         yield f"rate.{name}", "of trials", rate["value"], rate["ci95"]

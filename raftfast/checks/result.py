@@ -184,6 +184,8 @@ def as_changes(reference: float | None, ratio_ends: Ends) -> Ends | None:
 def change_text(metric: str, reference: float, value: float | None, interval: Ends) -> str:
     """Format the change in a metric and its interval, as percentages if possible."""
     scale, unit = (100 / abs(reference), " %") if reference else (1.0, unit_of(metric))
+    if is_rate(metric):  # A percentage of a rare rate would treat the baseline as exact.
+        scale, unit = 100, " points"
     ends = [None if end is None else scale * end for end in interval]
     if reference > 0:  # No metric can fall below 0.
         ends = [None if end is None else max(end, -100.0) for end in ends]

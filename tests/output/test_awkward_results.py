@@ -252,3 +252,16 @@ def test_the_predicted_trials_settle_a_rate_of_zero():
         return raftfast.check("paper", strategy="slots", n=trials, thresholds=limit).results[0]
 
     assert result(20 + result(20).more_trials).status == "ok"
+
+
+def test_one_event_in_the_baseline_is_no_exact_rate(tmp_path):
+    raftfast.check("etcd", n=500, save=(baseline := tmp_path / "b.json"))
+    changed = {"n": 500, "latency": "80..120", "against": baseline, "allow_changed": True}
+    # The rate rises from 1 to 35 in 500, but truly by 1300 %.
+    assert raftfast.check("etcd", thresholds="split_first_term<=+2000%", **changed)
+    assert not raftfast.check("etcd", thresholds="split_first_term<=+50%", **changed)
+
+
+def test_a_point_that_never_elects_comes_after_a_point_that_sometimes_does():
+    with raftfast.sweep("paper", nodes=[2, 5], limit_ms=170, n=50, executor="threads") as points:
+        assert [row["cluster.nodes"] for row in points.top("mean")] == [5, 2]

@@ -44,7 +44,7 @@ def test_effects_on_a_time_are_ratios():
     effects = [Effect(x.best, x.worst, 80, (60, 90), "", x, x is small) for x in (large, small)]
     found = Importance(P99, effects, [], 0, 0, [BY_B])
     expected = """a has the largest effect on election_ms.p99.
-        ... a | 3 times | 2 to 5 | 1 | 2 / b | +3 % | 1 to 6 % | 3 | 4
+        ... a | 3 times | 2.0 to 5.0 | 1 | 2 / b | +3 % | 1 to 6 % | 3 | 4
         ... a factor of 2.5 when b is 4, but +25 % when it is 3"""
     assert_says(ImportanceReport(found), expected, ["~"])
     row = ImportanceReport(found).csv()[1][0]

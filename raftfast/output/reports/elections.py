@@ -108,12 +108,14 @@ class FilesReport(Report):
             corner = "in ms" if self.noun == "run" else corner
             header = [corner, *names, "change", "95 % interval"]
             has_chart = not (self.are_means or self.are_stalls) and self.first.sample.seen
+            rows = [*map(_change, self._shown(other))]
+            longest = [side.sample.ascending[-1] for side in (self.first, other)]
+            # The last bar of the histogram would hide how long the tails are.
+            if has_chart and not other.row("max") and max(longest) < math.inf:
+                rows.append([CodeText("max"), *numbers(longest, _places(*longest), 12), "", ""])
             sections += [
                 [Strong(self._finding(other)), *self._advice(other)],
-                [
-                    Topic(f"Changes in {names[1]}"),
-                    Table(header, [*map(_change, self._shown(other))]),
-                ],
+                [Topic(f"Changes in {names[1]}"), Table(header, rows)],
                 [_histograms((self.first, other), names)] if has_chart else [],
             ]
         sections.append([*self._notes()])

@@ -134,13 +134,13 @@ def _ratio(ratio: float) -> str:
 
 def _relative_rows(ranking: Importance) -> list[list[str]]:
     """Return the header and rows of a table that shows effects on a time metric as ratios."""
-    rows = [["", "mean effect", "95 % interval", "best", "worst"]]
+    rows = [["", "average", "95 % interval", "best", "worst"]]
     for effect in ranking.effects:
         cells = ["?", "", "", ""]
         if (relative := effect.relative) is not None:
             is_double = relative.ratio >= _DOUBLE
             ends = [end and (end if is_double else 100 * (end - 1)) for end in relative.ci95]
-            interval = between(ends, decimals([ends], least=0), "" if is_double else " %")
+            interval = between(ends, decimals([ends], least=is_double), "" if is_double else " %")
             cells = [
                 _ratio(relative.ratio),
                 "" if relative.ci95 == (None, None) else interval,
@@ -178,7 +178,7 @@ def _rows(ranking: Importance) -> list[list[str]]:
         ]
         for effect, interval in zip(ranking.effects, ends, strict=True)
     ]
-    return [[unit_of_all, "mean effect", "95 % interval", "best", "worst"], *rows]
+    return [[unit_of_all, "average", "95 % interval", "best", "worst"], *rows]
 
 
 def _marked_name(effect: Effect) -> str:

@@ -219,7 +219,7 @@ def best_points(
             [by, *per, *compared, *timeouts], also=[*result.interval_of(by), *environment]
         )
         points = ranked(result, by, largest=largest, where=where)
-        points = _leaderless_first(result, points, by) if worst and largest else points
+        points = _by_leaderless(result, points, by, worst and largest)
         groups, places = _groups(result, points, per, on_keys)
         regions = _sampled_settings(result, per) if per and not (frontier or worst) else []
         if regions and (values := result.table.numbers(by)) is not None:
@@ -298,13 +298,13 @@ def _swept(result: SweepColumns, key: str) -> str:
     return key
 
 
-def _leaderless_first(result: SweepColumns, points: list[int], by: str) -> list[int]:
-    """Move the points to the front whose time is unknown because trials found no leader."""
-    if Metric.of(by).column not in TIMES:
+def _by_leaderless(result: SweepColumns, points: list[int], by: str, worst: bool) -> list[int]:
+    """Order the points whose time is unknown by their share of trials without a leader."""
+    if Metric.of(by).column not in TIMES or not np.isnan(result[by]).any():
         return points
-    is_cut_off = np.isnan(result[by]) & (result["rate.censored"] > 0)
-    cut_off = {*result["point"][is_cut_off].tolist()}
-    return sorted(points, key=lambda point: point not in cut_off)
+    shares = np.where(np.isnan(result[by]), result["rate.censored"], 0)
+    share_of = dict(zip(result["point"].tolist(), shares.tolist(), strict=True))
+    return sorted(points, key=share_of.__getitem__, reverse=worst)
 
 
 def _second_column(result: SweepColumns, name: str, by: str) -> str:

@@ -247,7 +247,8 @@ class _Evaluation(ABC):
         allows_no_change = threshold.of != "value" and includes_zero
         holds = unmoved and allows_no_change
         if holds and Metric.of(metric).quantile:  # Different samples can tie at a quantile.
-            holds = np.array_equal(*(sample.ascending for sample in self._samples(metric)))
+            before, after = self._samples(metric)
+            holds = np.array_equal(before.ascending, after.ascending)
         reference, value = self._values(metric, difference)
         return self._pending(
             threshold, evidence, metric=metric, status=OK if holds else "",

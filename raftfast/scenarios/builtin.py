@@ -154,7 +154,7 @@ def _partition(side: list[int], at_ms: float, for_ms: float) -> Tables:
 
 
 def _bridge(cluster: Cluster, unit_ms: float) -> Tables:
-    """Two halves of the cluster lose contact for {50}; one server still reaches both."""
+    """Two halves lose contact for the last {50} of the trial; one server still reaches both."""
     middle = cluster.nodes // 2
     left, right = list(range(middle)), list(range(middle + 1, cluster.nodes))
     block = {"do": "block", "from": left, "to": right, "at_ms": 10 * unit_ms}
@@ -162,7 +162,7 @@ def _bridge(cluster: Cluster, unit_ms: float) -> Tables:
 
 
 def _deaf(cluster: Cluster, unit_ms: float) -> Tables:
-    """Server 0 receives no messages for {50}, but can still send them."""
+    """Server 0 receives no messages for the last {50} of the trial, but can still send them."""
     others = list(range(1, cluster.nodes))
     block = {"do": "block", "from": others, "to": 0, "one_way": True, "at_ms": 10 * unit_ms}
     return _steady(60 * unit_ms, block)
@@ -175,7 +175,7 @@ def _slow_disk(cluster: Cluster, unit_ms: float) -> Tables:
 
 
 def _flaky_link(cluster: Cluster, unit_ms: float) -> Tables:
-    """Half of all messages from and to server 0 are lost for {60}."""
+    """Half of all messages from and to server 0 are lost, during the whole trial of {60}."""
     link = {"from": 0, "to": list(range(1, cluster.nodes)), "loss": 0.5}
     return {**_steady(60 * unit_ms), "network": {"link": [link]}}
 
@@ -207,7 +207,7 @@ def _site_loss(cluster: Cluster, unit_ms: float) -> Tables:
 
 
 def _member_down(cluster: Cluster, unit_ms: float) -> Tables:
-    """One server is down for a day, and the leader stalls once an hour for up to {2}."""
+    """One server is down all day, and the leader stalls once an hour for up to {2}."""
     stall = {"uniform": [0, 2 * unit_ms]}
     return _steady(
         DAY_MS,

@@ -290,7 +290,8 @@ class ComparisonReport(Report):
         judged = shown if len(pairs) <= _DETAILED_MAX else []
         if any(row.verdict == "same" for row in judged):
             parts.append(f'"Same" means within {100 * compared.band:g} %.')
-        if any(x.verdict == "undecided" and x.p < ALPHA <= x.p_corrected for x in judged):
+        is_corrected = (x.verdict == "undecided" and x.p < ALPHA <= x.p_corrected for x in judged)
+        if len(self.groups) > 1 or any(is_corrected):
             parts.append("The verdicts allow for the number of tests, but the intervals do not.")
         if any(row.words.endswith("of cases") for row in judged):
             parts.append("In a share of cases, a tie counts as half.")

@@ -327,7 +327,10 @@ def _histograms(sides: Sequence[Measured], names: Sequence[str]) -> Chart:
     counts = [np.histogram(times, edges)[0].tolist() for times in seen]
     for side, bins in zip(sides, counts, strict=True):
         bins[-1] += side.without_leader
-    return Chart("Share of elections by time (ms)", edges.tolist(), counts, names)
+    title = "Share of elections by time (ms)"
+    if any(side.without_leader for side in sides):
+        title += "; the last row includes those without a leader"
+    return Chart(title, edges.tolist(), counts, names)
 
 
 def change_cells(row: Comparison) -> list[str]:

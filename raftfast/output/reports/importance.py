@@ -140,7 +140,8 @@ def _relative_rows(ranking: Importance) -> list[list[str]]:
         if (relative := effect.relative) is not None:
             is_double = relative.ratio >= _DOUBLE
             ends = [end and (end if is_double else 100 * (end - 1)) for end in relative.ci95]
-            interval = between(ends, decimals([ends], least=is_double), "" if is_double else " %")
+            places = decimals([ends], least=1 if is_double else 0)
+            interval = between(ends, places, "" if is_double else " %")
             cells = [
                 _ratio(relative.ratio),
                 "" if relative.ci95 == (None, None) else interval,

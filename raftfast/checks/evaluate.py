@@ -453,7 +453,10 @@ class MeasuredEvaluation(_Evaluation):
     def _value(self, threshold: Threshold) -> CheckResult:
         result, sample = super()._value(threshold), self._sides[-1].sample_of(threshold.metric)
         if result.ends[1] is None and (failed := sample.size - sample.seen):
-            return replace(result, words=f"{failed:,} of {sample.size:,} found no leader")
+            ends = UNKNOWN if result.ends[0] == MS_MAX else result.ends
+            return replace(
+                result, ends=ends, words=f"{failed:,} of {sample.size:,} found no leader"
+            )
         return result
 
 

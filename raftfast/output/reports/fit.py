@@ -202,7 +202,7 @@ def findings(fit: MeasuredComparison, limit_ms: float) -> Iterator[str]:
         if fit.measured_without_leader:
             text = "the other times do not differ clearly from the simulation"
         if low is not None and high is not None:
-            text += f"; the medians differ by at most {number(max(-low, high))} ms"
+            text += f"; the medians probably differ by at most {number(max(-low, high))} ms"
         yield text
     else:
         clear = [x for x in _estimable(fit) if x.difference and excludes_zero(x.difference_ci95)]

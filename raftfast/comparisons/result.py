@@ -194,6 +194,8 @@ class Compared(Displayed):
         if self.asked:
             return [*pair.rows]
         main = (row for row in pair.rows if known.is_headline(row.metric) and _has_change(row))
+        if 0 < pair.trials * self.band < UNSEEN and any(row.difference for row in pair.rows):
+            main = (row for row in main if row.ci95 != (0, 0))  # A few ties show no sameness.
         return [row for row in main if can_estimate(row.metric, pair.trials)]
 
     @property

@@ -118,7 +118,9 @@ def read_elections(
         groups = {group: groups[group]}
     notes = [f"{counted(len(groups), 'group')} by {per}"] if per not in (None, POOLED) else []
     notes += _pooled(samples) if per is None else []
-    reading = samples.reading._replace(notes=(*samples.reading.notes, *notes))
+    left_out, used_names = {**samples.reading.left_out}, [samples.names[i] for i in columns]
+    left_out["other column"] = [x for x in left_out["other column"] if x not in used_names]
+    reading = samples.reading._replace(notes=(*samples.reading.notes, *notes), left_out=left_out)
     if method.fault:
         groups = {re.sub(f"(?i)^{VARIANT}=", "", name): rows for name, rows in groups.items()}
         # The rows are in the order of their arrival, so a faster variant may come first.

@@ -324,7 +324,7 @@ def test_undecided_elections_and_those_without_a_leader(two_files, capsys):
     Path("few.csv").write_text("\n".join(lines[:11]))
     out = " ".join(compare(capsys, "before.csv", "few.csv").split())
     assert "1 of 10 against 0 of 300, which may still be chance" in out
-    assert "These samples would probably have shown a uniform slowdown of" in out
+    assert "These medians would probably have shown a uniform slowdown of" in out
     assert "few.csv: 10 elections, 1 without a leader " in out
     assert re.search(r" over [\d.]+ 0.00 % █+ 10.00 %", out)
 

@@ -219,6 +219,7 @@ def test_an_open_interval_makes_no_point_as_good_as_the_best():
 
 def test_a_few_identical_trials_do_not_end_the_search_for_a_difference():
     sides, keys = ("paper", "uniform", "quick-retry"), {"nodes": 3, "trials": 10}
+    assert " same" not in str(raftfast.compare("redpanda", "braft", n=8)).replace("the same", "")
     assert "rare difference" in checked_text(raftfast.compare(*sides, **keys))
     compared = raftfast.compare(*sides, until="decided", max_trials=5000, metrics="mean", **keys)
     assert compared.pairs[0].rows[0].verdict == "lower"

@@ -62,7 +62,7 @@ def test_the_notes_on_the_best_points_count_what_is_left_out():
     found = best_for_each(groups, edges={"t": "largest"}, without_election=6, trials_needed=900)
     expected = """The point with the smallest election_ms.p99 for each n ... / 5 | 7 | - | 3 | - /
         ... at least 900 trials ... with n = 0; ... n = 4; and 2 more. ... the largest t that was
-        tried ... its rank are unknown ... omits 6 points"""
+        tried ... it is unknown ... omits 6 points"""
     assert_says(best_points.sections(found), expected, ["mildest", "n = 5"])
 
 

@@ -46,8 +46,9 @@ def _lines(item: Item, width: int) -> list[str]:
     if isinstance(item, Lines):
         return [_styled(f"{'':{item.indent}}{line}", type(line)) for line in item.lines]
     words, kind = (item.text, Strong) if isinstance(item, Heading) else (item, type(item))
+    words = words.replace(" %", "\N{NO-BREAK SPACE}%")
     lines = textwrap.wrap(words, min(width, _PROSE_MAX), break_on_hyphens=False)
-    return [_styled(line, kind) for line in lines]
+    return [_styled(line.replace("\N{NO-BREAK SPACE}%", " %"), kind) for line in lines]
 
 
 def _styled(line: str, kind: type[str]) -> str:

@@ -40,8 +40,8 @@ _DESCRIBED = 50
 
 _UNSURE = "~"
 _UNKNOWN_NOTE = (
-    'If {} is "-", its value and its rank are unknown, because too many trials reached their limit '
-    "(stop.limit_ms)."
+    'If {} is "-", it is unknown, because too many trials reached their limit (stop.limit_ms). '
+    "Such points are ranked as the worst, however fast their other trials were."
 )
 _RIVALS, _INTERVAL = "as good", "95 % interval"
 _NEEDLESS = "needless_per_month"

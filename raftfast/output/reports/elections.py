@@ -281,7 +281,8 @@ class FilesReport(Report):
             more = rounded(median.more_trials)
             texts = [f"About {more:,} more {self.noun}s {self.each} would settle it."]
         elif least := detectable(median.difference, median.ci95):
-            would = "These samples would probably have shown"
+            what = "samples" if self.are_stalls or self.are_means else "medians"
+            would = f"These {what} would probably have shown"
             if self.are_stalls and (median.reference or 0) + least <= 1:
                 texts = [f"{would} a rise of {100 * least:.0f} points."]
             elif not self.are_stalls and median.reference:

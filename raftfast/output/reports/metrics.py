@@ -96,7 +96,7 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
         words = row.verdict if width else row.words
         if row.verdict in ("lower", "higher"):
             words = Strong(row.words)
-        elif width and row.verdict == "undecided" and excludes_zero(row.ci95):
+        elif width and row.verdict == "undecided" and row.difference and excludes_zero(row.ci95):
             words = "needs more trials"
         both = [value(row.metric, side) for side in (row.reference, row.value)]
         cells.append([CodeText(name), *both, difference(row), *[p_value(row)] * has_p, words])

@@ -52,6 +52,7 @@ def check(tmp_path):
     return check
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("place", "code", "problem"),
     [

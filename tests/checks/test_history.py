@@ -77,6 +77,7 @@ def test_a_drift_is_shown_and_can_fail_a_check(creeping, tmp_path):
         assert (done.returncode, done.stderr.count("\n")) == (4, 1)
 
 
+@pytest.mark.slow
 def test_shallow_untracked_renamed_and_damaged(creeping, tmp_path):
     git(tmp_path, "clone", "--depth=2", creeping.as_uri(), "clone")
     folder = tmp_path / "clone"

@@ -284,6 +284,7 @@ def test_stderr_is_empty_off_a_terminal_unless_asked() -> None:
     assert raftfast("run", "-n", "100", "--progress", "plain", "-q").stderr == ""
 
 
+@pytest.mark.slow
 def test_advice_to_install_the_compiled_backend() -> None:
     done = raftfast("run", "-n", "20", env=PURE)
     assert re.fullmatch(r"raftfast: .*interpreted.*RAFTFAST_PURE is set; unset it.*\n", done.stderr)

@@ -81,6 +81,7 @@ def test_a_repeated_key_is_reported():
     assert "last -p cluster.nodes counts" in shell("run -n1 -p nodes=3 -p servers=5").stderr
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("start", "option", "bad", "good"),
     [

@@ -66,6 +66,7 @@ def test_a_result_shows_itself_without_other_packages(
         result.plot()
 
 
+@pytest.mark.sampled
 def test_a_result_draws_itself_where_notebooks_see_it(found: tuple[Any, str, int]) -> None:
     result, _, _ = found
     matplotlib.use("agg")

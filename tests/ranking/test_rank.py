@@ -55,6 +55,7 @@ def test_the_figures_are_those_of_an_independent_method():
         assert found == pytest.approx(expected[row["strategy"]], rel=0.04)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(2))
 def test_no_strategy_wins_by_being_shorter(seed):
     rng = random.Random(seed)

@@ -35,6 +35,7 @@ def test_histograms_give_the_same_answers_as_samples(keys, jobs, monkeypatch):
         counted["election_ms"]
 
 
+@pytest.mark.slow
 @compiled
 def test_the_command_says_so_and_shows_the_tail(monkeypatch, tmp_path):
     monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: 600)

@@ -50,6 +50,7 @@ def random_sweep(rng):
     return {"base": base, "sweep": {key: rng.sample(KEYS[key], 2) for key in swept}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [40, pytest.param(500, marks=pytest.mark.slow)])
 def test_tables_errors_and_configurations_are_those_of_whole_scenarios(seeds):
     compared = 0

@@ -68,6 +68,7 @@ def of(spec: Mapping[str, Any], by: str, **how: Any) -> Importance:
         return importance(result, by, **how)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", KNOWN)
 def test_effects_are_those_of_the_formula(name: str) -> None:
     spec, by, formula = KNOWN[name]

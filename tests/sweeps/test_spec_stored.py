@@ -211,6 +211,7 @@ def test_changes_that_keep_the_fingerprint(folder: Path, name: str, old: str, ne
     assert load(folder).fingerprint() == before.fingerprint()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "old", "new", "line"), OTHER)
 def test_changes_of_the_fingerprint(folder: Path, name: str, old: str, new: str, line: str) -> None:
     before = load(folder)

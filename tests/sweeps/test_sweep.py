@@ -78,6 +78,7 @@ def test_columns_are_numpy_arrays(swept):
         result["election_ms.p99x"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("executor", ["threads", "processes"])
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_results_do_not_depend_on_who_ran_them(swept, tmp_path, executor, jobs):
@@ -320,6 +321,7 @@ def test_a_point_that_fails_is_noted_and_the_others_are_done(tmp_path, monkeypat
         sweep(spec, path, jobs=1, fail_fast=True)
 
 
+@pytest.mark.slow
 def test_adaptive_points_get_trials_until_their_interval_is_narrow(tmp_path):
     adaptive = {"metric": "election_ms.mean", "precision": 0.02, "max_trials": 6000}
     spec = {**SPEC, "trials": 100, "adaptive": adaptive}

@@ -141,6 +141,7 @@ def test_equal_members_are_rarely_blamed(tmp_path, shares):
     assert sum(bool(trials.blamed(seed, tmp_path, shares)) for seed in range(20)) <= 1
 
 
+@pytest.mark.slow
 def test_a_member_with_most_stalls_is_named(tmp_path):
     named = [trials.blamed(seed, tmp_path, (1 / 3,) * 3, (2, 16, 2)) for seed in range(20)]
     assert named == [{1}] * 20

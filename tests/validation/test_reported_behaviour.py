@@ -179,6 +179,7 @@ def test_a_leader_is_unavailable_while_it_is_paused_or_has_no_quorum():
     assert unavailable_ms(*down, '{do="pause", who=3, at_ms=300}', '{do="heal", at_ms=350}') == 200
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", builtin.names())
 def test_every_built_in_scenario_works_with_every_preset(name: str):
     for preset in ("default", "etcd-3.5", "consul", "tikv", "gist-2015", "figure16", "availsim"):

@@ -223,6 +223,7 @@ def write(path: Path, content: str | bytes) -> Path:
     return path
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("form", FORMS)
 def test_the_form_does_not_matter(form: str, tmp_path: Path) -> None:
     assert_history(write(tmp_path / "log", FORMS[form]))

@@ -78,6 +78,7 @@ def test_metrics_show_outages(tmp_path):
     assert outages(files + history.write_logs(tmp_path, 3)) == [(7202, (), False)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("form", get_args(Form))
 def test_logs_show_for_how_long_a_majority_was_shut_down(tmp_path, form):
     def read(*stops_s, missed_terms=0):

@@ -139,6 +139,7 @@ def test_a_journal_shows_when_and_why_all_members_stopped(tmp_path, system, how,
     assert outage.evidence["total_ms"] == stopped.evidence["longest_ms"] == 5_400_000
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("system", FORMS)
 @pytest.mark.parametrize("how", ["panic", "silent"])
 def test_an_exit_without_a_time_lies_in_the_silence_of_the_logs(tmp_path, system, how):

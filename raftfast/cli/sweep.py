@@ -167,8 +167,6 @@ def command(
     a row for each point with its swept keys and these metrics.
     """
     from ..output.reports.sweep import SweepReport
-    from ..runs.meaning import main_time
-    from ..runs.result import checked_metrics
     from ..scenarios.description import blaming
     from ..sweeps.runner import FIXED, shard_of, stored_sweep, sweep
     from ..sweeps.specs.arguments import names_code, spec_of
@@ -196,7 +194,7 @@ def command(
         resolved = resolved.replace(trials=settings.trials, seed=settings.seed)
         resolved = _checked(resolved, leave_out=bool(axes), is_stored=not dry_run)
     points = shard_of(resolved.size, shard)
-    named = checked_metrics(metrics, main_time(resolved.kinds), "--metrics")
+    named = _named(metrics, resolved, has_stalls=bool(how["stalls"]))
     warn(resolved)
     if dry_run:
         _estimate_duration(resolved, points, settings.jobs)
@@ -219,6 +217,16 @@ def command(
         finally:
             _write(report, asked("form"))
         _report_failures(result)
+
+
+def _named(metrics: list[str], spec: Spec, *, has_stalls: bool) -> list[str]:
+    from ..runs.meaning import main_time
+    from ..runs.result import checked_metrics
+    from ..sweeps.storage.meta_table import FIGURES
+
+    figures = [name for name in metrics if has_stalls and name in FIGURES]
+    others = (name for name in metrics if name not in figures)
+    return checked_metrics(others, main_time(spec.kinds), "--metrics") + figures
 
 
 def _check_start(file: str | None, axes: Sequence[Axis]) -> None:

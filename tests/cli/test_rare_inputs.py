@@ -35,6 +35,7 @@ ANSWERS = {
     "compare etcd consul -n 5 --scenario bridge --metrics mean": "unavailable_ms.mean",
     "compare paper -n 20 --strategy uniform,slots -L latency=1,9": "on one network at a time",
     "compare many.db --by latency": "averages over 2 groups",
+    f"{SWEEP} --stalls 1/day --stall-ms 9 --metrics failover_ms --format csv": "nodes,failover_ms",
     f"{SWEEP} --shard 3/3 --dry-run": "no points",
     "sweep many.db -j 1": "These are 12 of 21 environments",
     "top s.db --by over_200ms --format md": "share of elections over 200 ms",
@@ -82,7 +83,7 @@ def prepared(tmp_path_factory):
 
 
 @pytest.mark.parametrize("line", ANSWERS)
-def test_answers(prepared, tmp_path, line):
+def test_answers(prepared, tmp_path, rough_rates, line):
     done = raftfast(*shlex.split(line), cwd=shutil.copytree(prepared, tmp_path / "copy"))
     assert done.returncode == 0, done.stderr
     assert ANSWERS[line] in " ".join(done.stdout.split()), done.stdout

@@ -1,5 +1,7 @@
 """The presets against real cuts, and the tables on cut links in the manual."""
 
+from pathlib import Path
+
 import pytest
 
 from raftfast.scenarios import preset
@@ -28,7 +30,7 @@ def test_etcd_recovers_as_late_as_measured(which):
 @pytest.mark.slow
 def test_the_table_of_real_cuts_is_current():
     rows = (real_cuts.row(cut, real, real_cuts.simulated(cut)) for cut, real in MEASURED.items())
-    assert "\n".join(rows) in convergence.PAGE.with_name("validation.md").read_text("utf-8")
+    assert "\n".join(rows) in Path(real_cuts.__file__).with_name("RESULTS.md").read_text("utf-8")
 
 
 @pytest.mark.slow

@@ -27,7 +27,6 @@ from ..statistics.summary import histogram
 
 if TYPE_CHECKING:
     from ..checks.api import Verdict
-    from ..comparisons.failovers import Failovers
     from ..comparisons.result import Compared
 
 _BARS = 10

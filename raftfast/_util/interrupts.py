@@ -94,10 +94,11 @@ def in_threads(
 
 
 @contextmanager
-def recorded_interrupts() -> Iterator[list[KeyboardInterrupt]]:
+def recorded_interrupts(*, defer: bool = False) -> Iterator[list[KeyboardInterrupt]]:
     """Yield a list of the interrupts in this block, so that a loop notices any that got lost.
 
     A KeyboardInterrupt can arise anywhere, including in library code that ignores all exceptions.
+    With `defer`, the block runs to its end before the first interrupt is raised.
     """
     interrupts: list[KeyboardInterrupt] = []
 
@@ -106,7 +107,8 @@ def recorded_interrupts() -> Iterator[list[KeyboardInterrupt]]:
             handler(*arguments)
         except KeyboardInterrupt as interrupt:
             interrupts.append(interrupt)
-            raise
+            if not defer:
+                raise
 
     is_main = threading.current_thread() is threading.main_thread()
     with ExitStack() as stack:
@@ -115,6 +117,8 @@ def recorded_interrupts() -> Iterator[list[KeyboardInterrupt]]:
                 stack.callback(signal.signal, number, handler)
                 signal.signal(number, partial(record, handler))
         yield interrupts
+    if defer and interrupts:
+        raise interrupts[0]
 
 
 def end_with_parent(stop: Callable[[], None]) -> None:

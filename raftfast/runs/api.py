@@ -124,8 +124,6 @@ def _without_gaps(
     # counted trials cannot be taken back.
     for first, count in columns.gaps():
         columns.add(first, worker.run(seed, first, count)[0])
-    if columns.histograms.trials != columns.trials:
-        raise KeyboardInterrupt
     return columns
 
 

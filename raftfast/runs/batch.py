@@ -12,7 +12,7 @@ from .. import engine as engines
 from .._util import cores
 from .._util.aliases import Progress
 from .._util.array_types import Ints
-from .._util.interrupts import in_threads, interruptible
+from .._util.interrupts import in_threads, interruptible, recorded_interrupts
 from ..core import constants
 from ..core.config import EngineConfig
 from ..statistics.columns import BLOCK, CHUNK_MAX, Columns
@@ -81,7 +81,8 @@ def run_batch(
         events = done = 0
         with closing(chunks):
             for first, values, more in chunks:
-                columns.add(first, values)
+                with recorded_interrupts(defer=True):  # Half a chunk would spoil the counts.
+                    columns.add(first, values)
                 events += more
                 done += values.shape[1]
                 report(done, left)

@@ -2,6 +2,7 @@
 
 import json
 import pickle
+import signal
 
 import numpy as np
 import pytest
@@ -62,6 +63,24 @@ def test_an_interruption_keeps_the_trials_without_a_gap(monkeypatch, memory_byte
     with pytest.raises(raftfast.RunInterrupted) as caught:
         raftfast.run(trials=1_000_000)
     assert caught.value.result.digest == expected
+
+
+@pytest.mark.parametrize("jobs", [1, 2])
+def test_an_interruption_while_a_chunk_is_counted_keeps_the_trials(monkeypatch, jobs):
+    slowest_in = CountedTrials._slowest_in
+
+    def interrupting(self, *chunk):
+        if self.trials:
+            monkeypatch.undo()
+            signal.raise_signal(signal.SIGINT)
+        return slowest_in(self, *chunk)
+
+    monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: 600)
+    monkeypatch.setattr(CountedTrials, "_slowest_in", interrupting)
+    with pytest.raises(KeyboardInterrupt) as caught:
+        raftfast.run(trials=1_000_000, jobs=jobs, engine="python")
+    result = caught.value.result
+    assert result.digest == raftfast.run(trials=result.trials).digest
 
 
 @compiled

@@ -6,9 +6,9 @@ import tempfile
 from pathlib import Path
 
 text = (Path(__file__).parents[1] / "README.md").read_text(encoding="utf-8").replace("\\\n", "")
-# An example is a line of a code block, or inline code.
-EXAMPLE = re.compile(r"^(?:\$ )?(raftfast \w+ .*)$|`(raftfast [^`\n]*--[^`\n]*)`", re.M)
-examples = [line or inline for line, inline in EXAMPLE.findall(text)]
+blocks = "".join(re.findall(r"^```(?:sh|console)\n(.*?)^```", text, re.M | re.S))
+examples = re.findall(r"^(?:\$ )?(raftfast .*)$", blocks, re.M)
+examples += re.findall(r"`(raftfast [^`\n]*--[^`\n]*)`", text)
 
 with tempfile.TemporaryDirectory() as folder:
     for example in examples:

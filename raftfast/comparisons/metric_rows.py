@@ -16,9 +16,6 @@ from .verdicts import SIGNIFICANT, level, more_trials, verdict, words
 __all__ = ["BAND", "Comparison", "Differences", "Trials", "compare", "find", "judge"]
 
 _TAIL_MIN = 20
-UNSEEN = 3
-"""A sample of n pairs can miss large differences that occur in up to 3 / n of all pairs (the rule
-of three). Its narrow interval shows sameness only if that share lies within the band."""
 
 BAND = 0.01
 """The default band: the largest negligible difference, as a fraction of the reference's value."""
@@ -139,6 +136,15 @@ def find(
     return Differences(sides.trials, paired, tuple(sides.metrics(chosen)), sides.have_leaders)
 
 
+def too_few_for_same(trials: int, band: float) -> bool:
+    """Return whether a narrow interval from this many pairs fails to show sameness.
+
+    A sample of n pairs can miss large differences that occur in up to 3 / n of all pairs (the rule
+    of three). That share must lie within the band.
+    """
+    return 0 < trials * band < 3
+
+
 def judge(
     unjudged: Sequence[Differences], *, band: float = BAND, correction: str = "holm", looks: int = 1
 ) -> list[list[Comparison]]:
@@ -163,7 +169,7 @@ def judge(
         name, more = verdict(d, p, own_band), None
         # In a thin tail, an interval does not narrow with the square root of the trials.
         beyond = trials * (1 - (Metric.of(metric).quantile or 0.0))
-        if name == "same" and paired and d.ci95 != (0, 0) and trials * band < UNSEEN:
+        if name == "same" and paired and d.ci95 != (0, 0) and too_few_for_same(trials, band):
             name = "undecided"
         elif name == "undecided" and beyond >= _TAIL_MIN:
             more = more_trials(d, trials, own_band, needed, SIGNIFICANT / looks)

@@ -19,7 +19,7 @@ from ..statistics.intervals import trials_for
 from ..statistics.metric import Metric
 from ..version import VERSION
 from . import metrics as known
-from .metric_rows import UNSEEN, Comparison, Differences, judge
+from .metric_rows import Comparison, Differences, judge, too_few_for_same
 
 if TYPE_CHECKING:
     from ..runs.long_run.stalls import Stalls
@@ -194,7 +194,7 @@ class Compared(Displayed):
         if self.asked:
             return [*pair.rows]
         main = (row for row in pair.rows if known.is_headline(row.metric) and _has_change(row))
-        if 0 < pair.trials * self.band < UNSEEN and any(row.difference for row in pair.rows):
+        if too_few_for_same(pair.trials, self.band) and any(row.difference for row in pair.rows):
             main = (row for row in main if row.ci95 != (0, 0))  # A few ties show no sameness.
         return [row for row in main if can_estimate(row.metric, pair.trials)]
 
@@ -213,7 +213,7 @@ class Compared(Displayed):
     def is_settled(self) -> bool:
         """Whether every displayed verdict is decided or would stay undecided with more trials."""
         rows = [row for pair in self.pairs for row in self.shown_rows(pair)]
-        if 0 < self.trials * self.band < UNSEEN and any(row.verdict == "same" for row in rows):
+        if too_few_for_same(self.trials, self.band) and any(row.verdict == "same" for row in rows):
             return False
         return not any(_needs_more_trials(row, self.band) for row in rows)
 

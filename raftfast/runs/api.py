@@ -17,9 +17,7 @@ from ..statistics.columns import Columns
 from ..statistics.histograms.counted import CountedTrials
 from ..statistics.histograms.packing import TRIALS_MAX
 from .batch import Batch, run_batch
-from .capacity import (
-    fits_memory,
-)
+from .capacity import fits_memory
 from .engine_config import engine_config
 from .repeatable import warn_if_unrepeatable
 from .result import Result

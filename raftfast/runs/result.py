@@ -34,9 +34,7 @@ from ..statistics.metric import Metric, full_metric
 from ..version import VERSION
 from . import sample_files
 from .batch import Batch, run_batch
-from .capacity import (
-    need_samples,
-)
+from .capacity import need_samples
 from .engine_config import engine_config
 from .meaning import warn_of_voids
 from .worker import Worker

@@ -13,7 +13,7 @@ import numpy as np
 
 from ..._util.wording import counted, joined, plural, shorten_all, time
 from ...comparisons.api import MAX_TRIALS
-from ...comparisons.metric_rows import UNSEEN, Comparison
+from ...comparisons.metric_rows import Comparison, too_few_for_same
 from ...comparisons.metrics import OF_LEASES, plain
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
@@ -193,7 +193,7 @@ class ComparisonReport(Report):
         return self._sides(pairs, only_main=True).best_sentence() + rest
 
     def _sameness(self, names: Sequence[str]) -> str:
-        is_small = 0 < self.compared.trials * self.compared.band < UNSEEN
+        is_small = too_few_for_same(self.compared.trials, self.compared.band)
         doubt = ", but more trials may show a rare difference" if is_small else ""
         sides = joined([*map(self._label, names)])
         return f"{sides} give identical results, trial for trial{doubt}."

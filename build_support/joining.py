@@ -12,6 +12,7 @@ from Cython import __version__ as cython_version
 
 from .c_subset import Subset
 from .c_types import Declarations
+from .pointers import Pointers
 
 CORE = Path("raftfast/core")
 COMPILED = Path("raftfast/_compiled")
@@ -80,18 +81,22 @@ def join_modules(
     functions = "\n".join((COMPILED / name).read_text("utf-8") for name in C_FUNCTIONS)
     paths = {name: CORE / f"{name}.py" for name in modules}
     declarations = Declarations(constants, CORE / "config.py", functions)
-    classes = [declarations.declare(paths[name], modules[name].split()) for name in modules]
-    Subset(declarations).check(paths.values())
-    declared = "\n".join([TYPES_HEAD, c_constants(constants), functions, *classes])
+    classes = {paths[x]: declarations.declare(paths[x], modules[x].split()) for x in modules}
+    Subset(declarations).check(classes)
+    sources = {path: path.read_text("utf-8") for path in (CORE / "primitives/arrays.py", *classes)}
+    if not is_debug:  # Only views can check an index.
+        pointers = Pointers(declarations)
+        for path, declaration in classes.items():
+            classes[path], sources[path] = pointers.rewrite(path, declaration, sources[path])
+    declared = "\n".join([TYPES_HEAD, c_constants(constants), functions, *classes.values()])
     if is_debug:  # Drop `noexcept`, which would hide an index out of bounds from the caller.
         declared = re.sub(r" noexcept nogil$", " nogil", declared, flags=re.MULTILINE)
 
     digest = runpy.run_path(str(COMPILED / "freshness.py"))["digest"]()
     code = CODE_HEAD.format(digest=digest, options=" ".join(flags))
     begins = {}
-    for path in (CORE / "primitives/arrays.py", *paths.values()):
+    for path, text in sources.items():
         begins[code.count("\n")] = path
-        text = path.read_text(encoding="utf-8")
         begin = re.search(r"^(class |def |_\w+ = )", text, re.MULTILINE).start()
         code += "\n" * text.count("\n", 0, begin) + text[begin:]
     # Objects that contain vectors get an allocator that aligns them. The garbage collector must not

@@ -22,6 +22,14 @@ cdef extern from *:
     typedef int64_t (*strategy_pointer)(int64_t, int64_t, int64_t, int64_t, int64_t, int64_t, double);
     static inline strategy_pointer strategy_function(size_t address) { return (strategy_pointer)address; }
     #define power pow
+    /* The address stays valid while the array lives, because the core resizes no array. */
+    static void *items_of(PyObject *array) {
+        Py_buffer view;
+        if (PyObject_GetBuffer(array, &view, PyBUF_WRITABLE) < 0) return NULL;
+        void *items = view.buf;
+        PyBuffer_Release(&view);
+        return items;
+    }
     static inline uint64_t random_key(int64_t purpose, int64_t part) { return (purpose << 24) + part; }
     static inline int64_t make_packet(int64_t kind, int64_t sender, int64_t receiver, int64_t payload) {
         return kind + (sender << 4) + (receiver << 14) + (payload << 24);
@@ -69,6 +77,7 @@ cdef extern from *:
         int64_t, int64_t, int64_t, int64_t, int64_t, int64_t, double) noexcept nogil
     strategy_pointer strategy_function(size_t address) noexcept nogil
     double power(double x, double y) noexcept nogil
+    void *items_of(object array) except? NULL
 
-cdef int64_t[::1] integers(content)
-cdef double[::1] floats(content)
+cdef object integers(content)
+cdef object floats(content)

@@ -151,6 +151,10 @@ class ServerQueue:
         self.writing_until[server] = 0
         self.paused[server] = 0
 
+    def change_candidacy(self, server: int) -> None:
+        """Record that a candidacy of `server` has begun or ended."""
+        self.candidacy_numbers[server] += 1
+
     def finish_processing(self, server: int) -> None:
         """Record that `server` has processed its current delivery."""
         self.processing[server] = 0

@@ -19,11 +19,6 @@ FLAGS = [
     "-fno-jump-tables",
     "-fno-tree-vectorize",
     "-w",
-    # These macros shrink the glue between Python and C, which no trial runs.
-    "-DCYTHON_INLINE=",
-    "-DCYTHON_USE_PYLONG_INTERNALS=0",
-    "-DCYTHON_USE_TP_FINALIZE=0",
-    "-DCYTHON_VECTORCALL_TPNEW=0",
 ]
 # With these flags, the code is as fast as with -O3, and compiles in two thirds of the time.
 GCC_FLAGS = [

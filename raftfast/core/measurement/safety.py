@@ -115,9 +115,9 @@ class Safety:
         old_vote = self.voted_for[server]
         self.term[server] = term
         self.voted_for[server] = voted_for
-        if term < old_term:
+        if unlikely(term < old_term):
             self.report(UNSAFE_TERM_WENT_BACK)
-        elif term == old_term and old_vote != NONE:
+        elif unlikely(term == old_term and old_vote != NONE):
             self.report(UNSAFE_VOTED_TWICE)
         if voted_for != NONE:
             # A vote in a term that the candidate has left no longer matters.

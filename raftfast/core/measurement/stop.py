@@ -62,6 +62,7 @@ class Stop:
         self.winner = server
         self.election_ns = 0
 
+    @inline
     def record_leader(self, server: int, term: int, at: int) -> None:
         """Apply the stop rule to a new leader, elected at `at` (ns)."""
         if term <= self.leader_term:
@@ -97,6 +98,7 @@ class Stop:
             self.followed_ns = at
             self.end(self.leader, at, at)
 
+    @inline
     def record_follower(self, server: int, leader: int, term: int, at: int) -> None:
         """Record that `server` accepted an append request from `leader` at time `at` (ns)."""
         if (

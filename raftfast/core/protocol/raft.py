@@ -105,6 +105,7 @@ class RaftServers:
         is_up_to_date = log >= self.log[server]
         return is_free and is_up_to_date
 
+    @inline
     def record_vote(self, server: int, candidate: int) -> None:
         self.timer_events |= ON_VOTE_GRANTED
         # A repeated request gets the same vote again, and that vote is already on disk.
@@ -183,6 +184,7 @@ class RaftServers:
 
     # Rules for followers, candidates and leaders (section 5.2).
 
+    @inline
     def on_timeout(self, server: int, now: int) -> None:
         """Handle an expired timer: a leader sends heartbeats, and any other server campaigns."""
         self.clear_outputs(now)
@@ -213,6 +215,7 @@ class RaftServers:
         if unlikely(self.counts_refusals):
             self.count_refusal(server, sender)
 
+    @inline
     def has_won(self, server: int) -> int:
         """Return whether a candidate or pre-candidate has a majority and waits for nobody."""
         if not self.has_vote_quorum(server):
@@ -229,6 +232,7 @@ class RaftServers:
 
     # Changes of role.
 
+    @inline
     def become_follower(self, server: int, term: int) -> None:
         """Enter a higher term as a follower, with no vote cast and no known leader."""
         if self.role[server] == ROLE_LEADER:
@@ -260,6 +264,7 @@ class RaftServers:
             log = self.log[server] + flag
             self.send(PACKET_VOTE_REQUEST, server, self.vote_targets, self.term[server], log)
 
+    @inline
     def become_leader(self, server: int) -> None:
         """Become the leader of the current term and send the first heartbeat."""
         self.role[server] = ROLE_LEADER
@@ -319,6 +324,7 @@ class RaftServers:
             return ANSWER_GRANTED
         return ANSWER_REFUSED
 
+    @inline
     def on_pre_vote_response(self, server: int, sender: int, granted_term: int) -> None:
         """Count one pre-vote per sender, and start the election with those of a majority."""
         if self.role[server] != ROLE_PRE_CANDIDATE:
@@ -392,6 +398,7 @@ class RaftServers:
         """
         return unlikely(self.waits_after_start) and self.now < self.starting_until[server]
 
+    @inline
     def in_leader_lease(self, server: int) -> int:
         """Return whether `server` refuses votes to protect a leader (dissertation, 4.2.3).
 
@@ -654,6 +661,7 @@ class RaftServers:
         self.to_persist = 0
         self.has_message = 0
 
+    @inline
     def reset_votes(self, server: int) -> None:
         """Start counting votes for `server`, which has only its own vote so far."""
         self.votes_granted[server] = 1
@@ -662,6 +670,7 @@ class RaftServers:
             self.granted_by[word] = 0
             self.refused_by[word] = 0
 
+    @inline
     def count_vote(self, server: int, sender: int) -> None:
         """Count a granted vote, once per sender."""
         word = server * BALLOT_WORDS + (sender >> 6)
@@ -678,11 +687,13 @@ class RaftServers:
             return ANSWER_GRANTED
         return ANSWER_REFUSED if self.refused_by[word] & bit else ANSWER_SILENT
 
+    @inline
     def send_heartbeat(self, server: int) -> None:
         """Send a heartbeat (an append request) to the followers."""
         self.timer_events |= ON_HEARTBEAT_SENT
         self.send_append(server)
 
+    @inline
     def send_append(self, server: int) -> None:
         """Send an append request to the followers, with the position of the leader's log."""
         log = 0

@@ -450,6 +450,7 @@ class Timeouts:
         longer = to_int(scaled) + self.extra[server]
         return longer if longer < timeout_max else timeout_max
 
+    @inline
     def set_due(self, server: int, at: int) -> None:
         """Make the timer of `server` expire at `at` (ns), or stop the timer if `at` is NEVER.
 
@@ -514,6 +515,7 @@ class Timeouts:
         self.start_number[server] = self.starts
         self.starts += 1
 
+    @inline
     def find_first(self) -> None:
         """Find the timer that expires first. In a tie, the timer that was started first wins."""
         first = 0

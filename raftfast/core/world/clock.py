@@ -226,6 +226,7 @@ class Clock:
         duration = to_int(wait_ns * self.rate[server])
         return 1 if duration == 0 and wait_ns > 0 else duration
 
+    @inline
     def next_heartbeat(self, server: int, wait_ns: int, expired: int, now: int) -> int:
         """Return the time at which a leader sends its next heartbeat: `wait_ns` after `now` on its
         own clock.

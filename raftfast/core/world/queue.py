@@ -65,8 +65,15 @@ class Queue:
         self.window_size = i + 1
         first = self.first
         earliest = self.next_at
-        self.first = i if at < earliest else first
-        self.next_at = at if at < earliest else earliest
+        # The requests of a broadcast arrive in random order, so a branch would be mispredicted. A
+        # response is seldom the next delivery, so a branch lets the processor begin the next event
+        # while it is still computing the response's latency.
+        if not packet & RESPONSE_BIT:
+            self.first = i if at < earliest else first
+            self.next_at = at if at < earliest else earliest
+        elif at < earliest:
+            self.first = i
+            self.next_at = at
 
     def push_outside(self, at: int, packet: int, term: int) -> None:
         """Add a delivery that is too late for the window, or for which the window has no room."""
@@ -125,7 +132,7 @@ class Queue:
 
         The `term` attribute holds this delivery's term until the next call to `pop`.
         """
-        if self.window_size == 0:
+        if unlikely(self.window_size == 0):
             return self.pop_outside()
         i = self.first
         last = self.window_size - 1

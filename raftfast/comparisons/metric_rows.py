@@ -82,12 +82,14 @@ class Differences:
         paired: Whether trial k used the same random numbers on both sides.
         metrics: The name and the difference of each metric.
         have_leaders: For each side, whether at least one trial was not censored.
+        are_identical: Whether paired trials agree in every measurement, compared or not.
     """
 
     trials: int
     paired: bool
     metrics: tuple[tuple[str, Difference], ...]
     have_leaders: tuple[bool, bool] = (True, True)
+    are_identical: bool = False
 
     @property
     def tests(self) -> int:
@@ -133,7 +135,8 @@ def find(
     if paired is None:
         paired = reference.seed is not None and reference.seed == other.seed
     sides = TwoSides(reference, other, paired=paired, alpha=alpha)
-    return Differences(sides.trials, paired, tuple(sides.metrics(chosen)), sides.have_leaders)
+    metrics, are_identical = tuple(sides.metrics(chosen)), paired and sides.are_identical
+    return Differences(sides.trials, paired, metrics, sides.have_leaders, are_identical)
 
 
 def too_few_for_same(trials: int, band: float) -> bool:
@@ -161,7 +164,8 @@ def judge(
     needed = level(corrected, correction) / looks
     place = iter(corrected)
 
-    def comparison(metric: str, d: Difference, trials: int, paired: bool) -> Comparison:
+    def comparison(metric: str, d: Difference, pair: Differences) -> Comparison:
+        trials, can_differ = pair.trials, pair.paired and not pair.are_identical
         p = next(place) if d.testable else 1.0
         own_band = band
         if metric == "rate.availability" and d.reference:  # The band applies to the downtime.
@@ -169,7 +173,7 @@ def judge(
         name, more = verdict(d, p, own_band), None
         # In a thin tail, an interval does not narrow with the square root of the trials.
         beyond = trials * (1 - (Metric.of(metric).quantile or 0.0))
-        if name == "same" and paired and d.ci95 != (0, 0) and too_few_for_same(trials, band):
+        if name == "same" and can_differ and too_few_for_same(trials, band):
             name = "undecided"
         elif name == "undecided" and beyond >= _TAIL_MIN:
             more = more_trials(d, trials, own_band, needed, SIGNIFICANT / looks)
@@ -178,6 +182,4 @@ def judge(
             name, more, words(metric, d, name, band, more),
         )  # fmt: skip
 
-    return [
-        [comparison(metric, d, x.trials, x.paired) for metric, d in x.metrics] for x in unjudged
-    ]
+    return [[comparison(metric, d, x) for metric, d in x.metrics] for x in unjudged]

@@ -114,6 +114,16 @@ class TwoSides:
         )
 
     @property
+    def are_identical(self) -> bool:
+        """Whether the trials that both sides have agree in every measurement."""
+        first, second = (side.samples for side in self.both)
+        return all(
+            np.array_equal(first[name][: self.trials], second[name][: self.trials], equal_nan=True)
+            for name in first
+            if name in second
+        )
+
+    @property
     def have_leaders(self) -> tuple[bool, bool]:
         """For each side, whether at least one trial was not censored."""
         first, second = (not self._values(i, "censored").all() for i in range(2))

@@ -299,7 +299,10 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
     for name, pairs in by_name.items():
         trials = min(pair.trials for pair in pairs)
         means = tuple(_means(pairs))
-        unjudged.append((name, {}, Differences(trials, all(pair.paired for pair in pairs), means)))
+        # Identity matters only for few trials, where no other pair has the verdict "same".
+        identical = all(any(row.verdict == "same" for row in pair.rows) for pair in pairs)
+        paired = all(pair.paired for pair in pairs)
+        unjudged.append((name, {}, Differences(trials, paired, means, are_identical=identical)))
     return judged(unjudged, compared.band, compared.correction)
 
 

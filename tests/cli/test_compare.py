@@ -486,3 +486,11 @@ def test_identical_variants_are_called_identical_and_advice_is_one_line(capsys):
     assert max(map(len, lines)) <= 80
     assert sum("To add trials" in line for line in lines) == 1
     assert sum(line.startswith("slots  ") for line in lines) == 1
+
+
+@pytest.mark.parametrize("metric", ["mean", "p50", "detect_ms.mean", "terms.mean"])
+def test_a_few_tied_trials_of_different_scenarios_are_not_called_the_same(metric):
+    """Five servers elect 20 % faster, but the first four trials tie in these metrics."""
+    for key, expected in (("nodes=3,5", "undecided"), ("limit=9000,9001", "same")):
+        done = raftfast("compare", "paper", "-L", key, "-n", "4", "--metrics", metric, "--json")
+        assert re.findall(r'"verdict": "(\w+)"', done.stdout) == [expected]

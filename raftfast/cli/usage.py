@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Sequence
 
 import click
@@ -62,7 +63,7 @@ def unknown_command(name: str, known: Sequence[str]) -> str:
         return f"{name}: unknown command; {_NO_COMMANDS[name]}"
     otherwise = f"must be one of {', '.join(known)}"
     if name.endswith(".toml"):
-        otherwise = f"to simulate a file: {_NAME} run {name}"
+        otherwise = f"to simulate a file: {_NAME} run {shlex.quote(name)}"
     return f"{name}: unknown command; {hint(name, known, otherwise)}"
 
 

@@ -204,7 +204,7 @@ def compare(
     check_memory(sizes[-1], len(simulated), _TRIAL_BYTES)
     seed = scenario_of(simulated[0]).seed if seed is None else seed
     runs = _Runs(labels, simulated, seed, jobs, progress)
-    compared = _run_looks(runs, sizes, band, correction, metrics)
+    compared = replace(_run_looks(runs, sizes, band, correction, metrics), until=until)
     return (
         compared if stalls is None else with_prices(compared, stalls, jobs, None, crashes_per_month)
     )

@@ -117,6 +117,7 @@ class Compared(Displayed):
         tests: The number of tests that the correction accounts for.
         look: The number of rounds that were run. Each round adds trials and repeats the tests.
         looks: The number of rounds that were planned.
+        until: "decided" if trials were to be added until the verdicts are decided.
         asked: The metrics that were requested. Empty if the default metrics were compared.
         by: The key in which the compared points of a sweep differ, or None.
         skipped: The number of groups of sweep points that were skipped because they lack the
@@ -154,6 +155,7 @@ class Compared(Displayed):
     benchmarks: Mapping[str, Compared] | None = None
     unmatched: Mapping[str, Sequence[str]] | None = None
     fits: tuple[Any, ...] = ()
+    until: str | None = None
 
     def __repr__(self) -> str:
         """Return one line with the most important difference between the first two sides."""

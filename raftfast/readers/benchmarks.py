@@ -41,7 +41,7 @@ _STATISTICS_ONLY = {
         "has only the estimates of criterion; give its sample.json or raw.csv"
     ),
     re.compile(r"^command,mean,stddev,median|Time \(mean . .\):|^\| Command \| Mean"): (
-        "has only the statistics of hyperfine; run it with --export-json"
+        "has only the statistics of hyperfine; run it with --export-json FILE"
     ),
     re.compile(r"^Benchmark\s+Time\s+CPU\s+Iterations"): (
         "is the console output of Google Benchmark; run it with --benchmark_out=FILE.json"

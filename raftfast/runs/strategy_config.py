@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import shlex
 from collections.abc import Sequence
 from functools import partial
 from typing import Any
@@ -22,7 +23,7 @@ def check_loaded(timeouts: Timeouts) -> None:
     """Raise InputError if the strategy's code has not been loaded through an option or argument."""
     if named_strategies.is_code(timeouts.strategy) and timeouts.code is None:
         name = named_strategies.name_of(timeouts) or ""
-        remedy = f"--strategy {name}" if ":" in name else f"strategy={name} in Python"
+        remedy = f"--strategy {shlex.quote(name)}" if ":" in name else f"strategy={name} in Python"
         problem = f"{name} is code, which a file never loads; add {remedy}"
         raise InputError(problem, key="strategy")
 

@@ -49,7 +49,7 @@ def with_stored_code(spec: Spec, path: FilePath | None) -> Spec:
             return spec
         if not Reproducer(store.spec().with_code(earlier), store).agrees():
             problem = "its trials differ from those of the strategy now, so a module that the "
-            problem += "strategy imports has changed; give another file with -o"
+            problem += "strategy imports has changed; start a new sweep with another results file"
             raise InputError(problem, source=store.path)
     return Spec.from_resolved(json.loads(text)).with_code(earlier)
 

@@ -50,6 +50,7 @@ def _mutant(folder: Path, before: str, after: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.follows("set RAFTFAST_EVERY_EVENT=1")
 def test_a_changed_constant_of_the_state_machine_is_a_regression_that_names_the_metric(
     here: Folder,
 ) -> None:

@@ -78,6 +78,7 @@ def test_a_drift_is_shown_and_can_fail_a_check(creeping, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.follows("git fetch --unshallow")
 def test_shallow_untracked_renamed_and_damaged(creeping, tmp_path):
     git(tmp_path, "clone", "--depth=2", creeping.as_uri(), "clone")
     folder = tmp_path / "clone"
@@ -95,6 +96,10 @@ def test_shallow_untracked_renamed_and_damaged(creeping, tmp_path):
     for words in ("Left out: 1 version", "was called baseline.json", "git fetch --unshallow"):
         assert words in " ".join(document["notes"])
     assert "shallow" in raftfast("check", "--against", "v1:baseline.json", cwd=folder).stderr
+    git(folder, "fetch", "--unshallow")
+    whole = history(folder, "a b.json")
+    assert len(whole["versions"]) > len(document["versions"])
+    assert "shallow" not in " ".join(whole["notes"])
     for place in (folder, tmp_path):
         (place / "new.json").write_text(content)
         done = raftfast("history", "new.json", cwd=place)

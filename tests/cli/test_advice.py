@@ -9,10 +9,13 @@ import json
 import re
 import shlex
 import shutil
+import sys
 
 import pytest
 
+from tests.support import advice as inventory
 from tests.support.command import raftfast
+from tests.support.fake_system import write_system
 
 MS = [200 + i * 37 % 91 for i in range(48)]
 LONG = "phase_" * 40
@@ -61,11 +64,19 @@ FILES = {
     "other.txt": go("A", metrics="{0} wait-ms {0} laps"),
     "sweep.toml": "trials = 5\n[sweep]\nnodes = [3, 5]",
     "checks.toml": '[thresholds]\n[[scenario]]\nname = "a"',
+    "my etcd.toml": 'preset = "etcd"',
+    "code.toml": 'strategy = "my code.py:mine"',
+    "my code.py": "def mine(draw):\n    return draw.low_ms + 99 * draw.u",
+    "no-axes.toml": "trials = 5\n[base]\nnodes = 3",
+    "sample.toml": "trials = 5\n[sample]\npoints = 1000\nkeys.heartbeat = {low = 9, high = 70}\n"
+                   "keys.latency = {low = 1, high = 30}\nkeys.nodes = {choice = [3, 5]}",
 }  # fmt: skip
 SWEEP = "sweep -L nodes=3,5 -n 5 -j 1"
 STALLS = "--stalls 1/day --stall-ms 100..400"
 RANK = "rank paper --fixed-parameters --no-verify -n 100 --strategy uniform"
+MEASURE = "measure fake.toml -n 2 --clusters 1"
 PREPARATION = [
+    "sweep sample.toml -j 1 -o sample.db",
     f"{SWEEP} -o s.db",
     f"{SWEEP} -L latency=1,9 -L pre_vote=on,off -o wide.db",
     f"{SWEEP} --scenario rejoin -o running.db",
@@ -221,6 +232,79 @@ ROWS = [
      f"{RANK} --strategy slots {{}}0.1..0.2".replace("--fixed-parameters", "")),
     (f"{RANK} -p kind=steady -p 'event=[{{do=pause, who=leader, every_ms=1e8, for_ms=300}}]'",
      "add (--stalls own)"),
+    (f"{RANK} -L latency={','.join(map(str, range(1, 16)))}",
+     r"environments, use --format (\w+) or (\w+)", "+ --format {}"),
+    ("rank paper slots", "write (--strategy) before", f"{RANK} {{}} slots"),
+    ("compare paper -n 20 --strategy uniform --strategy 2*uniform_ms", r"use raftfast (rank)",
+     RANK.replace("rank", "{}") + " --strategy 2*uniform_ms"),
+
+    ("scenarios", "`raftfast (.*)` describes", "{}"),
+    ("'my etcd.toml'", "a file: raftfast (.*);", "{} -n 5"),
+    ("run --preset etcdd", "`raftfast (.*)` lists all", "{}"),
+    ("run etcd-2.3 -p zzzzzz=1", "keys that `raftfast (.*?)` shows", "{}"),
+    ("run -p preset=etcd", "given as (--preset) NAME", "run -n 5 {} etcd"),
+    ("run code.toml", "command line, as @", "run -n 5 {}"),
+    ("run --strategy 'my etcd.toml'", '"(.*)".* without --strategy', "run -n 5 '{}'"),
+    ("init --scenario rejoin", "run raftfast (init) PRESET -o FILE",
+     "{} etcd -o x.toml; run x.toml"),
+    ("check paper etcd", "file that `raftfast (.*)` writes", "{}; check -n 20 --save x.json"),
+    ("tune etcd -o x", "scenario with (--save)", f"tune etcd {STALLS} {{}} x.toml"),
+    ("tune", "--preset, or (--demo)"),
+    ("tune etcd --stalls 1/day", "(--stall-ms) must be given", "+ {} 100..400"),
+    (f"{SWEEP} --stalls 1/day", "(--stall-ms) must be given", "+ {} 100..400"),
+    ("top wide.db --per nodes --per latency", "write (--per) A,B", "top wide.db {} nodes,latency"),
+    ("top s.db -c p50 -c p99", "write (-c) A,B", "top s.db {} p50,p99"),
+    (f"{SWEEP} --metrics p50 --metrics p99", "write (--metrics) A,B", f"{SWEEP} {{}} p50,p99"),
+    (f"{SWEEP} --strategy slots --strategy escape", r"write (-L \w+=)",
+     f"{SWEEP} {{}}slots,escape"),
+    (f"{SWEEP} --scenario deaf --scenario rejoin", r"write (-L \w+=)", f"{SWEEP} {{}}deaf,rejoin"),
+    ("sweep --samples 100", "`raftfast (.*)` shows", "{}"),
+    ("sweep no-axes.toml -j 1", "use -P or (-L)", "+ {} latency=1,2"),
+    ("sweep -n 5 -j 1 -L 'election=[200,300],[200,400]' -p election.low=150",
+     r"use (-L \S+) to apply",
+     "sweep -n 5 -j 1 -L 'election=[200,300],[200,400]' {}"),
+    (f"{SWEEP} -P latency=1..13 -L heartbeat=9,20 -o t.db", "`raftfast top (--per)` shows all",
+     "top t.db {} latency"),
+    ("top wide.db --plot a.svg --x p99", "metric, use (--by)", "top wide.db --plot a.svg {} p99"),
+    ("top sample.db --per latency", r"add --format (\w+), (\w+) or (\w+)", "+ --format {}"),
+    (f"{SWEEP} -L scenario=leader-crash,rejoin -o t.db; top t.db --by election_ms.p50",
+     "running, use @ in", "top t.db {}"),
+    ("compare s.db --by nodes --metrics mean", "sweep with a larger (-n)",
+     "sweep s.db -j 1 {} 2e4; compare s.db --by nodes --metrics mean"),
+    ("compare paper etcd --where nodes=3", "needs (--by) and",
+     "compare wide.db --where nodes=3 {} latency"),
+    ("compare paper a.csv --scenario rejoin", "failover, such as @",
+     "compare paper a.csv -n 50 {}"),
+    ("compare paper -L strategy=uniform,slots -L latency=1,9 -n 20", "at a time, with (-p)",
+     "compare paper -L strategy=uniform,slots -n 20 {} latency=1"),
+    *((f"compare paper -L nodes=3,5 -n 2 --metrics mean --until decided --max-trials {most}",
+       "raise (--max-trials)", "+ {} 1e5") for most in (2, 4)),
+    ("compare -P latency=1..101 -P heartbeat=1..100 -n 1", "use raftfast (sweep)",
+     "{} -P latency=1..101 -P heartbeat=1..100 -n 1 --shard 1/1000 -j 1 -o t.db"),
+
+    (SWEEP, r"To keep them, add (-o \w+.db)"),
+    ("presets", r"run: raftfast (\w+) NAME.* raftfast (\w+) NAME", "{} etcd"),
+    ("strategies", r"for (--strategy) NAME", "run -n 5 {} slots"),
+    ("strategies", r"such as (--strategy '.*?' -p \S+)\. It", "run -n 5 {}"),
+    ("check a.csv -o x.json", "as in @ > FILE", f"{READ} a.csv {{}}"),
+
+    (f"{MEASURE} --save t.csv", r"mean (-o)\?", f"{MEASURE} {{}} t.csv"),
+    (f"{MEASURE} --nodes 5", r"mean (--servers)\?", f"{MEASURE} {{}} 5"),
+    (f"{MEASURE} --against a.csv", "then run raftfast (.*) OLD",
+     f"{MEASURE} -o new.csv; {MEASURE} -o old.csv; {{}} old.csv"),
+    (f"{MEASURE} --threshold 'mean<=9s'", "needs (--check) and two", "+ {} -L delay_ms=9,20"),
+    *((f"{MEASURE} {option}", "or (-L) NAME=A,B", "+ {} delay_ms=9,20")
+      for option in ("--band 5", "--check --threshold 'mean<=9s'",
+                     "--until decided --max-trials 2")),
+    (f"{MEASURE} -L delay_ms=9,20 --max-trials 2", "needs @"),
+    (f"{MEASURE} -o t.json", "CSV file; (--format) sets", f"{MEASURE} -o t.csv {{}} json"),
+    (f"{MEASURE} --fault start --who leader", r"needs --fault (\w+), (\w+) or (\w+)",
+     "+ --fault {}"),
+    (f"{MEASURE} --fault kill --stall-ms 1..9", "needs @"),
+    (f"{MEASURE} -p settle_s=0.1", r"or (\S+) with -p", "measure fake.toml -n 1 -p settle_s={}"),
+    ("measure unset.toml -n 1", r"set it with (-p \w+=)", f"+ {{}}{shlex.quote(sys.executable)}"),
+    ("measure zzz", "`raftfast (.*)` writes", "{}"),
+    ("measure sweep.toml", "`raftfast (.*)` writes", "{}"),
 ]  # fmt: skip
 
 
@@ -239,6 +323,8 @@ def prepared(tmp_path_factory):
     folder = tmp_path_factory.mktemp("advice")
     for name, text in FILES.items():
         (folder / name).write_text(text)
+    system = write_system(folder).read_text()
+    (folder / "unset.toml").write_text(system.replace("{python}", "{interpreter}"))
     for command in PREPARATION:
         assert run(command, folder)[0] == 0
     return folder
@@ -254,7 +340,19 @@ def test_advice_gets_past_its_message(prepared, tmp_path, rough_rates, row):
     match = message.search(text)
     assert match and match.groups(), text
     for advice in match.groups():
-        code, text = run(following.format(advice).replace("+ ", f"{command} "), folder)
+        code, text = run(following.replace("+ ", f"{command} ").replace("{}", advice), folder)
         assert code in (0, 3), text
         assert not message.search(text)
         assert "seems to mix" not in text
+
+
+@pytest.mark.slow
+def test_every_message_that_names_an_option_or_a_command_is_followed(
+    prepared, tmp_path, rough_rates
+):
+    left = inventory.unclaimed()
+    for number, (command, pattern, *_) in enumerate(ROWS):
+        _, text = run(command, shutil.copytree(prepared, tmp_path / str(number)))
+        if match := re.search(pattern.replace("@", OPTION), text):
+            left = [message for message in left if not message.overlaps(match)]
+    assert not left, "\n".join(["add a row, or mark a test with `follows`:", *map(str, left)])

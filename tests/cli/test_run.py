@@ -285,11 +285,13 @@ def test_stderr_is_empty_off_a_terminal_unless_asked() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.follows("RAFTFAST_PURE is set")
 def test_advice_to_install_the_compiled_backend() -> None:
     done = raftfast("run", "-n", "20", env=PURE)
     assert re.fullmatch(r"raftfast: .*interpreted.*RAFTFAST_PURE is set; unset it.*\n", done.stderr)
     assert "(python)" in done.stdout
     assert raftfast("run", "-n", "20", "-q", env=PURE).stderr == ""
+    assert "RAFTFAST_PURE" not in raftfast("run", "-n", "20", env={"RAFTFAST_PURE": ""}).stderr
 
 
 def _run_into_closed_pipe(*arguments: str) -> tuple[int, str]:

@@ -80,12 +80,19 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
         slow("tune etcd --servers 3 --stalls 1/day --stall-ms 1s..2s --save @.saved"),
     ],
 )
+@pytest.mark.follows(
+    "raftfast compare {} --by",
+    "baseline.json",
+    "raftfast init --check example.toml",
+    "add --save cluster.toml",
+)
 def test_the_next_steps_succeed(follow, commands):
     for done in follow(commands)[1]:
         assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.slow
+@pytest.mark.follows("raftfast measure {} -n 3")
 def test_a_system_file_can_be_measured_once_it_is_edited(follow, tmp_path):
     _, (done,) = follow("init --measure -- @.new", lambda: write_system(tmp_path, f"{NAME}.new"))
     assert done.returncode == 0, done.stderr

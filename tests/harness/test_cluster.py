@@ -249,9 +249,13 @@ def test_the_second_leader_is_killed_before_the_first_one_is_back(script):
     assert (row[:3], row.unplanned) == ((300, 2, 3), 0)
 
 
+@pytest.mark.follows("use --fault isolate")
 def test_a_leader_that_outlasts_an_outage_is_not_called_missing(script):
     with pytest.raises(RunError, match=r"--for: .* outlasted an outage of 0\.2 s"):
         script.prepare("outage", for_ms=200)()
+    isolate = script.prepare("isolate")
+    script.cluster.cut = lambda links: script.say(*((2, "leads") if links else (1, "follows")), 0.4)
+    assert isolate().failover_ms == pytest.approx(400)
 
 
 @pytest.mark.parametrize(

@@ -255,3 +255,14 @@ def test_an_http_probe_follows_no_redirect_and_no_proxy(monkeypatch):
         monkeypatch.setitem(os.environ, "http_proxy", address)
         assert _get(f"{address}/status?a=1", Loopback(), 1) == "leads"
     assert asked == ["/status?a=1"]
+
+
+@pytest.mark.slow
+@pytest.mark.follows("raise the limit with `ulimit -n`")
+@pytest.mark.parametrize(("files", "clusters", "code"), [(32, 8, 1), (256, 8, 0), (32, 1, 0)])
+def test_more_files_or_fewer_clusters_are_enough(tmp_path, files, clusters, code):
+    words = [*COMMAND, "measure", write_system(tmp_path), f"--clusters={clusters}"]
+    words += ["-n", "999" if code else str(2 * clusters)]  # All clusters must get to start.
+    limited = ["sh", "-c", f'ulimit -n {files}; exec "$@"', "sh", *words]
+    done = subprocess.run(limited, env=environment(), capture_output=True, text=True, check=False)
+    assert (done.returncode, "ulimit -n" in done.stderr) == (code, code == 1), done.stderr

@@ -147,6 +147,16 @@ def test_what_cannot_be_compared_is_reported_and_fails_only_a_strict_gate(rows, 
     assert said(f"{GATE} --strict")[0] == 4
 
 
+@pytest.mark.follows("shown a doubling; raise -n")
+def test_more_rows_can_show_a_doubling(rows):
+    def scattered(_, number):
+        return Failover(ms := 100 * 3 ** (number % 4), failover_ms=ms, terms=1)
+
+    rows[0, "kill"] = rows[1, "kill"] = scattered
+    assert "raise -n" in said(f"{GATE} -n 4")[1]
+    assert "raise -n" not in said(f"{GATE} -n 200")[1]
+
+
 def test_a_breakdown_is_never_a_success(rows):
     rows[1, "overlap"] = raising(WorseVariantError("habit=new", SafetyError("twins")))
     assert [said(line)[0] for line in (GATE, GATE.removesuffix("--check"))] == [3, 1]

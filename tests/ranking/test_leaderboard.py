@@ -108,6 +108,7 @@ def test_the_search_avoids_faster_settings_that_have_a_problem(monkeypatch):
     assert (found.parameters, found.place) == ({"k": 200}, 1)
 
 
+@pytest.mark.follows("With a wider range (-P)")
 def test_a_small_lead_is_a_tie_or_names_the_rival_at_a_bound(monkeypatch):
     fake_fits(monkeypatch, lambda x: 105 + x.parameters["share"] if x.parameters else 100)
     words = [
@@ -123,6 +124,9 @@ def test_a_small_lead_is_a_tie_or_names_the_rival_at_a_bound(monkeypatch):
     text = " ".join(command(*words).stdout.split())
     assert "slots is close behind, and was held at a bound" in text and "a was not verified" in text
     assert "a and slots tie" in command(*words, "--band", "6").stdout
+    fake_fits(monkeypatch, lambda x: 100 + math.log(x.parameters.get("share", 0.001) / 0.001) * 2)
+    for wider, is_behind in (([], True), (["-P", "share=0.0001..1"], False)):
+        assert ("close behind" in " ".join(command(*words, *wider).stdout.split())) == is_behind
 
 
 def test_the_suite_sets_its_keys_and_labels_only_what_it_used(monkeypatch):

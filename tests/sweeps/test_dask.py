@@ -18,7 +18,7 @@ from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.version import VERSION
 
-from ..support.command import without_advice
+from ..support.command import raftfast as run_command, without_advice
 from ..support.sweeps import SPEC, TOML, contents, sweep_command
 from ..support.time_limits import PATIENCE_S
 
@@ -197,3 +197,21 @@ def test_the_threads_of_a_worker_do_not_mix_their_points():
             digests = [*result["digest"]]
     with sweep(spec, executor="threads", jobs=1) as alone:
         assert digests == [*alone["digest"]]
+
+
+@pytest.mark.slow
+@pytest.mark.follows("needs --executor dask", "start some with `dask worker")
+def test_the_advice_leads_from_a_bare_scheduler_to_a_sweep():
+    from distributed import LocalCluster
+
+    with LocalCluster(n_workers=0, host="127.0.0.1", dashboard_address="127.0.0.1:0") as empty:
+        words = ["sweep", "-L", "nodes=3,5", "-n", "5", "--scheduler", empty.scheduler_address]
+        words += run_command(*words).stderr.partition("needs")[2].split()
+        suggested = run_command(*words).stderr.split("`")[1].split()
+        local = ["--no-nanny", "--host=127.0.0.1", "--dashboard-address=127.0.0.1:0"]
+        with subprocess.Popen([sys.executable, "-m", *suggested, *local]) as worker:
+            try:
+                _await_workers(empty.scheduler_address, 1)
+                assert run_command(*words).returncode == 0
+            finally:
+                worker.kill()

@@ -83,6 +83,7 @@ def test_even_one_slow_sync_has_its_member(tmp_path):
     assert "1 sync on b2b2b2b2b2b2b2b2 (m1) took 2 s" in text(*history.write_logs(tmp_path, 1))
 
 
+@pytest.mark.follows("Look it up")
 def test_stalls_without_elections_rule_out_a_timeout(tmp_path):
     files = stalling([2500, 2600, 2700], History(timeout_ms=5000)).write_logs(tmp_path, 20)
     advice = tune(*files)

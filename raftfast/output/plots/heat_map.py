@@ -21,7 +21,7 @@ from ..._util.error_messages import show, suggestion
 from ..._util.wording import number, shorten
 from ...errors import InputError
 from ...scenarios.range_parts import short_name
-from ...statistics.metric import Metric
+from ...statistics.metric import Metric, full_metric
 from ...sweeps.analysis.bins import Bins, is_sampled
 from ...sweeps.specs.axes import Axis
 from .legibility import plain_log_ticks
@@ -90,7 +90,7 @@ class Layout:
                 meant = f"did you mean {near}?" if near else f"{' and '.join(names)} vary"
                 meant += (
                     "; to plot a metric, use --by"
-                    if not near and Metric.of(key).is_computable
+                    if not near and Metric.of(full_metric(key)).is_computable
                     else ""
                 )
                 raise InputError(f"value {show(key)}: does not vary; {meant}", key=option)

@@ -341,9 +341,9 @@ class ComparisonReport(Report):
         more = [row.more_trials for row in rows if row.more_trials is not None]
         if len(more) == len(rows):
             return f"About {rounded(max(more)):,} more trials would settle what is undecided."
-        can_go_on = compared.looks == 1 and compared.trials < MAX_TRIALS and not compared.is_settled
-        how = "use --until decided" if can_go_on else "raise -n"
-        how = "raise --max-trials" if compared.looks > 1 and not compared.is_settled else how
+        how = "raise -n"
+        if not compared.is_settled and (compared.until or compared.trials < MAX_TRIALS):
+            how = "raise --max-trials" if compared.until else "use --until decided"
         return f"To add trials, {'repeat the sweep with a larger -n' if compared.by else how}."
 
     @cached_property

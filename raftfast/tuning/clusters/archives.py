@@ -7,6 +7,7 @@ import importlib
 import io
 import os
 import re
+import shlex
 import sys
 import time
 from collections.abc import Iterator
@@ -16,6 +17,7 @@ from datetime import datetime
 from typing import IO, Any, BinaryIO, cast
 
 from ..._util.files import unreadable
+from ..._util.printable import as_argument
 from ...errors import InputError
 
 _GIB_MAX = 8
@@ -27,10 +29,10 @@ _FORMATS = {b"\x1f\x8b": "gzip", b"BZh": "bz2", b"\xfd7zXZ\0": "lzma"}
 if sys.version_info >= (3, 14):
     _FORMATS[_ZSTD] = "compression.zstd"
 _TO_UNPACK = {
-    _ZSTD: ("zstd", "zstd -d"),
-    b"\x04\x22\x4d\x18": ("lz4", "lz4 -d"),
-    b"7z\xbc\xaf\x27\x1c": ("7-Zip", "7z x"),
-    b"Rar!\x1a\x07": ("RAR", "unrar x"),
+    _ZSTD: ("zstd", "zstd -d {packed} -o {plain}"),
+    b"\x04\x22\x4d\x18": ("lz4", "lz4 -d {packed} {plain}"),
+    b"7z\xbc\xaf\x27\x1c": ("7-Zip", "7z x {packed}"),
+    b"Rar!\x1a\x07": ("RAR", "unrar x {packed}"),
 }
 _DAMAGED = {"gzip", "zlib", "_lzma", "tarfile", "zipfile", "compression.zstd", "_zstd"}
 """An exception defined in one of these modules means that a file is damaged."""
@@ -92,6 +94,12 @@ def _one_line(source: str) -> Iterator[None]:
         raise InputError(problem, source=source) from None
 
 
+def _with_paths(command: str, path: str) -> str:
+    stem, suffix = os.path.splitext(packed := as_argument(path))
+    plain = stem if suffix in (".zst", ".lz4") else f"{packed}.unpacked"
+    return command.format(packed=shlex.quote(packed), plain=shlex.quote(plain))
+
+
 @dataclass
 class _File:
     path: str
@@ -112,8 +120,11 @@ class _File:
         start = buffered.peek(512)
         for magic, (what, command) in _TO_UNPACK.items():
             if magic not in _FORMATS and start.startswith(magic):
-                problem = f"is compressed with {what}; unpack it first: {command} {self.path}"
-                raise InputError(problem, source=name)
+                # Beside its contents, the compressed file would still be refused.
+                remedy = "replace it with its unpacked contents"
+                if self.is_named and depth == 0:
+                    remedy = f"unpack it first: {_with_paths(command, self.path)}"
+                raise InputError(f"is compressed with {what}; {remedy}", source=name)
         if depth < _DEPTH_MAX:
             for magic, module in _FORMATS.items():
                 if start.startswith(magic):

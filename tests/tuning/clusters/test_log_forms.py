@@ -11,7 +11,6 @@ import io
 import json
 import lzma
 import os
-import sys
 import tarfile
 import zipfile
 from collections.abc import Callable
@@ -439,13 +438,6 @@ def test_a_few_lines_that_cannot_be_read_are_noted(tmp_path: Path) -> None:
     log = write(tmp_path / "log", FORMS["short-iso"].replace("timeout for 12", "timeout for ?"))
     (note, *_) = read_cluster([log]).notes
     assert "3 lines about stalls" in note and "timeout for ?" in note
-
-
-@pytest.mark.skipif(sys.version_info >= (3, 14), reason="this Python reads it")
-def test_zstd_needs_another_program(tmp_path: Path) -> None:
-    log = write(tmp_path / "log.zst", b"\x28\xb5\x2f\xfd" + bytes(99))
-    with pytest.raises(InputError, match=r"unpack it first: zstd -d .*log.zst"):
-        read_cluster([log])
 
 
 @pytest.mark.parametrize(

@@ -27,6 +27,7 @@ from raftfast import InputError
 from raftfast.tuning.clusters.cluster_data import ClusterData
 from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.scenario_file import to_scenario
+from validation.cluster_files import History
 
 from ...support.command import raftfast as command
 from ...support.time_limits import PATIENCE_S
@@ -376,3 +377,24 @@ def test_requests_carry_the_login_the_labels_and_the_period(login: str, header: 
     assert all(sent == header and r',env="a\"b",job="c"}' in x["query"] for sent, x in requests)
     start_s, end_s, step_s = (float(requests[-1][1][x]) for x in ("start", "end", "step"))
     assert (end_s - start_s, step_s) == (pytest.approx(86_400), 15)
+
+
+@pytest.mark.follows("shorter period with --since")
+@pytest.mark.usefixtures("rough_rates")
+def test_a_shorter_period_gives_a_smaller_response(prometheus, monkeypatch) -> None:
+    monkeypatch.setattr("raftfast.tuning.clusters.prometheus._MIB_MAX", 0.2)
+    words = "tune", "--prometheus", f"{prometheus}/?job=prod"
+    assert "shorter period with --since" in command(*words).stderr
+    assert command(*words, "--since", "1h").returncode == 0
+
+
+@pytest.mark.follows("the history with --prometheus")
+@pytest.mark.usefixtures("rough_rates", "few_points")
+def test_the_history_shows_what_counters_cannot(prometheus, tmp_path) -> None:
+    history = History()
+    for day in range(1, 9):
+        history.transfer(day * 86_400, day % 3)
+    words = "tune", *history.write_pages(tmp_path, 20), "--json"
+    assert "the history with --prometheus" in command(*words).stdout
+    done = command("tune", "--prometheus", f"{prometheus}/?job=prod", "--json")
+    assert done.returncode == 0 and "The counters show" not in done.stdout

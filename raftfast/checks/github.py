@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._util.wording import number_text
-from ..comparisons.elections import CHANGES, election_estimate
+from ..comparisons.elections import CENSORED, CHANGES, election_estimate
 from ..comparisons.metrics import COUNTS
 from ..readers.reading import readings
 from ..statistics.metric import Metric
@@ -56,6 +56,9 @@ def _of_elections(checked: CheckedElections) -> _Values:
         metric = f"election_ms.{name}"
         estimate = election_estimate(metric, checked.sample)
         yield metric, "ms", estimate.value, estimate.ends
+    if checked.sample.seen < checked.sample.size:
+        failures = election_estimate(CENSORED, checked.sample)
+        yield CENSORED, "of elections", failures.value, failures.ends
 
 
 def _of_scenario(checked: CheckedScenario) -> _Values:

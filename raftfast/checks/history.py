@@ -393,7 +393,8 @@ def _is_line(points: Sequence[HistoryPoint], steps: Sequence[HistoryStep]) -> bo
     versions, values = np.array([point[:2] for point in points], dtype=np.float64).T
     parts = np.split(values, np.searchsorted(versions, [step.version for step in steps]))
     of_line = values - np.polyval(np.polyfit(versions, values, 1), versions)
-    return len(steps) > 1 and of_line @ of_line < sum(part.size * part.var() for part in parts)
+    of_steps = sum(part.size * part.var() for part in parts)
+    return len(steps) > 1 and bool(of_line @ of_line < of_steps)
 
 
 def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats, float]:

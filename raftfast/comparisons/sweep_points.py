@@ -36,6 +36,7 @@ from ..sweeps.specs.axes import canonical
 from . import metrics as known
 from .metric_rows import BAND, Comparison, Differences, Trials, find
 from .result import Compared, PairwiseResult, Side, Unjudged, check_options, check_stops, judged
+from .verdicts import excludes_zero
 from .winner import GROUPS_MAX, ties_of
 
 if TYPE_CHECKING:
@@ -336,6 +337,8 @@ def _mean(rows: Sequence[Comparison]) -> Difference:
             p = max(row.p for row in rows if row.difference)
         elif end is not None:
             p = math.erfc(abs(difference) * Z / abs(difference - end) / math.sqrt(2))
+    elif difference is None and excludes_zero((low, high)):  # A quantile is beyond the time limit.
+        p = max(row.p for row in rows)
     testable = any(row.ci95 != (0.0, 0.0) for row in rows)
     ratio = quotient(value, reference)
     return Difference(reference, value, difference, (low, high), p, ratio, testable=testable)

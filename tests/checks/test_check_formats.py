@@ -27,6 +27,7 @@ from raftfast.output.reports.annotations import ANNOTATIONS_MAX, described
 from raftfast.scenarios.settings import known
 
 from ..support.checks import LAN, Folder
+from ..support.command import raftfast as run_command
 
 NAMED = LAN.replace('"lan"', '"a|b, 100%: <&> \U0001f600"')
 GATE = """[scenario.thresholds]
@@ -396,3 +397,11 @@ def test_the_workflow_is_yaml_that_runs_the_check() -> None:
     (job,) = document["jobs"].values()
     assert any("raftfast check" in step.get("run", "") for step in job["steps"])
     assert document["permissions"] == {"contents": "read"}
+
+
+def test_the_json_has_the_share_of_measured_elections_without_a_leader(tmp_path):
+    times = [*map(str, range(200, 230)), *["timeout"] * 10]
+    (tmp_path / "t.csv").write_text("\n".join(["election_ms", *times]))
+    done = run_command("check", "t.csv", "--save", "b.json", "--json", cwd=tmp_path)
+    values = {row["name"]: row["value"] for row in json.loads(done.stdout)}
+    assert values["measured elections: rate.censored"] == 0.25

@@ -148,3 +148,11 @@ def test_the_metrics_of_a_history_share_the_significance_level(creeping, monkeyp
     monkeypatch.setattr("raftfast.checks.history.find_steps", lambda *x: levels.append(x[2]) or [])
     history(creeping, "--metrics", "election_ms.p50,election_ms.mean,messages.mean")
     assert len(levels) == 3 and sum(levels) == pytest.approx(0.05)
+
+
+def test_the_json_of_a_regression_that_was_reverted(tmp_path):
+    for i, low_ms in enumerate([900] * 3 + [1500] * 3 + [900] * 3):
+        times = (str(low_ms + i + 3 * k) for k in range(60))
+        (tmp_path / f"{i}.csv").write_text("\n".join(["election_ms", *times]))
+    trend = history(tmp_path, *(f"{i}.csv" for i in range(9)))["trends"][0]
+    assert ([step["index"] for step in trend["steps"]], trend["is_drift"]) == ([3, 6], False)

@@ -494,3 +494,11 @@ def test_a_few_tied_trials_of_different_scenarios_are_not_called_the_same(metric
     for key, expected in (("nodes=3,5", "undecided"), ("limit=9000,9001", "same")):
         done = raftfast("compare", "paper", "-L", key, "-n", "4", "--metrics", metric, "--json")
         assert re.findall(r'"verdict": "(\w+)"', done.stdout) == [expected]
+
+
+@pytest.mark.slow
+def test_an_average_is_decided_if_a_quantile_lies_beyond_the_time_limit(tmp_path):
+    axes = "-L", "strategy=uniform,slots", "-L", "latency=1,80"
+    raftfast("sweep", "paper", *axes, "-p", "limit=3000", "-n", "1000", "-o", "s.db", cwd=tmp_path)
+    text = raftfast("compare", "s.db", "--by", "latency", cwd=tmp_path).stdout
+    assert re.search(r"election_ms.p99 .* at least \d+ ms", text), text

@@ -265,7 +265,8 @@ ROWS = [
      "sweep -n 5 -j 1 -L 'election=[200,300],[200,400]' {}"),
     (f"{SWEEP} -P latency=1..13 -L heartbeat=9,20 -o t.db", "`raftfast top (--per)` shows all",
      "top t.db {} latency"),
-    ("top wide.db --plot a.svg --x p99", "metric, use (--by)", "top wide.db --plot a.svg {} p99"),
+    *((f"top wide.db --plot a.svg --x {x}", "metric, use (--by)", f"top wide.db {{}} {x}")
+      for x in ("p99", "mean", "rate.censored")),
     ("top sample.db --per latency", r"add --format (\w+), (\w+) or (\w+)", "+ --format {}"),
     (f"{SWEEP} -L scenario=leader-crash,rejoin -o t.db; top t.db --by election_ms.p50",
      "running, use @ in", "top t.db {}"),

@@ -134,3 +134,9 @@ def test_no_command_is_suggested_for_a_file_in_a_folder_or_an_archive(container)
         archive.add("log.rar")
     with pytest.raises(InputError, match=r"log\.rar: .* replace it with its unpacked contents"):
         next(read_sources(container))
+
+
+def test_no_command_is_suggested_for_a_pipe():
+    write_rar()
+    with open("log.rar", "rb") as file, pytest.raises(InputError, match="replace it with"):
+        next(read_sources(f"/dev/fd/{file.fileno()}"))

@@ -21,7 +21,8 @@ from ..._util.error_messages import show, suggestion
 from ..._util.wording import number, shorten
 from ...errors import InputError
 from ...scenarios.range_parts import short_name
-from ...statistics.metric import Metric, full_metric
+from ...statistics.columns import COLUMNS
+from ...statistics.metric import RATE, Metric, full_metric
 from ...sweeps.analysis.bins import Bins, is_sampled
 from ...sweeps.specs.axes import Axis
 from .legibility import plain_log_ticks
@@ -88,11 +89,8 @@ class Layout:
             if key not in names:
                 near = suggestion(key, names)
                 meant = f"did you mean {near}?" if near else f"{' and '.join(names)} vary"
-                meant += (
-                    "; to plot a metric, use --by"
-                    if not near and Metric.of(full_metric(key)).is_computable
-                    else ""
-                )
+                if not near and Metric.of(full_metric(key)).column in (*COLUMNS, RATE):
+                    meant += "; to plot a metric, use --by"
                 raise InputError(f"value {show(key)}: does not vary; {meant}", key=option)
             place = next(i for i, axis in enumerate(varying) if key in axis.keys)
             if place in chosen:

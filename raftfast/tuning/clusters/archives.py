@@ -34,6 +34,7 @@ _TO_UNPACK = {
     b"7z\xbc\xaf\x27\x1c": ("7-Zip", "7z x {packed}"),
     b"Rar!\x1a\x07": ("RAR", "unrar x {packed}"),
 }
+_PIPES = ("/dev/stdin", "/dev/fd/")
 _DAMAGED = {"gzip", "zlib", "_lzma", "tarfile", "zipfile", "compression.zstd", "_zstd"}
 """An exception defined in one of these modules means that a file is damaged."""
 
@@ -120,9 +121,9 @@ class _File:
         start = buffered.peek(512)
         for magic, (what, command) in _TO_UNPACK.items():
             if magic not in _FORMATS and start.startswith(magic):
-                # Beside its contents, the compressed file would still be refused.
+                # A command would not help for a pipe, or for a file that stays in its folder.
                 remedy = "replace it with its unpacked contents"
-                if self.is_named and depth == 0:
+                if self.is_named and depth == 0 and not self.path.startswith(_PIPES):
                     remedy = f"unpack it first: {_with_paths(command, self.path)}"
                 raise InputError(f"is compressed with {what}; {remedy}", source=name)
         if depth < _DEPTH_MAX:

@@ -355,8 +355,9 @@ def _of_measured(
     places: list[int] = []
     for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)) if timed else ():
         values, variances, within = _log_means([runs[i] for i in timed], share)
-        variances, degrees = with_noise(values, variances)
-        places = find_steps(values, variances, caution * alpha, min(degrees, within), places)
+        noisy, degrees = with_noise(values, variances)
+        places = find_steps(values, noisy, caution * alpha, min(degrees, within), places)
+    have_drifted = bool(places) and _is_drift(values, variances, places)
 
     for metric in metrics:
         is_rate = Metric.of(metric).is_share
@@ -368,33 +369,36 @@ def _of_measured(
         ]
         if not points:
             continue
-        own = [timed[i] for i in places]
+        own, is_drift = [timed[i] for i in places], have_drifted
         if is_rate:
             # The arcsine transform makes the variance of a rate independent of the rate.
             sizes = np.array([runs[i].sample.size for i in versions])
             shares = np.array([estimates[i][0] for i in versions], dtype=np.float64)
             values = np.arcsin(np.sqrt((shares * sizes + 3 / 8) / (sizes + 3 / 4)))
             variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
-            own = [
-                versions[i] for i in find_steps(values, variances, caution * _ALPHA_OTHERS, degrees)
-            ]
+            found = find_steps(values, variances, caution * _ALPHA_OTHERS, degrees)
+            own, is_drift = [versions[i] for i in found], _is_drift(values, variances, found)
         first, last = (runs[points[i].version].sample for i in (0, -1))
         total: Difference | None = unchanged(points[0].value)
         if len(versions) > 1:
             total = election_difference(metric, first, last)
-        steps = _steps(points, own)
-        yield Trend(name, metric, points, total, steps, _is_line(points, steps))
+        yield Trend(name, metric, points, total, _steps(points, own), is_drift)
 
 
-def _is_line(points: Sequence[HistoryPoint], steps: Sequence[HistoryStep]) -> bool:
-    """Return whether a straight line fits the values better than a step function does."""
-    if not steps or len(points) < 2 * len(steps) + 4:
+def _is_drift(values: Floats, variances: Floats, places: Sequence[int]) -> bool:
+    """Return whether a steady rise or fall fits the values better than steps at these places do.
+
+    Enough steps can follow any curve. As in Mallows's Cp, each step after the first therefore costs
+    two variances for its place and two for its height.
+    """
+    if not places or values.size < 3:
         return False
-    versions, values = np.array([point[:2] for point in points], dtype=np.float64).T
-    parts = np.split(values, np.searchsorted(versions, [step.version for step in steps]))
-    of_line = values - np.polyval(np.polyfit(versions, values, 1), versions)
-    of_steps = sum(part.size * part.var() for part in parts)
-    return len(steps) > 1 and bool(of_line @ of_line < of_steps)
+    order = np.arange(values.size)
+    # A line bends on the scale of the values, which shows only in a drift that spans many steps.
+    curve = np.polyval(np.polyfit(order, values, 1 if len(places) < 3 else 2), order)
+    of_steps = sum(part.size * part.var() for part in np.split(values, places))
+    of_steps += 4 * (len(places) - 1) * variances.mean()
+    return len({*np.sign(np.diff(curve))}) == 1 and bool(((values - curve) ** 2).sum() < of_steps)
 
 
 def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats, float]:

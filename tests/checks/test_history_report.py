@@ -31,8 +31,9 @@ def report(*trends):
     [
         ([trend([200])], "only one version"),
         ([trend([200, 150], has_steps=False)], "p50 of lan fell by 25 %."),
-        ([trend([200, 170, 150], has_steps=False)], "No metric shows a lasting change."),
-        ([trend([200, 300, 201])], "p50 of lan changed abruptly at v1."),
+        ([trend([200, 170, 150], has_steps=False)], "fell by 25 %, but no step stands out"),
+        ([trend([200, 170, 201], has_steps=False)], "No metric shows a lasting change."),
+        ([trend([200, 300, 201])], "p50 of lan changed in 2 steps, but the last version does not"),
         ([trend([200, 220, 300])], "rose by 50 %, in 2 steps."),
         ([trend([200, 220, 300], is_drift=True)], "rose by 50 %, gradually over 3 versions."),
         ([trend([0, 0, 7])], "rose to 7, with a step at v2."),
@@ -83,3 +84,16 @@ def test_a_step_of_measured_times_lies_between_the_averages_of_the_files(tmp_pat
     assert (p90.metric, p90.is_drift) == ("election_ms.p90", False)
     assert p90.steps == [pytest.approx((3, 202 + 36, 402 + 36))]
     assert p90.total.difference == pytest.approx(204)
+
+
+@pytest.mark.parametrize("size", [4, 6, 9, 30])
+@pytest.mark.parametrize("is_drift", [False, True])
+def test_a_drift_is_neither_missed_nor_blamed_on_one_version(tmp_path, size, is_drift):
+    rng = np.random.default_rng(1)
+    for i, share in enumerate(np.linspace(0, 1, size)):
+        level_ms = 1000 + 500 * (share if is_drift else share > 0.5)
+        np.savetxt(tmp_path / f"{i:02}.csv", level_ms * rng.lognormal(0, 0.2, 100))
+    found = raftfast.history(*sorted(tmp_path.glob("*.csv")))
+    headline, _, tables = HistoryReport(found).document().as_page()
+    assert " rose by " in headline
+    assert ("with a step" in headline, len(tables)) == ((False, 1) if is_drift else (True, 2))

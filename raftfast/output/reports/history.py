@@ -72,26 +72,38 @@ class HistoryReport(Report):
         if len(self.history.versions) == 1:
             return "There is only one version so far."
         trends = self.history.trends
-        # The first and the last of many noisy runs can differ even without a step change.
-        moved = [x for x in trends if x.has_changed and (x.steps or len(x.points) < 3)]
-        if not moved:
-            if stepped := [trend for trend in trends if trend.steps]:
-                where = self.history.versions[stepped[0].steps[0].version].name
-                return f"{stepped[0].metric} of {stepped[0].name} changed abruptly at {where}."
-            return "No metric shows a lasting change."
-        trend = max(moved, key=_size)
+        moved = [trend for trend in trends if trend.has_changed]
+        if stepped := [trend for trend in moved if trend.steps]:
+            return self._change(max(stepped, key=_size))
+        if trend := next((x for x in trends if x.steps and not x.is_drift), None):
+            return (
+                f"{trend.metric} of {trend.name} changed {self._course(trend)}, but the last "
+                "version does not clearly differ from the first."
+            )
+        return self._change(max(moved, key=_size)) if moved else "No metric shows a lasting change."
+
+    def _change(self, trend: Trend) -> str:
         first, last = trend.points[0].value, trend.points[-1].value
         size = f"by {abs(100 * (last / first - 1)):.0f} %" if first else f"to {number_text(last)}"
-        steps = f", in {counted(len(trend.steps), 'step')}" if len(trend.steps) > 1 else ""
+        course = f", {self._course(trend)}" if trend.steps or len(trend.points) > 2 else ""
+        way = "rose" if last > first else "fell"
+        return f"{trend.metric} of {trend.name} {way} {size}{course}."
+
+    def _course(self, trend: Trend) -> str:
         if trend.is_drift:
-            steps = f", gradually over {counted(len(trend.points), 'version')}"
-        elif len(trend.steps) == 1:
-            steps = f", with a step at {self.history.versions[trend.steps[0].version].name}"
-        return f"{trend.metric} of {trend.name} {'rose' if last > first else 'fell'} {size}{steps}."
+            return f"gradually over {counted(len(trend.points), 'version')}"
+        if not trend.steps:
+            return "but no step stands out from the variation between versions"
+        if len(trend.steps) > 1:
+            return f"in {counted(len(trend.steps), 'step')}"
+        return f"with a step at {self.history.versions[trend.steps[0].version].name}"
 
     def _steps(self, trends: Sequence[Trend], *, is_short: bool) -> list[Item]:
         """Return a table with a row for each version at which a metric had a step change."""
         by_version: dict[int, dict[str, HistoryStep]] = {}
+        # The steps of a measured drift are arbitrary cuts. Those of a scenario are its edits.
+        versions = self.history.versions
+        trends = [x for x in trends if not x.is_drift or x.name in versions[-1].records]
         for trend in trends:
             for step in trend.steps:
                 by_version.setdefault(step.version, {})[trend.metric] = step
@@ -100,7 +112,6 @@ class HistoryReport(Report):
         largest = sorted(by_version, key=lambda i: -max(map(_step_size, by_version[i].values())))
         shown = sorted(largest[:_STEPS_SHOWN] if is_short else largest)
         metrics = [trend.metric for trend in trends if trend.steps]
-        versions = self.history.versions
         has_subjects = any(versions[i].subject for i in shown)
         rows = [
             [versions[i].name, *(_step(by_version[i].get(x)) for x in metrics)]

@@ -147,7 +147,7 @@ def _price(advice: Recommendation) -> str:
 
 
 def check(advice: Recommendation, saved: str | None) -> list[Item]:
-    """Return a command that checks the answer. `saved` is the cluster's scenario file."""
+    """Return a command that tries the answer. `saved` is the cluster's scenario file."""
     if not advice.has_rates:
         return []
     best, now = advice.best.settings, advice.current.settings
@@ -161,7 +161,8 @@ def check(advice: Recommendation, saved: str | None) -> list[Item]:
         keys += ["--strategy", strategy_argument(scenario)] if scenario.timeouts.code else []
     command = shlex.join(["raftfast", "run", saved or "cluster.toml", *keys])
     save = "" if saved else "add --save cluster.toml, and "
-    return [f"To check this, {save}count the changes of leader with:", Lines([command])]
+    text = f"The table has long-run rates. To simulate a newly started cluster, {save}run:"
+    return [text, Lines([command])]
 
 
 def basis(advice: Recommendation, data: ClusterData) -> list[str]:

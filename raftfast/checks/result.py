@@ -195,7 +195,7 @@ def change_text(metric: str, reference: float, value: float | None, interval: En
     places = _change_decimals([x for x in (*ends, middle) if x is not None], ends)
     low, high = (signed(end, places) for end in ends)
     shown = "?" if middle is None else signed(middle, places) + unit
-    return f"{shown} ({low} to {high}{unit})"
+    return shown if ends == [None, None] else f"{shown} ({low} to {high}{unit})"
 
 
 def unit_of(metric: str) -> str:

@@ -13,7 +13,7 @@ from .. import engine as engines
 from .._util.aliases import Progress
 from .._util.error_messages import show
 from .._util.outputs import is_same_file
-from .._util.wording import counted
+from .._util.wording import counted, joined
 from ..comparisons.elections import Elections, applies_to, further_column
 from ..errors import BaselineError, InputError, Notice, RunError
 from ..readers.elections import selected
@@ -202,6 +202,12 @@ class CheckRun:
         return [(name, failures, size) for name, failures, size in counts if 2 * failures > size]
 
     @property
+    def untested_limits(self) -> list[str]:
+        """The absolute limits that could be missed twofold without the sample showing it."""
+        hidden = filter(power.hides_twice_the_limit, self.results)
+        return [*dict.fromkeys(f"{x.metric} {x.threshold.text}" for x in hidden if x.threshold)]
+
+    @property
     def gaps(self) -> list[str]:
         """A clause for each reason why a regression could have passed."""
         gaps = []
@@ -216,6 +222,9 @@ class CheckRun:
             first, *others = self.too_small
             more = f" (and {len(others)} more)" if others else ""
             gaps.append(f"the sample of {first}{more} could not have shown a doubling")
+        if self.untested_limits and not self.breaches:
+            limits = joined(self.untested_limits)
+            gaps.append(f"the sample is too small to rule out a twofold breach of {limits}")
         return gaps
 
     @property
@@ -356,8 +365,7 @@ def check(
         checked.check_throughput(factor)
     changed: list[CheckedPart] = [*(x for x in runs if not x.same), *measured]
     too_small = [x.name for x in changed if power.is_too_small(x.results, factor, level)]
-    too_small += (x.name for x in report.parts if any(map(power.hides_twice_the_limit, x.results)))
-    return replace(report, is_strict=strict, too_small=[*dict.fromkeys(too_small)])
+    return replace(report, is_strict=strict, too_small=too_small)
 
 
 def _run(

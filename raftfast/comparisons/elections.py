@@ -34,9 +34,6 @@ from ..statistics.summary import wilson
 from .metric_rows import Comparison, Differences, judge
 from .result import Compared, PairwiseResult, Side
 
-QUANTILES = ("p10", "p50", "p90", "p99")
-"""The quantiles that are compared."""
-
 CENSORED = "rate.censored"
 """The name of the metric for the fraction of elections that produced no leader."""
 CHANGES = "rate.leader_changed"
@@ -46,7 +43,7 @@ OF_INCIDENTS = tuple(f"rate.{name}" for name in INCIDENTS)
 would overstate the evidence."""
 
 _METRICS = (
-    *(f"election_ms.{name}" for name in (*QUANTILES, "mean")),
+    *(f"election_ms.{name}" for name in ("p10", "p50", "p90", "p95", "p99", "mean")),
     *(f"{column}.{name}" for column in LATER_TIMES for name in ("p50", "mean")),
     CHANGES, CENSORED, *OF_INCIDENTS,
 )  # fmt: skip

@@ -19,8 +19,10 @@ from ..runs.result import Result
 from ..statistics.differences import Difference, Ends
 from ..statistics.intervals import PERCENTILES
 from ..statistics.quantiles import Sample, quantile_difference
-from .elections import CHANGES, QUANTILES, election_difference, elections, read_files
+from .elections import CHANGES, election_difference, elections, read_files
 
+QUANTILES = ("p10", "p50", "p90", "p99")
+"""The quantiles that are compared."""
 _SETTLED_MS, _WATCHED_MS = (5000, 7000), 60_000
 """When a simulated fault begins, and the least time for which the cluster is watched afterwards."""
 

@@ -262,11 +262,13 @@ def _has_change(row: Comparison) -> bool:
     """Return whether a row is informative.
 
     A row is uninformative if the metric is 0 on both sides. The row for leader changes is also
-    uninformative if the count is the same in every trial, which happens when trials end as soon as
-    a leader is elected.
+    uninformative if trials end as soon as a leader is elected. The count is then the same in every
+    trial, or it is lower only because trials are censored.
     """
     if row.reference == row.value == 0:
         return False
+    if row.metric == "leader_changes.restricted_mean":
+        return max(row.reference or 0, row.value or 0) > 1
     column = Metric.of(row.metric).column
     return column != "leader_changes" or row.ci95 != (0.0, 0.0)
 

@@ -135,7 +135,8 @@ class FaultResult:
     @property
     def is_small(self) -> bool:
         """Whether the sample could have hidden a doubling."""
-        return bool(self._check and self._check.too_small and not self.breaches)
+        check = self._check
+        return bool(check and (check.too_small or check.untested_limits) and not self.breaches)
 
     @property
     def status(self) -> str:

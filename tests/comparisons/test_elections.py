@@ -76,8 +76,8 @@ def test_p_values_are_corrected_for_the_pairs_and_the_looks():
     [
         (0, (True, True), "p50 mean"),
         (0, (False, True), "mean"),
-        (1, (False, False), "p50 p10 p90 p99 mean censored"),
-        (12, (False, False), "censored p50 p10 p90 p99 mean"),
+        (1, (False, False), "p50 p10 p90 p95 p99 mean censored"),
+        (12, (False, False), "censored p50 p10 p90 p95 p99 mean"),
     ],
 )
 def test_the_first_row_is_the_overall_verdict(failed, are_means, metrics):

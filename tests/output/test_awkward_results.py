@@ -192,11 +192,12 @@ def test_elections_without_a_leader_meet_no_limit(limit, status):
     assert [x.status for x in verdict.results if x.status != "unchecked"] == [status]
 
 
-def test_a_faster_median_does_not_hide_a_slower_tail():
+@pytest.mark.parametrize("every", [5, 11])
+def test_a_faster_median_does_not_hide_a_slower_tail(every):
     usual = [1000.0 + place % 50 for place in range(300)]
-    humps = [2200 if place % 5 == 0 else 0.7 * ms for place, ms in enumerate(usual)]
+    humps = [2200 if place % every == 0 else 0.7 * ms for place, ms in enumerate(usual)]
     assert re.search(
-        r"faster .* At p90, it is \d+ % slower",
+        r"faster .* At p95, it is \d+ % slower",
         checked_text(raftfast.compare(usual, humps, names=["a", "b"])),
     )
 
@@ -266,3 +267,15 @@ def test_one_event_in_the_baseline_is_no_exact_rate(tmp_path):
 def test_a_point_that_never_elects_comes_after_a_point_that_sometimes_does():
     with raftfast.sweep("paper", nodes=[2, 5], limit_ms=170, n=50, executor="threads") as points:
         assert [row["cluster.nodes"] for row in points.top("mean")] == [5, 2]
+
+
+def test_a_missing_interval_is_given_its_true_cause():
+    usual = [*range(1000, 1200)]
+    assert "too few" not in str(raftfast.compare(usual, [*usual[:150], *[math.inf] * 50]))
+    assert "needs more trials" in str(raftfast.compare("etcd", "consul", n=50, metrics="p99"))
+
+
+def test_failing_to_elect_is_not_shown_as_fewer_changes_of_leader():
+    sides = [raftfast.Scenario.of("paper", limit_ms=300, loss=loss) for loss in (0, 0.5)]
+    text = str(raftfast.compare(*sides, n=200))
+    assert "censored" in text and "leader_changes" not in text

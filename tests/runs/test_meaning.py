@@ -80,6 +80,8 @@ def test_a_sample_that_is_too_small_for_an_absolute_limit_is_a_gap(limit, few, e
     check = partial(raftfast.check, "etcd", thresholds=[limit, "censored<=0"])
     codes = [check(n=n, strict=x).exit_code for n, x in ((few, True), (few, False), (enough, True))]
     assert codes == [4, 0, 0]
+    said = " ".join(str(check(n=few)).split()).partition("twofold breach of ")[2]
+    assert limit in "".join(said.split()[:2])
 
 
 @pytest.mark.parametrize(

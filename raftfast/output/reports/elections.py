@@ -29,6 +29,8 @@ _BINS = 12
 _OTHER_COLUMNS = 52
 """The width of a table without the two columns that are headed by names."""
 _RATES = {CENSORED: "no leader", CHANGES: "leader changed"}
+_NEAR_TAIL = ("p90", "p95")
+"""The answer names these percentiles only if their verdict differs from the median's verdict."""
 _NOTABLE = 0.05
 """A rise in the share of failures that is mentioned even if it may be chance."""
 INCIDENT_NAMES = {
@@ -242,7 +244,7 @@ class FilesReport(Report):
         for tail in () if other.row("failover_ms.p50") else self._shown(other)[::-1]:
             named = Metric.of(tail.metric)
             is_tail = named.column == "election_ms" and (named.quantile or 0) > 0.5
-            news = {"lower", "higher"} - {median.verdict if named.statistic == "p90" else ""}
+            news = {"lower", "higher"} - {median.verdict if named.statistic in _NEAR_TAIL else ""}
             if is_tail and tail.ratio and tail.verdict in news:
                 return f"{words} At {named.statistic}, it is {_slower(tail.ratio)}."
         return words
@@ -341,8 +343,9 @@ def change_cells(row: Comparison) -> list[str]:
         return [*shares, f"{100 * (row.difference or 0):+.1f} points", f"{low} to {high}"]
     low, high = ("?" if end is None else f"{100 * end:+.1f}" for end in _changes(row))
     change = "-" if row.ratio is None else f"{100 * (row.ratio - 1):+.1f} %"
-    within = "too few" if low == high == "?" else f"{low} to {high} %"
     values = [row.reference, row.value]
+    unknown = "no leader" if None in values else "too few"
+    within = unknown if low == high == "?" else f"{low} to {high} %"
     return [*numbers(values, _places(*values), 12), change, within]
 
 

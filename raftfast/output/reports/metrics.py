@@ -94,9 +94,10 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
     for row in rows:
         name = f"{row.metric.removeprefix('rate.')} (%)" if is_rate(row.metric) else row.metric
         words = row.verdict if width else row.words
+        is_unconfirmed = row.verdict == "undecided" and row.difference and excludes_zero(row.ci95)
         if row.verdict in ("lower", "higher"):
             words = Strong(row.words)
-        elif width and row.verdict == "undecided" and row.difference and excludes_zero(row.ci95):
+        elif width and (is_unconfirmed or "too few trials" in row.words):
             words = "needs more trials"
         both = [value(row.metric, side) for side in (row.reference, row.value)]
         cells.append([CodeText(name), *both, difference(row), *[p_value(row)] * has_p, words])

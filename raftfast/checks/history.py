@@ -22,6 +22,7 @@ from ..comparisons.elections import (
     Elections,
     election_difference,
     election_estimate,
+    elections,
     further_column,
     is_known,
     is_measured,
@@ -379,6 +380,8 @@ def _of_measured(
             found = find_steps(values, variances, caution * _ALPHA_OTHERS, degrees)
             own, is_drift = [versions[i] for i in found], _is_drift(values, variances, found)
         first, last = (runs[points[i].version].sample for i in (0, -1))
+        if metric.endswith(".mean"):  # Cut each run off as its point is cut off.
+            first, last = (elections(np.minimum(x.by_trial, x.limit)) for x in (first, last))
         total: Difference | None = unchanged(points[0].value)
         if len(versions) > 1:
             total = election_difference(metric, first, last)

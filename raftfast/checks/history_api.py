@@ -5,18 +5,19 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from .._util.aliases import FilePath
 from .._util.arguments import naming_arguments
 from .._util.outputs import check_input
 from .._util.units import unit_length_ms
+from .._util.wording import joined
 from ..comparisons.elections import joined_elections, read_files
 from ..errors import InputError
 from ..statistics.metric import full_metric
 from . import git, thresholds
 from .checklist import Checklist
-from .history import History, Version, of_file, trends, versions_in_git
+from .history import History, Trend, Version, of_file, trends, versions_in_git
 
 CHECKS = "raftfast.toml"
 
@@ -95,7 +96,27 @@ def history(
     )
     if not found:
         raise InputError("no version has values for these metrics; choose others with --metrics")
+    notes += _limits(versions, found)
     return History(names[0] if len(names) == 1 else "Files", versions, found, notes)
+
+
+def _limits(versions: Sequence[Version], found: Sequence[Trend]) -> Iterator[str]:
+    """Yield notes on the trends that cover fewer versions, and on means that are cut off."""
+    by_span: dict[tuple[str, int, int], list[str]] = {}
+    for trend in found:
+        span = trend.name, trend.points[0].version, trend.points[-1].version
+        by_span.setdefault(span, []).append(trend.metric)
+    for (name, first, last), metrics in by_span.items():
+        if last - first + 1 < len(versions):
+            yield (
+                f"For {joined(metrics)} of {name}, the first version with a value is "
+                f"{versions[first].name}, and the last is {versions[last].name}."
+            )
+    if any(trend.metric.endswith("_ms.mean") for trend in found):
+        if any(x.sample.seen < x.sample.size for y in versions for x in y.measured.values()):
+            yield "A mean counts an election without a leader as the longest time of its version."
+        if any(x.censored for y in versions for x in y.records.values()):
+            yield "A mean counts a trial without a leader as lasting until its time limit."
 
 
 def _is_baseline(path: str) -> bool:

@@ -97,3 +97,14 @@ def test_a_drift_is_neither_missed_nor_blamed_on_one_version(tmp_path, size, is_
     headline, _, tables = HistoryReport(found).document().as_page()
     assert " rose by " in headline
     assert ("with a step" in headline, len(tables)) == ((False, 1) if is_drift else (True, 2))
+
+
+def test_an_earlier_value_is_not_passed_off_as_the_last(tmp_path):
+    for i, failures in enumerate([1, 0, 30]):
+        times_ms = [*range(200, 250 - failures), 300 + 900 * i, *[np.inf] * failures]
+        np.savetxt(tmp_path / f"{i}.csv", times_ms)
+    found = raftfast.history(*sorted(tmp_path.glob("*.csv")))
+    assert "(225 ms)" in str(found)
+    assert "the last is 1.csv" in found.notes[0] and "longest time" in found.notes[1]
+    first, *_, last = (mean := found.trends[1]).points
+    assert mean.total.difference == pytest.approx(last.value - first.value)

@@ -26,7 +26,7 @@ class HistoryReport(Report):
         for name in dict.fromkeys(trend.name for trend in self.history.trends):
             trends = [trend for trend in self.history.trends if trend.name == name]
             header = [name, "first", "last", "change, 95 % interval"]
-            sections.append([Table(header, [*map(_row, trends)])])
+            sections.append([Table(header, [_row(x, len(self.history.versions)) for x in trends])])
             sections.append(self._steps(trends, is_short=width is not None))
         return Document([*sections, [*self.history.notes], self.repeat()], [self._about()])
 
@@ -143,8 +143,10 @@ def _step(step: HistoryStep | None) -> str:
     return f"{100 * (step.after / step.before - 1):+.1f} %"
 
 
-def _row(trend: Trend) -> list[str]:
+def _row(trend: Trend, versions: int) -> list[str]:
     first, last = trend.points[0].value, trend.points[-1].value
     change = change_text(trend.metric, first, last, trend.total.ci95 if trend.total else UNKNOWN)
-    values = (number_text(value) + unit_of(trend.metric) for value in (first, last))
+    values = [number_text(value) + unit_of(trend.metric) for value in (first, last)]
+    if trend.points[-1].version < versions - 1:  # A note names the version of this value.
+        values[-1] = f"({values[-1]})"
     return [CodeText(trend.metric), *values, change]

@@ -66,6 +66,14 @@ def spared_favourite(scenario: Simulated) -> Iterator[str]:
         )
 
 
+def rounded_heartbeat(scenario: Simulated, setting: str | None) -> Iterator[str]:
+    """Yield a note if the ticks override the heartbeat interval, and name the system's setting."""
+    heartbeat_ms, tick_ms = scenario.timeouts.heartbeat_ms, scenario.timeouts.tick_ms
+    if tick_ms and round(heartbeat_ms / tick_ms, 6) % 1:
+        own = f" The system's own setting is {setting}." if setting else ""
+        yield f"timeouts.heartbeat_ms is rounded up to whole ticks of {tick_ms:g} ms.{own}"
+
+
 def limits_of_connections(scenario: Simulated) -> Iterator[str]:
     """Yield a note for each kind of cut in which real TCP connections may behave differently."""
     network, end_ms = scenario.network, scenario.stop.horizon_ms

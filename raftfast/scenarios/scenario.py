@@ -12,7 +12,13 @@ from typing import TYPE_CHECKING, Any
 from .._util import toml
 from ..errors import InputError
 from . import builtin, consistency, named_strategies, rules, setting_values, settings
-from .caveats import CONDITIONS, late_events, limits_of_connections, spared_favourite
+from .caveats import (
+    CONDITIONS,
+    late_events,
+    limits_of_connections,
+    rounded_heartbeat,
+    spared_favourite,
+)
 from .description import Description, blaming, preset_layers, preset_of
 from .given import SETTINGS, Layer
 from .layers import from_keys, merge_layers, nested
@@ -25,7 +31,7 @@ from .preset import (
 )
 from .range_parts import PART_KEYS, part_of, range_of
 from .schema import FORMULA, PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
-from .settings import Setting
+from .settings import Setting, heartbeat_setting
 from .simulated import Simulated
 from .timer_policies import POLICIES
 
@@ -357,6 +363,7 @@ class Scenario(Simulated):
             *left_out,
             *limits_of_connections(self),
             *spared_favourite(self),
+            *rounded_heartbeat(self, heartbeat_setting(self.declared_settings)),
             *setting_values.beyond_documentation(self._resolved.given),
         ]
 

@@ -8,6 +8,8 @@ from raftfast.output.reports.document import Table
 from raftfast.output.reports.table_width import visible_cells
 from raftfast.sweeps.analysis.best_points import best_points
 
+from ..support.command import raftfast as command
+
 
 @pytest.mark.parametrize(
     ("latency", "text"),
@@ -25,7 +27,14 @@ def test_a_run_names_its_latency_and_heartbeat(latency, text):
 def test_a_run_names_the_heartbeat_that_it_simulates():
     result = raftfast.run("etcd", 20, heartbeat=50)
     assert result.digest == raftfast.run("etcd", 20, heartbeat=100).digest
-    assert "heartbeat every 100 ms (50 ms, rounded up to ticks)" in str(result)
+    assert "heartbeat every 100 ms" in str(result)
+
+
+@pytest.mark.parametrize("line", ["run", "check", "compare -Lnodes=3,5", "sweep -Lnodes=3,5 -j1"])
+def test_every_command_says_that_ticks_round_the_heartbeat(line):
+    for key, is_rounded in ("heartbeat", True), ("heartbeat-interval", False):
+        done = command(*line.split(), "etcd", "-n20", f"-p{key}=50")
+        assert ("rounded up" in done.stdout + done.stderr) == is_rounded
 
 
 @pytest.mark.parametrize("more", [None, ["messages"]])

@@ -6,7 +6,6 @@ import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ..._util.limits import ns
 from ..._util.toml import inline
 from ..._util.wording import counted, duration, joined, plural
 from ...scenarios import builtin
@@ -115,10 +114,8 @@ def assumptions(scenario: Scenario) -> str:
     if any(link.latency_ms for link in network.link):
         latency += " (some links have their own)"
     every = "at first every" if scenario.timeouts.detector == "dynatune" else "every"
-    given_ms = scenario.timeouts.heartbeat_ms
     interval_ns = heartbeat_interval_ns(scenario.timeouts)
-    rounded = "" if interval_ns == ns(given_ms) else f" ({given_ms:g} ms, rounded up to ticks)"
-    return f"one-way latency {latency}, heartbeat {every} {interval_ns / 1e6:g} ms{rounded}"
+    return f"one-way latency {latency}, heartbeat {every} {interval_ns / 1e6:g} ms"
 
 
 def _times(times: Distribution) -> str:

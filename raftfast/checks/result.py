@@ -122,6 +122,8 @@ class CheckResult:
             end = None if high is None else 2 * estimate - high
         if (least := detectable(estimate, (end, None), factor)) is None:
             return f"these {self.counted} are too few to show a {way}" if end is None else ""
+        if Metric.of(self.metric).quantile:  # Its interval varies too much to predict from it.
+            return ""
         if is_rate(self.metric):
             if bound + least > (1 - self.reference if way == "rise" else self.reference):
                 return f"these {self.counted} are too few to show a {way}"

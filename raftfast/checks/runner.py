@@ -216,7 +216,7 @@ class CheckRun:
             limited = (x.thresholds for x in self.checklist.entries if x.thresholds[1:])
             unchecked -= sum(own[-1] is DEFAULTS[0] for own in limited)
         if unchecked:
-            reason = "" if self.baseline else ", and there is no baseline"
+            reason = "" if self.baseline else " (there is no baseline)"
             gaps.append(f"{counted(unchecked, 'threshold')} could not be checked{reason}")
         if self.too_small and not self.breaches:
             first, *others = self.too_small

@@ -286,15 +286,24 @@ def _samples(result: SweepResult, point: int) -> Mapping[str, Any] | None:
         return None
 
 
+def averaged_pairs(compared: Compared) -> Sequence[PairwiseResult]:
+    """Leave out the groups in which no trial elects a leader, unless all groups are like that.
+
+    Such a group would add the time limit to both sides, and so hide the effect in the others.
+    """
+    electing = {canonical(pair.group) for pair in compared.pairs if any(pair.have_leaders)}
+    return [pair for pair in compared.pairs if canonical(pair.group) in electing] or compared.pairs
+
+
 def averages(compared: Compared) -> Sequence[PairwiseResult]:
-    """Return each value's difference from the reference, averaged over all groups of points.
+    """Return each value's difference from the reference, averaged over the groups of points.
 
     Metrics that relate two sides to each other, such as the hazard ratio, are not averaged. Points
     share their random numbers, so an average over many groups may be as uncertain as a single
     group. The intervals assume this worst case.
     """
     by_name: dict[str, list[PairwiseResult]] = {}
-    for pair in compared.pairs:
+    for pair in averaged_pairs(compared):
         by_name.setdefault(pair.name, []).append(pair)
     unjudged: list[Unjudged] = []
     for name, pairs in by_name.items():

@@ -58,18 +58,20 @@ def run_of(*parts, baseline=None):
 @pytest.mark.parametrize(
     ("metric", "reference", "evidence", "said"),
     # A chance of 80 % needs 1 + 0.84 / 1.96 = 1.43 times the reach of the interval.
-    [(P50, 200, (9, (-1, 40), None, 10), "a uniform rise of 12 %"),
-     (P50, 0, (9, (-1, 40), None, 10), "a rise of 24 ms"),
-     (P50, 200, (-9, (-40, 11), -10, None), "a uniform fall of 19 %"),
-     (P50, 200, (-9, (-40, 0.0), -10, None), "a uniform fall of 11 %"),
+    [("election_ms.mean", 200, (9, (-1, 40), None, 10), "a uniform rise of 12 %"),
+     ("election_ms.mean", 0, (9, (-1, 40), None, 10), "a rise of 24 ms"),
+     ("election_ms.mean", 200, (-9, (-40, 11), -10, None), "a uniform fall of 19 %"),
+     ("election_ms.mean", 200, (-9, (-40, 0.0), -10, None), "a uniform fall of 11 %"),
      ("rate.censored", 0.5, (0, (-0.1, 0.2), None, 0), "a rise of 14 points"),
+     (P50, 200, (9, (-1, 40), None, 10), ""),
      (P50, 200, (9, (None, 40), None, 10), "too few to show a rise")],
 )  # fmt: skip
 def test_an_undecided_result_says_which_change_it_would_have_shown(
     metric, reference, evidence, said
 ):
     pending = result(metric, None, "", reference, evidence=ThresholdEvidence(*evidence), trials=50)
-    assert pending.settled(1.0).words.endswith(said)
+    words = pending.settled(1.0).words
+    assert words.endswith(said) and bool(words) == bool(said)
 
 
 @pytest.mark.parametrize("limit_ms", [280, 60_000])

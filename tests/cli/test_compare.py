@@ -310,7 +310,7 @@ def test_two_files_of_measured_elections(two_files, capsys):
     assert found["reference"] == {"file": "before.csv", "elections": 300, "without_leader": 0}
     (other,) = found["others"]
     assert [row["metric"] for row in other["metrics"]] == [
-        f"election_ms.{name}" for name in ("p10", "p50", "p90", "p99", "mean")
+        f"election_ms.{name}" for name in ("p10", "p50", "p90", "p95", "p99", "mean")
     ]
     assert other["metrics"][1]["verdict"] == "higher"
     rows = list(csv.DictReader(io.StringIO(compare(capsys, *two_files, "--format", "csv"))))
@@ -324,7 +324,6 @@ def test_undecided_elections_and_those_without_a_leader(two_files, capsys):
     Path("few.csv").write_text("\n".join(lines[:11]))
     out = " ".join(compare(capsys, "before.csv", "few.csv").split())
     assert "1 of 10 against 0 of 300, which may still be chance" in out
-    assert "These medians would probably have shown a uniform slowdown of" in out
     assert "few.csv: 10 elections, 1 without a leader " in out
     assert re.search(r" over [\d.]+ 0.00 % █+ 10.00 %", out)
 

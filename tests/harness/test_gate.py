@@ -223,8 +223,8 @@ def changes(name, lost, size):
 
 @pytest.mark.parametrize(
     ("before", "after", "size", "code", "words"),
-    [(0, 0, 60, 0, "a rise of 9 points"), (1, 0, 12, 0, "a rise of"), (2, 2, 60, 0, "a rise of"),
-     (10, 11, 12, 4, "too few"), (12, 12, 12, 4, "every time"), (0, 0, 2, 4, "")],
+    [(0, 0, 60, 0, ""), (1, 0, 12, 0, "a rise of"), (2, 2, 60, 0, ""),
+     (10, 11, 12, 4, "too few"), (12, 12, 12, 4, ""), (0, 0, 2, 4, "")],
 )  # fmt: skip
 def test_a_rate_is_tested_if_it_has_room_to_rise(before, after, size, code, words):
     old, new = changes("old", before, size), changes("new", after, size)
@@ -232,7 +232,8 @@ def test_a_rate_is_tested_if_it_has_room_to_rise(before, after, size, code, word
     (result,) = (x for x in verdict.results if x.metric == "rate.leader_changed")
     assert (verdict.exit_code, result.status == "unchecked") == (code, before == size)
     assert code == 0 or "shown a rise" not in result.words
-    assert words in " ".join(str(raftfast.compare(old, new)).split())
+    assert words in result.words
+    assert ("every time" in " ".join(str(raftfast.compare(old, new)).split())) == (before == size)
 
 
 @pytest.mark.parametrize(("limit", "is_lost"), [("<= 0", True), ("<= 5%", False), ("<= +0", False)])

@@ -279,3 +279,17 @@ def test_failing_to_elect_is_not_shown_as_fewer_changes_of_leader():
     sides = [raftfast.Scenario.of("paper", limit_ms=300, loss=loss) for loss in (0, 0.5)]
     text = str(raftfast.compare(*sides, n=200))
     assert "censored" in text and "leader_changes" not in text
+
+
+def test_a_group_without_any_leader_does_not_dilute_an_average():
+    with raftfast.sweep("nomad", nodes=[2, 3], loss=[0, 0.5], n=60, executor="threads") as points:
+        compared = raftfast.compare(points, by="loss", metrics="mean")
+    assert report(compared).json()["averages"][0]["ratio"] == compared.pairs[1].rows[0].ratio
+    assert "In 1 other group, all trials" in checked_text(compared)
+
+
+@pytest.mark.usefixtures("rough_rates")
+def test_the_bound_of_a_search_is_no_optimum():
+    line = "tune etcd --stalls 1/month --stall-ms 100..3000 --goal availability --latency-ms 40"
+    said = " ".join(command(*line.split(), "--crashes", "1/day").stdout.split())
+    assert "No timeout was tried below 800 ms" in said

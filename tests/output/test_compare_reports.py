@@ -59,9 +59,7 @@ def test_measured_times_are_faster_or_slower_by_their_ratio():
 
 def test_an_undecided_result_says_what_would_decide_it():
     median, mean = row(P50, 200.0, 190.0, (-24.0, 9.0), **OPEN), row(value=120.0, verdict="higher")
-    # With a power of 80 %, a test finds (1 + 0.84 / 1.96) * 14 ms.
-    expected = "undecided for b against a ... a uniform slowdown of 10 %."
-    assert_says(files(median), expected)
+    assert_says(files(median), "undecided for b against a", ["would"])
     assert_says(files(median, mean), "On average, it is 20 % slower", ["slowdown"])
     assert_says(files(replace(median, more_trials=1234)), "About 1,300 more elections")
     assert_says(files(median, mean, are_means=True), "b is 20 % slower", ["undecided", "[["])
@@ -109,7 +107,8 @@ def points(*rows, **more):
 def test_groups_of_points_are_counted_by_their_verdicts():
     rows = [row(verdict="higher")] * 3 + [row(more_trials=x, **OPEN) for x in (50, 1234)] + [row()]
     expected = """100 to 2,000 trials each, unpaired; ... averages over 6 groups ...
-        k=5 | election_ms.mean | 1 | 3 | 0 | 2 / ... Left out: 4 groups ... each of the 6 groups"""
+        k=5 | election_ms.mean | 1 | 3 | 0 | 2 | 0.90 / ... Left out: 4 groups ...
+        each of the 6 groups"""
     assert_says(points(*rows, skipped=4), expected, ["g = 0"])
     assert_says(points(*[row()] * 12), "g = 11", ["To see each"], width=None)
     assert_says(points(*[row()] * 13), "To see each of the 13 groups", ["g = 0"], width=None)

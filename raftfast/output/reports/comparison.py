@@ -17,7 +17,7 @@ from ...comparisons.metric_rows import Comparison, too_few_for_same
 from ...comparisons.metrics import OF_LEASES, plain
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
-from ...comparisons.sweep_points import averages, text_of
+from ...comparisons.sweep_points import averaged_pairs, averages, text_of
 from ...comparisons.verdicts import rounded
 from ...comparisons.winner import GROUPS_MAX, ties_of
 from ...runs.result import Result
@@ -226,10 +226,13 @@ class ComparisonReport(Report):
     def _groups(self, width: int | None) -> list[Section]:
         """Return the average effect of each value over several groups of points."""
         means, groups = self._averages, self.groups
-        averaged = f"These are averages over {len(groups):,} groups of points."
+        size = len({_common(pair.group) for pair in averaged_pairs(self.compared)})
+        averaged = f"These are averages over {counted(size, 'group')} of points."
         counts = self._verdict_counts()
-        if any(f"{len(groups):,}" not in row[2:] for row in counts.rows):
+        if any(f"{size:,}" not in row[2:-1] for row in counts.rows):
             averaged += " The verdicts differ between the groups."
+        if dead := len(groups) - size:
+            averaged += f" In {counted(dead, 'other group')}, all trials reached the time limit."
         sections: list[Section] = [[Strong(self._largest(means)), averaged]]
         sections += self._tables(means, width)
         sections.append([Topic("Groups of points"), counts])
@@ -239,15 +242,17 @@ class ComparisonReport(Report):
 
     def _verdict_counts(self) -> Table:
         """Return a table of how many groups have each verdict, by value and metric."""
-        counts: dict[tuple[str, str], Counter[str]] = {}
+        found: dict[tuple[str, str], list[Comparison]] = {}
         main = {plain(row.metric) for mean in self._averages for row in self._main_rows(mean)}
-        for pair in self.compared.pairs:
+        for pair in averaged_pairs(self.compared):
             for row in (row for row in pair.rows if plain(row.metric) in main):
                 names = self._label(pair.name), CodeText(plain(row.metric))
-                counts.setdefault(names, Counter())[row.verdict] += 1
-        verdicts = ("lower", "higher", "same", "undecided")
-        rows = [(*names, *(f"{count[x]:,}" for x in verdicts)) for names, count in counts.items()]
-        return Table(["groups", "", *verdicts], rows, (0, 1))
+                found.setdefault(names, []).append(row)
+        verdicts, rows = ("lower", "higher", "same", "undecided"), []
+        for start, own in found.items():
+            count = Counter(row.verdict for row in own)
+            rows.append((*start, *(f"{count[x]:,}" for x in verdicts), _ratios(own)))
+        return Table(["groups", "", *verdicts, "ratio"], rows, (0, 1), 1)
 
     def _facts(self, varied: Sequence[str]) -> list[str]:
         """Describe the compared scenarios, in one line if they are alike or variants of one
@@ -356,6 +361,13 @@ class ComparisonReport(Report):
                 leases = [side.result.histograms().total(x) for x in OF_LEASES]
                 groups.setdefault(f"{side.digest}{leases}", []).append(side.name)
         return [names for names in groups.values() if len(names) > 1]
+
+
+def _ratios(rows: Sequence[Comparison]) -> str:
+    """Return the range of the groups' ratios, because the slowest groups dominate an average."""
+    ratios = sorted(row.ratio for row in rows if row.ratio is not None)
+    ends = (ratios[0], ratios[-1]) if len(ratios) == len(rows) else ()
+    return " to ".join(dict.fromkeys(f"{x:.2f}" if x < 10 else f"{x:.0f}" for x in ends))
 
 
 def _common(group: Mapping[str, Any]) -> str:

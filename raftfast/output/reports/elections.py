@@ -13,7 +13,7 @@ import numpy as np
 from ..._util.wording import counted, numbers, shorten_all
 from ...comparisons.elections import ASKED, CENSORED, CHANGES, CUT_OFF, OF_INCIDENTS, further_column
 from ...comparisons.result import can_estimate
-from ...comparisons.verdicts import detectable, rounded
+from ...comparisons.verdicts import rounded
 from ...readers.method import Method
 from ...statistics.metric import Metric
 from ...statistics.summary import histogram
@@ -282,14 +282,9 @@ class FilesReport(Report):
         elif median.more_trials is not None:
             more = rounded(median.more_trials)
             texts = [f"About {more:,} more {self.noun}s {self.each} would settle it."]
-        elif least := detectable(median.difference, median.ci95):
-            what = "samples" if self.are_stalls or self.are_means else "medians"
-            would = f"These {what} would probably have shown"
-            if self.are_stalls and (median.reference or 0) + least <= 1:
-                texts = [f"{would} a rise of {100 * least:.0f} points."]
-            elif not self.are_stalls and median.reference:
-                texts = [f"{would} a uniform slowdown of {_digits(least / median.reference)} %."]
-        if self.are_stalls and median is not None and median.reference == 1 and texts:
+        elif None not in median.ci95:
+            texts = []  # The interval in the answer shows what is still possible.
+        if self.are_stalls and median and median.reference == 1 and median.verdict == "undecided":
             texts = [f"{self.first.path} lost its leader every time, so no rise could show."]
         mean = other.row("failover_ms.mean") or other.row("mean")
         if (

@@ -158,14 +158,15 @@ def _shorter(advice: Recommendation) -> str:
 
 
 def _chosen(advice: Recommendation) -> str:
+    bound = f" {_lowest(advice)}" if advice.is_shortest else ""
     if not advice.is_new:
         return (
             f"{_keep(advice)}: with {crashes(advice)}, no timeout that the data support cuts the "
-            "time without a leader by a tenth."
+            f"time without a leader by a tenth.{bound}"
         )
     return (
         f"With {crashes(advice)}, {named(advice, advice.best)} gives the least time without a "
-        "leader."
+        f"leader among the timeouts that were tried.{bound}"
     )
 
 

@@ -252,7 +252,8 @@ class _Evaluation(ABC):
         reference, value = self._values(metric, difference)
         return self._pending(
             threshold, evidence, metric=metric, status=OK if holds else "",
-            reference=reference, value=value, ends=difference.ci95,
+            reference=reference, value=value,
+            ends=UNKNOWN if reference is None else difference.ci95,
             ratio_ends=difference.ratio_ci95,
             words="" if difference.reference is not None else "the baseline has no value",
             **self._rank_tests(threshold, metric, difference),

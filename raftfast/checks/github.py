@@ -25,8 +25,8 @@ def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
 
     Each row has the keys name, unit, value, range and extra. A scenario has rows for election_ms,
     messages, the rates, every metric that a threshold names, and the time per trial relative to the
-    zlib yardstick (see throughput.py). The rows for measured elections come last. Metrics without a
-    value are omitted.
+    zlib yardstick (see throughput.py). The rows for measured elections come last, and include every
+    breached metric. Metrics without a value are omitted.
     """
     rows = []
     for part in report.parts:
@@ -48,17 +48,17 @@ def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
 
 
 def _of_elections(checked: CheckedElections) -> _Values:
-    if checked.elections.are_stalls:
-        changes = election_estimate(CHANGES, checked.sample)
-        yield CHANGES, "of stalls", changes.value, changes.ends
-        return
-    for name in ("mean",) if checked.elections.are_means else ("p50", "p99"):
-        metric = f"election_ms.{name}"
+    elections = checked.elections
+    usual = ("mean",) if elections.are_means else ("p50", "p99")
+    wanted = [CHANGES] if elections.are_stalls else [f"election_ms.{name}" for name in usual]
+    wanted += [CENSORED] if checked.sample.seen < checked.sample.size else []
+    share = "of stalls" if elections.are_stalls else "of elections"
+    for metric in wanted:
         estimate = election_estimate(metric, checked.sample)
-        yield metric, "ms", estimate.value, estimate.ends
-    if checked.sample.seen < checked.sample.size:
-        failures = election_estimate(CENSORED, checked.sample)
-        yield CENSORED, "of elections", failures.value, failures.ends
+        yield metric, unit_of(metric).strip() or share, estimate.value, estimate.ends
+    breached = {x.metric: x.value for x in checked.breaches if x.metric not in wanted}
+    for metric, value in breached.items():
+        yield metric, unit_of(metric).strip() or share, value, None
 
 
 def _of_scenario(checked: CheckedScenario) -> _Values:

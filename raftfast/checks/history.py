@@ -6,7 +6,7 @@ import math
 import os
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from itertools import pairwise
 from typing import Any, NamedTuple
@@ -22,7 +22,6 @@ from ..comparisons.elections import (
     Elections,
     election_difference,
     election_estimate,
-    elections,
     further_column,
     is_known,
     is_measured,
@@ -364,7 +363,11 @@ def _of_measured(
         is_rate = Metric.of(metric).is_share
         if metric == CENSORED and not has_failures:
             continue
-        estimates = {i: election_estimate(metric, run.sample) for i, run in runs.items()}
+        samples = {i: run.sample for i, run in runs.items()}
+        if metric.endswith(".mean"):  # A failure must cost the same in every version.
+            longest_ms = max(sample.limit for sample in samples.values())
+            samples = {i: replace(sample, limit=longest_ms) for i, sample in samples.items()}
+        estimates = {i: election_estimate(metric, sample) for i, sample in samples.items()}
         points = [
             HistoryPoint(i, x.value, x.ends) for i, x in estimates.items() if x.value is not None
         ]
@@ -379,9 +382,7 @@ def _of_measured(
             variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
             found = find_steps(values, variances, caution * _ALPHA_OTHERS, degrees)
             own, is_drift = [versions[i] for i in found], _is_drift(values, variances, found)
-        first, last = (runs[points[i].version].sample for i in (0, -1))
-        if metric.endswith(".mean"):  # Cut each run off as its point is cut off.
-            first, last = (elections(np.minimum(x.by_trial, x.limit)) for x in (first, last))
+        first, last = (samples[points[i].version] for i in (0, -1))
         total: Difference | None = unchanged(points[0].value)
         if len(versions) > 1:
             total = election_difference(metric, first, last)

@@ -114,7 +114,7 @@ def _limits(versions: Sequence[Version], found: Sequence[Trend]) -> Iterator[str
             )
     if any(trend.metric.endswith("_ms.mean") for trend in found):
         if any(x.sample.seen < x.sample.size for y in versions for x in y.measured.values()):
-            yield "A mean counts an election without a leader as the longest time of its version."
+            yield "A mean counts an election without a leader as the longest time of any version."
         if any(x.censored for y in versions for x in y.records.values()):
             yield "A mean counts a trial without a leader as lasting until its time limit."
 

@@ -197,7 +197,8 @@ class Compared(Displayed):
             return [*pair.rows]
         main = (row for row in pair.rows if known.is_headline(row.metric) and _has_change(row))
         if too_few_for_same(pair.trials, self.band) and any(row.difference for row in pair.rows):
-            main = (row for row in main if row.ci95 != (0, 0))  # A few ties show no sameness.
+            # A few ties show no sameness, so they are worth a row only for the main time.
+            main = (row for row in main if row.ci95 != (0, 0) or row.metric.endswith("_ms.mean"))
         return [row for row in main if can_estimate(row.metric, pair.trials)]
 
     @property

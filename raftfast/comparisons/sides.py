@@ -32,15 +32,18 @@ class Trials:
         samples: One float64 array per measurement, indexed by trial, as in `Result.samples`.
         stop: The rule that ended the trials.
         seed: The random seed, or None if it is unknown.
+        has_leases: Whether the leases of clients were simulated, or None if that is unknown.
     """
 
     samples: Mapping[str, Floats]
     stop: Stop
     seed: int | None = None
+    has_leases: bool | None = None
 
     @classmethod
     def of(cls, result: Result) -> Trials:
-        return cls(result.samples, result.scenario.stop, result.seed)
+        scenario = result.scenario
+        return cls(result.samples, scenario.stop, result.seed, scenario.clients.lease != "none")
 
     def estimate(self, metric: Metric) -> Estimate:
         """Return a quantile or a mean, with censored trials treated as in a comparison.
@@ -139,8 +142,8 @@ class TwoSides:
         for metric in (*names(), *extra):
             column = Metric.of(metric).column
             is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
-            if chosen is None and column == "lost_leases":
-                is_chosen = any((self._values(i, column) > 0).any() for i in range(2))
+            if column == "lost_leases" and not isinstance(chosen, Named):
+                is_chosen = (chosen is None or is_chosen) and self._have_leases
             if is_chosen and metric == "election_ms.hazard_ratio":
                 is_chosen = any(x.limited for x in self._columns(column))
             is_named = metric in extra or (
@@ -210,6 +213,13 @@ class TwoSides:
         """Return a mask of the trials that had not ended by the horizon."""
         name = "followed_ms" if self.both[i].stop.on == "followed" else "election_ms"
         return self._cut[i] | ~(self._values(i, name) <= self.horizon_ms)
+
+    @cached_property
+    def _have_leases(self) -> bool:
+        """Whether lost leases can be compared. A side without clients loses none, and would win."""
+        if all(side.has_leases is not None for side in self.both):
+            return all(side.has_leases for side in self.both)
+        return any((self._values(i, "lost_leases") > 0).any() for i in range(2))
 
     @cached_property
     def _repeats_elections(self) -> bool:

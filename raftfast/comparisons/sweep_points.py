@@ -96,6 +96,7 @@ class _StoredPoint(NamedTuple):
     whole: Part
     stop: Stop
     seed: int
+    has_leases: bool
     samples: Mapping[str, Floats] | None
 
 
@@ -251,8 +252,10 @@ def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> 
     samples = [_samples(result, point) if can_pair else None for point in points.values()]
     is_paired = all(columns is not None for columns in samples)
     return [
-        _StoredPoint(name, whole, scenario.stop, scenario.seed, columns if is_paired else None)
-        for name, whole, scenario, columns in zip(points, wholes, scenarios, samples, strict=True)
+        _StoredPoint(
+            name, whole, x.stop, x.seed, x.clients.lease != "none", columns if is_paired else None
+        )
+        for name, whole, x, columns in zip(points, wholes, scenarios, samples, strict=True)
     ]
 
 
@@ -269,13 +272,13 @@ def _compare_block(
 
 
 def _unpacked(point: _StoredPoint) -> tuple[Side, Trials]:
-    name, whole, stop, seed, samples = point
+    name, whole, stop, seed, has_leases, samples = point
     stored = whole.histograms()
     facts = stored.censored, stored.total("violations"), digest_of(whole.trials, [whole.blocks])
     side = Side(name, whole.trials, seed, *facts, point=whole.point)
     if samples is None:
-        return side, Trials(HistogramColumns(stored), stop)
-    return side, Trials(samples, stop, seed)
+        return side, Trials(HistogramColumns(stored), stop, None, has_leases)
+    return side, Trials(samples, stop, seed, has_leases)
 
 
 def _samples(result: SweepResult, point: int) -> Mapping[str, Any] | None:

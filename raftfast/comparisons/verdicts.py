@@ -182,7 +182,8 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
         return "undecided: no trial ends before the limit"
     if None in difference.ci95:
         which = " for this quantile" if Metric.of(metric).quantile else ""
-        return f"undecided: too few trials{which}"
+        is_cut = None in (difference.reference, difference.value)
+        return f"undecided: too {'many censored' if is_cut else 'few'} trials{which}"
     return "undecided"
 
 

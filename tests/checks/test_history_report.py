@@ -33,7 +33,10 @@ def report(*trends):
         ([trend([200, 150], has_steps=False)], "p50 of lan fell by 25 %."),
         ([trend([200, 170, 150], has_steps=False)], "fell by 25 %, but no step stands out"),
         ([trend([200, 170, 201], has_steps=False)], "No metric shows a lasting change."),
-        ([trend([200, 300, 201])], "p50 of lan changed in 2 steps, but the last version does not"),
+        (
+            [trend([200, 300, 201])],
+            "p50 of lan changed in 2 steps up and down, but the last version",
+        ),
         ([trend([200, 220, 300])], "rose by 50 %, in 2 steps."),
         ([trend([200, 220, 300], is_drift=True)], "rose by 50 %, gradually over 3 versions."),
         ([trend([0, 0, 7])], "rose to 7, with a step at v2."),

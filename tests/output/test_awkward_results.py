@@ -293,3 +293,25 @@ def test_the_bound_of_a_search_is_no_optimum():
     line = "tune etcd --stalls 1/month --stall-ms 100..3000 --goal availability --latency-ms 40"
     said = " ".join(command(*line.split(), "--crashes", "1/day").stdout.split())
     assert "No timeout was tried below 800 ms" in said
+
+
+def test_a_side_without_clients_does_not_win_on_lost_leases():
+    with raftfast.sweep(vary={"preset": ["etcd", "pd"]}, n=50, executor="threads") as points:
+        both = raftfast.compare(points, by="preset"), raftfast.compare("etcd", "pd", n=50)
+    assert not any("lease" in row["metric"] for compared in both for row in compared.rows())
+    sides = [{"preset": "etcd", "election-timeout": ms} for ms in (1000, 1100, 20_000)]
+    rows = raftfast.compare(*sides, n=50, **{"clients.lease": "kubernetes"}).rows()
+    assert [row["value"] for row in rows if row["metric"] == "lost_leases.mean"] == [0, 1]
+
+
+def test_the_interval_of_a_difference_is_not_shown_beside_a_value(tmp_path):
+    old = [*range(100, 140), *[math.inf] * 60]
+    raftfast.check(measured=old, save=(baseline := tmp_path / "b.json"))
+    verdict = raftfast.check(measured=range(150, 251), against=baseline)
+    assert [x.values for x in verdict.results if x.metric.endswith("p50")] == ["200 ms"]
+
+
+@pytest.mark.parametrize("line", ["run etcd", "check etcd --threshold mean<=9s", "compare etcd pd"])
+def test_a_few_trials_come_with_a_note(line):
+    texts = (command(*line.split(), f"-n{trials}").stdout for trials in (3, 30))
+    assert ["can miss rare outcomes" in text for text in texts] == [True, False]

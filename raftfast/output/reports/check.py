@@ -15,7 +15,7 @@ from ...checks.thresholds import ALL, BREACHED, MEASURED, OK, UNCHECKED, UNDECID
 from ...errors import BaselineError
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .elections import defects
-from .words import WIDTH, fault_lines, shell
+from .words import WIDTH, fault_lines, few_trials, shell
 
 _CSV_HEADER = (
     "scenario", "metric", "threshold", "status", "reference", "value", "ci95_low", "ci95_high",
@@ -50,6 +50,7 @@ class CheckReport(Report):
             sections += self._results()
         else:
             sections += [self._changes(), [self._table()]]
+        sections.append(few_trials(min((x.record.trials for x in self.report.checked), default=0)))
         if self.saved is not None:
             saved, source = self._saved(self.saved), self.report.checklist.source
             words = ["raftfast", "check", *([] if source == "raftfast.toml" else [source])]

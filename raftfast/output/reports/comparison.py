@@ -29,7 +29,7 @@ from ...sweeps.export import as_text
 from . import metrics
 from .document import Aside, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .rates import crashes_text, often, stalls_text, without_leader
-from .words import describe, fault_lines
+from .words import describe, fault_lines, few_trials
 
 if TYPE_CHECKING:
     from ...comparisons.prices import Price
@@ -334,7 +334,7 @@ class ComparisonReport(Report):
                 f"Left out: {counted(compared.skipped, 'group')} without a point with "
                 f"{compared.reference}, or without another point to compare it with."
             )
-        return [*notes, *filter(None, [self._legend(), self._open()])]
+        return [*notes, *few_trials(compared.trials), *filter(None, [self._legend(), self._open()])]
 
     def _open(self) -> str:
         """Return one line of advice if any verdict is undecided."""

@@ -226,6 +226,6 @@ def _explained(change: Explanation) -> str:
     }[change.kind]
     option = f"-p {shlex.quote(change.override)}"
     return (
-        f"the scenario fits if {condition} (distance {change.statistic:.2f}); to see that, add "
-        f"{option}"
+        f"the scenario fits if {condition} (distance {change.statistic:.2f}, and other causes "
+        f"may fit as well); to see that, add {option}"
     )

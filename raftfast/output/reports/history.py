@@ -95,7 +95,8 @@ class HistoryReport(Report):
         if not trend.steps:
             return "but no step stands out from the variation between versions"
         if len(trend.steps) > 1:
-            return f"in {counted(len(trend.steps), 'step')}"
+            ways = {step.after > step.before for step in trend.steps}
+            return f"in {len(trend.steps)} steps{' up and down' if len(ways) > 1 else ''}"
         return f"with a step at {self.history.versions[trend.steps[0].version].name}"
 
     def _steps(self, trends: Sequence[Trend], *, is_short: bool) -> list[Item]:

@@ -164,7 +164,7 @@ def _interaction(ranking: Importance, interaction: Interaction) -> str:
 
 def _rows(ranking: Importance) -> list[list[str]]:
     """Return the header and rows of a table that shows effects as differences."""
-    factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
+    factor, unit = (100, " points") if is_rate(ranking.by) else (1, "")
     ends = [
         [None if end is None else factor * end for end in effect.ci95] for effect in ranking.effects
     ]

@@ -29,7 +29,7 @@ from ...statistics.histograms.on_request import Estimate
 from ...statistics.metric import Metric
 from ...statistics.summary import rate
 from .document import Aside, Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
-from .words import WIDTH, assumptions, describe, fault_lines
+from .words import WIDTH, assumptions, describe, fault_lines, few_trials
 
 _BARS, _SERVERS_MAX = 8, 9
 _BEYOND_MIN = 10
@@ -108,7 +108,7 @@ class RunReport(Report):
             [Topic("Who wins"), *self._winners()],
             histogram,
             [*filter(None, [self._remark(), scenario.strategy_note, scenario.note])],
-            [*self._long_run(), effort, *self.repeat()],
+            [*few_trials(result.trials), *self._long_run(), effort, *self.repeat()],
         ]
         about = about if width else [", ".join(about[:-1]), about[-1]]
         return Document(sections, [*about, *fault_lines([scenario])])

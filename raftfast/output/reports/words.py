@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from ...scenarios.scenario import Scenario
     from ...scenarios.schema import Cluster
 
+_FEW_TRIALS = 30
+"""This many trials miss an outcome of one trial in ten with a chance of 4 %."""
 WIDTH = 80
 """The default width of the output, in characters."""
 
@@ -103,6 +105,12 @@ def fault_lines(scenarios: Iterable[Scenario]) -> list[str]:
 def _may_last_server_lead(cluster: Cluster) -> bool:
     leaders = cluster.possible_leaders if cluster.leader is None else [cluster.leader]
     return cluster.nodes - 1 in leaders
+
+
+def few_trials(trials: int) -> list[str]:
+    """Return a note if so few trials can easily miss an outcome that dominates a mean."""
+    text = f"With only {trials} trials, a mean and its interval can miss rare outcomes entirely."
+    return [text] if 1 < trials < _FEW_TRIALS else []
 
 
 def assumptions(scenario: Scenario) -> str:

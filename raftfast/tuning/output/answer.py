@@ -91,7 +91,7 @@ def _bound(bound: Bound, *, is_upper: bool) -> str:
     return (
         f"{time(bound.timeout_ms)}, "
         + {
-            "round trips": f"which is {ROUND_TRIPS} round trips",
+            "round trips": f"because a timeout should be at least {ROUND_TRIPS} round trips",
             "heartbeats": f"because a timeout should be at least {HEARTBEATS} heartbeat intervals",
             "present": "because raftfast does not go below the current or the default timeout if "
             f"that is under {HEARTBEATS} heartbeat intervals",
@@ -393,7 +393,8 @@ def _uncertainty(advice: Recommendation) -> str:
     low, high = interval
     if high <= _FAR * low:
         return ""
-    return f" With so little data, the rate could be up to {often(high)}; check again in a month."
+    most = often(high, NEEDLESS)
+    return f" With so little data, there could be up to {most}; check again in a month."
 
 
 def _refusal(advice: Recommendation) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from ..scenarios.caveats import late_events
 from ..scenarios.scenario import Scenario
-from ..sweeps.heartbeats import warn_if_rounded
+from ..sweeps.heartbeats import rounding_notes
 from ..sweeps.specs.spec import Spec
 from .messages import advise, advise_once
 from .run import equal_timeouts
@@ -17,9 +17,9 @@ _CAVEAT_POINTS = 20
 def warn(spec: Spec) -> None:
     advise_once(spec.scenario(point).strategy_note for point in spec.strategy_points())
     _warn_equal_timeouts(spec)
-    warn_if_rounded(spec)
     _warn_late_events(spec)
-    advise_once(text for point in _telling(spec) for text in spec.scenario(point).caveats)
+    caveats = (text for point in _telling(spec) for text in spec.scenario(point).caveats)
+    advise_once([*rounding_notes(spec), *caveats])
 
 
 def _warn_equal_timeouts(spec: Spec) -> None:

@@ -195,7 +195,9 @@ class Compared(Displayed):
         """Return the requested rows of a pair, or else the informative rows of the main metrics."""
         if self.asked:
             return [*pair.rows]
-        main = (row for row in pair.rows if known.is_headline(row.metric) and _has_change(row))
+        main = (
+            row for row in pair.rows if known.is_headline(row.metric) and _has_change(row, pair)
+        )
         if too_few_for_same(pair.trials, self.band) and any(row.difference for row in pair.rows):
             # A few ties show no sameness, so they are worth a row only for the main time.
             main = (row for row in main if row.ci95 != (0, 0) or row.metric.endswith("_ms.mean"))
@@ -259,19 +261,21 @@ def can_estimate(metric: str, trials: int) -> bool:
     return quantile in (None, 0.5) or trials >= trials_for(quantile or 0.5)
 
 
-def _has_change(row: Comparison) -> bool:
+def _has_change(row: Comparison, pair: PairwiseResult) -> bool:
     """Return whether a row is informative.
 
     A row is uninformative if the metric is 0 on both sides. The row for leader changes is also
-    uninformative if trials end as soon as a leader is elected. The count is then the same in every
-    trial, or it is lower only because trials are censored.
+    uninformative if trials end as soon as a leader is elected. The count then shows only whether a
+    trial began with a crash, and whether it was censored.
     """
     if row.reference == row.value == 0:
         return False
-    if row.metric == "leader_changes.restricted_mean":
-        return max(row.reference or 0, row.value or 0) > 1
-    column = Metric.of(row.metric).column
-    return column != "leader_changes" or row.ci95 != (0.0, 0.0)
+    if Metric.of(row.metric).column != "leader_changes":
+        return True
+    keeps_running = any(x.metric == "rate.availability" for x in pair.rows)
+    is_constant = {row.reference, row.value} <= {0, 1}
+    is_cut = row.metric.endswith("restricted_mean") and max(row.reference or 0, row.value or 0) <= 1
+    return row.ci95 != (0.0, 0.0) and (keeps_running or not (is_constant or is_cut))
 
 
 def _needs_more_trials(row: Comparison, band: float) -> bool:

@@ -315,7 +315,8 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
         # Identity matters only for few trials, where no other pair has the verdict "same".
         identical = all(any(row.verdict == "same" for row in pair.rows) for pair in pairs)
         paired = all(pair.paired for pair in pairs)
-        unjudged.append((name, {}, Differences(trials, paired, means, are_identical=identical)))
+        first, second = map(any, zip(*(pair.have_leaders for pair in pairs), strict=True))
+        unjudged.append((name, {}, Differences(trials, paired, means, (first, second), identical)))
     return judged(unjudged, compared.band, compared.correction)
 
 

@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from .._util.limits import ns
+
 if TYPE_CHECKING:
-    from .schema import Event, Start, Stop  # `raftfast --help` imports this module.
+    from .schema import Event, Start, Stop, Timeouts  # `raftfast --help` imports this module.
+    from .settings import Setting
     from .simulated import Simulated
 
 _CUTS = ("isolate", "partition", "block")
@@ -42,6 +45,7 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "servers have priorities": lambda scenario: scenario.protocol.priority != "none",
     "clients are left out": lambda scenario: scenario.clients.lease == "none",
     "the leader crashes": lambda scenario: scenario.scenario.kind == "leader-crash",
+    "a failover is timed": lambda scenario: scenario.stop.on != "duration",
     "nobody writes": lambda scenario: not scenario.scenario.writes_per_s,
     "the cluster keeps running": lambda scenario: scenario.stop.on == "duration",
     "servers restart without state": lambda scenario: (
@@ -66,12 +70,14 @@ def spared_favourite(scenario: Simulated) -> Iterator[str]:
         )
 
 
-def rounded_heartbeat(scenario: Simulated, setting: str | None) -> Iterator[str]:
-    """Yield a note if the ticks override the heartbeat interval, and name the system's setting."""
-    heartbeat_ms, tick_ms = scenario.timeouts.heartbeat_ms, scenario.timeouts.tick_ms
-    if tick_ms and round(heartbeat_ms / tick_ms, 6) % 1:
-        own = f" The system's own setting is {setting}." if setting else ""
-        yield f"timeouts.heartbeat_ms is rounded up to whole ticks of {tick_ms:g} ms.{own}"
+def rounded_heartbeat(timeouts: Timeouts, declared: Mapping[str, Setting]) -> Iterator[str]:
+    """Yield a note if the ticks override the heartbeat interval."""
+    if (tick_ns := ns(timeouts.tick_ms)) and ns(timeouts.heartbeat_ms) % tick_ns:
+        names = (name for name, setting in declared.items() if "timeouts.tick_ms" in setting.sets)
+        yield (
+            f"Heartbeat intervals are rounded up to ticks of {timeouts.tick_ms:g} ms. To change "
+            f"the ticks, use {next(names, 'tick_ms')}."
+        )
 
 
 def limits_of_connections(scenario: Simulated) -> Iterator[str]:

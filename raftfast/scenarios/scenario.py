@@ -31,7 +31,7 @@ from .preset import (
 )
 from .range_parts import PART_KEYS, part_of, range_of
 from .schema import FORMULA, PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
-from .settings import Setting, heartbeat_setting
+from .settings import Setting
 from .simulated import Simulated
 from .timer_policies import POLICIES
 
@@ -363,7 +363,7 @@ class Scenario(Simulated):
             *left_out,
             *limits_of_connections(self),
             *spared_favourite(self),
-            *rounded_heartbeat(self, heartbeat_setting(self.declared_settings)),
+            *rounded_heartbeat(self.timeouts, self.declared_settings),
             *setting_values.beyond_documentation(self._resolved.given),
         ]
 

@@ -20,7 +20,7 @@ from ..scenarios.description import blaming
 from ..scenarios.scenario import Scenario
 from ..scenarios.unused_keys import warn_if_never_used
 from .executors import make
-from .heartbeats import warn_if_rounded
+from .heartbeats import rounding_notes
 from .reproducer import with_stored_code
 from .results import SweepResult
 from .session import OnProgress, SweepProgress, SweepSession
@@ -128,8 +128,8 @@ def sweep(
     with blaming(strategy):
         spec = _validated(spec, may_leave_out)
     _warn_of_idle_words(spec)
-    if vary or keys:
-        warn_if_rounded(spec)
+    for text in rounding_notes(spec) if vary or keys else ():
+        warnings.warn(text, Notice, stacklevel=3)
     spec = with_stored_code(spec, path)
     check_code(spec, path)
     for point in spec.strategy_points():

@@ -164,8 +164,8 @@ def test_a_sweep_stores_the_full_names_of_scenarios_and_settings(capsys):
 def test_a_sweep_says_when_heartbeats_are_rounded(capsys):
     for values, is_rounded in {"100,150": True, "100,200": False}.items():
         assert main(["sweep", "etcd", f"-Lheartbeat={values}", "--dry-run", "-n2"]) == 0
-        assert ("rounded up to ticks" in capsys.readouterr().err) == is_rounded
-    with pytest.warns(raftfast.Notice, match="50 ms becomes 100 ms.*heartbeat-interval"):
+        assert capsys.readouterr().err.count("rounded up to ticks") == is_rounded
+    with pytest.warns(raftfast.Notice, match="ticks of 100 ms.*heartbeat-interval"):
         raftfast.sweep("etcd", heartbeat=[50, 100], n=2, jobs=1).close()
 
 

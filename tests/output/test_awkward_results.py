@@ -284,6 +284,7 @@ def test_failing_to_elect_is_not_shown_as_fewer_changes_of_leader():
 def test_a_group_without_any_leader_does_not_dilute_an_average():
     with raftfast.sweep("nomad", nodes=[2, 3], loss=[0, 0.5], n=60, executor="threads") as points:
         compared = raftfast.compare(points, by="loss", metrics="mean")
+        assert "With nodes=2, all trials" in checked_text(raftfast.compare(points, by="nodes"))
     assert report(compared).json()["averages"][0]["ratio"] == compared.pairs[1].rows[0].ratio
     assert "In 1 other group, all trials" in checked_text(compared)
 
@@ -315,3 +316,15 @@ def test_the_interval_of_a_difference_is_not_shown_beside_a_value(tmp_path):
 def test_a_few_trials_come_with_a_note(line):
     texts = (command(*line.split(), f"-n{trials}").stdout for trials in (3, 30))
     assert ["can miss rare outcomes" in text for text in texts] == [True, False]
+
+
+def test_a_cold_start_is_no_better_failover():
+    text = checked_text(raftfast.compare("etcd", "mongodb", "redis-cluster", n=100))
+    assert "redis-cluster: These times begin" in text and "mongodb: If clients" in text
+    assert "changes" not in text
+
+
+def test_failures_do_not_hide_a_slowdown_that_is_certain():
+    old, new = [354, 367, 419, 431, 438], [831, 844, 933, 1144, math.inf, math.inf]
+    text = checked_text(raftfast.compare(old, new, names=["a", "b"]))
+    assert "mean is 2.5 times as long, if each" in text

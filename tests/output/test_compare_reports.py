@@ -85,7 +85,7 @@ def test_a_fit_names_the_percentiles_that_differ():
     fit = MeasuredComparison(300, 900, 0.25, 0.003, quantiles, 0, 0, 0)
     result, delay = raftfast.run({}, trials=1), Explanation("delay", -7, "x=1", 0.04, 0.5)
     report = FitReport([Fit("f", [("s", result, fit)], delay)])
-    expected = """p10 is 20 ms earlier and p90 is 30 ms later. ... 7 ms earlier (distance 0.04) ...
+    expected = """p10 is 20 ms earlier and p90 is 30 ms later. ... 7 ms earlier (distance 0.04, ...
         p90 | 230.0 | 200.0 | 30.0 | 25.0 to 33.0 / The ... 300 measured and 900 simulated times is
         0.2500 (p-value 0.003)"""
     assert_says(report, expected)

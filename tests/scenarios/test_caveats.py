@@ -30,7 +30,10 @@ def scenario(overrides):
             [STALL, "nobody writes"],
         ),
         ("scenario.kind=leader-crash", [START, "the leader crashes"]),
-        ("stop.on=duration stop.duration_ms=9", ["the cluster keeps running"]),
+        (
+            "stop.on=duration stop.duration_ms=9",
+            ["a failover is timed", "the cluster keeps running"],
+        ),
         (EVENT % "transfer", ["leadership is transferred"]),
         (EVENT % "crash,who=0", []),
         (EVENT % "crash,who=0" + " node.persistence=none", ["servers restart without state"]),

@@ -155,7 +155,9 @@ class ComparisonReport(Report):
         clauses = metrics.verdicts(self._main_rows(pair), self.compared.band)
         first, *others = clauses or ["the main metrics do not differ"]
         name, reference = map(self._label, (pair.name, self.compared.reference))
-        if sum(pair.have_leaders) == 1:
+        if not any(pair.have_leaders):
+            return f"With {name} and with {reference}, all trials reached the time limit."
+        if not all(pair.have_leaders):
             stuck = name if pair.have_leaders[0] else reference
             return f"With {stuck}, all trials reached the time limit."
         rest = ", and ".join(others)
@@ -189,8 +191,10 @@ class ComparisonReport(Report):
         if len(pairs) == 1 or not any(map(self._main_rows, pairs)):
             return self._finding(pairs[0])
         stuck = [self._label(x.name) for x in self.compared.sides if x.censored == x.trials]
-        rest = f" With {joined(stuck)}, all trials reached the time limit." if stuck else ""
-        return self._sides(pairs, only_main=True).best_sentence() + rest
+        best = self._sides(pairs, only_main=True).best_sentence()
+        if not stuck:
+            return best
+        return f"{best} That leaves out {joined(stuck)}, where all trials reached the time limit."
 
     def _sameness(self, names: Sequence[str]) -> str:
         is_small = too_few_for_same(self.compared.trials, self.compared.band)
@@ -315,7 +319,10 @@ class ComparisonReport(Report):
         notes += warnings_about({self._label(name): x for name, x in self.results.items()})
         scenarios = [result.scenario for result in self.results.values()]
         notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
-        notes += dict.fromkeys(text for scenario in scenarios for text in scenario.caveats)
+        caveats = {self._label(name): x.scenario.caveats for name, x in self.results.items()}
+        for text in dict.fromkeys(text for own in caveats.values() for text in own):
+            names = [name for name, own in caveats.items() if text in own]
+            notes.append(text if len(names) == len(caveats) else f"{joined(names)}: {text}")
         if len({x.strategy for x in scenarios}) > 1 and len({x.network for x in scenarios}) > 1:
             notes.append(
                 "The scenarios differ in their network as well as in their strategy. For a verdict "

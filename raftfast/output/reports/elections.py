@@ -131,7 +131,14 @@ class FilesReport(Report):
         named = self.compared.asked[len(ASKED) :]
         known = [x for x in other.rows if can_estimate(x.metric, fewest)]
         if (self.first.without_leader or other.without_leader) and not self.are_means:
-            known = [row for row in known if not row.metric.endswith(".mean")]
+            # Cutting off only the other side's failures understates a slowdown, which stays true.
+            median = other.row("p50")
+            is_news = not self.first.without_leader and median and median.verdict == "undecided"
+            known = [
+                row
+                for row in known
+                if not row.metric.endswith(".mean") or (is_news and row.verdict == "higher")
+            ]
         return [row for row in other.rows if row.metric in named or row in known]
 
     def json(self) -> dict[str, Any]:
@@ -271,7 +278,8 @@ class FilesReport(Report):
         """Return notes on whether more elections are needed, and on how to read the table."""
         median = self.main_row(other)
         has_finding = self.late_row(other) or any(x.verdict == "higher" for x in other.setbacks)
-        texts = [f"There are too few {self.noun}s to tell."]
+        what = "means" if self.are_means else "medians"
+        texts = [f"There are too few {self.noun}s to compare the {what}."]
         if (
             median is None
             or median.difference is None
@@ -289,7 +297,7 @@ class FilesReport(Report):
         mean = other.row("failover_ms.mean") or other.row("mean")
         if (
             median is not None
-            and not (has_finding or other.setbacks)
+            and not (has_finding or other.setbacks or other.without_leader)
             and mean in self._shown(other)
             and mean
             and mean.ratio

@@ -28,8 +28,8 @@ _ELECTIONS, _THERE_IS, _THERE_ARE = "elections are", "there is", "there are"
 _CLAUSES = {
     "election_ms.mean": (_ELECTIONS, "{} on average"),
     "election_ms.restricted_mean": (_ELECTIONS, "{} on average (up to the time limit)"),
-    "unavailable_ms.mean": (_THERE_IS, "{} unavailable time"),
-    "unavailable_ms.restricted_mean": (_THERE_IS, "{} unavailable time"),
+    "unavailable_ms.mean": (_THERE_IS, "{} unavailable time on average"),
+    "unavailable_ms.restricted_mean": (_THERE_IS, "{} unavailable time on average"),
     "rate.availability": ("availability is", "{}"),
     "rate.split_first_term": ("the first term ends without a leader", "{}"),
     "messages.mean": (_THERE_ARE, "{} messages"),

@@ -144,7 +144,10 @@ def _longer(advice: Recommendation) -> str:
     if advice.reached or advice.decision.shortfall is None:
         return text
     if advice.decision.shortfall == "few days":
-        return f"{text} With only {recorded(advice)}, it is too early to aim for fewer."
+        return (
+            f"{text} That misses your limit, but with only {recorded(advice)}, it is too early to "
+            "aim for fewer."
+        )
     fix = "" if advice.is_possible else " To meet your limit, fix the stalls."
     return f"{text} {_longest(advice)}{fix}"
 

@@ -42,7 +42,8 @@ def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
             row = {"name": f"{part.name}: {metric}", "unit": unit, "value": value}
             if ends is not None and None not in ends:
                 row["range"] = " to ".join(map(number_text, ends))
-            about = [str(result) for result in part.results if result.metric == metric]
+            gated = "rate.availability" if metric == "unavailability" else metric
+            about = [str(result) for result in part.results if result.metric == gated]
             rows.append({**row, "extra": "\n".join([*about, extra])})
     return rows
 

@@ -328,3 +328,20 @@ def test_failures_do_not_hide_a_slowdown_that_is_certain():
     old, new = [354, 367, 419, 431, 438], [831, 844, 933, 1144, math.inf, math.inf]
     text = checked_text(raftfast.compare(old, new, names=["a", "b"]))
     assert "mean is 2.5 times as long, if each" in text
+
+
+def test_the_marks_of_a_thin_tail_do_not_depend_on_the_order_of_the_sides():
+    others = ["braft", "nuraft", "pysyncobj", "openraft"]
+    for first in ["jraft", "ratis"], ["ratis", "jraft"]:
+        text = checked_text(raftfast.compare(*first, *others, n=700))
+        assert re.search(r"jraft [\d.]+ [\d.]+ ", text) and re.search(r"ratis \*[\d.]+ \d", text)
+
+
+def test_an_undecided_verdict_beside_a_clear_interval_is_explained():
+    old, note = [*range(100, 200)], "allow for the number of tests"
+    for shift, is_borderline in (9, True), (0.5, False):
+        new = [ms + shift for ms in old]
+        assert (note in str(raftfast.compare(old, new, *[old[1:]] * 4))) == is_borderline
+        limits = ["mean<=152", "p50<=1s", "p10<=1s", "p90<=1s"]
+        verdict = raftfast.check(measured=new, thresholds=limits)
+        assert (note in table.text(report(verdict))) == is_borderline

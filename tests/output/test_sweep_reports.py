@@ -34,8 +34,9 @@ def test_effects_on_a_rate_are_in_percentage_points():
         ~c | 50 points | 0 to 90 points | 5 | 6 / a | 30 points | 20 to 40 points | 1 | 2 /
         ... ignore b.
         ... is 60 percentage points when b is 4, but 10 percentage points when it is 3
-        ... ~ marks ... In 2 points, ... omits 7 points"""
-    assert_says(ImportanceReport(found), expected)
+        ... ~ marks ... omits 7 points"""
+    assert_says(ImportanceReport(replace(found, limited=0)), expected)
+    assert_says(ImportanceReport(found), "In 2 points,", ["depends on"])
     assert_says(ImportanceReport(replace(found, effects=effects[:1])), "No key has an")
 
 

@@ -11,10 +11,11 @@ from ..._util.wording import counted, joined
 from ...checks.github import benchmarks
 from ...checks.result import ADVICE, CHANGED, CheckResult
 from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
-from ...checks.thresholds import ALL, BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED
+from ...checks.thresholds import ALL, BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED, status_of
 from ...errors import BaselineError
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .elections import defects
+from .metrics import CORRECTED
 from .words import WIDTH, fault_lines, few_trials, shell
 
 _CSV_HEADER = (
@@ -50,7 +51,7 @@ class CheckReport(Report):
             sections += self._results()
         else:
             sections += [self._changes(), [self._table()]]
-        sections.append(few_trials(min((x.record.trials for x in self.report.checked), default=0)))
+        sections.append(self._notes())
         if self.saved is not None:
             saved, source = self._saved(self.saved), self.report.checklist.source
             words = ["raftfast", "check", *([] if source == "raftfast.toml" else [source])]
@@ -86,6 +87,13 @@ class CheckReport(Report):
 
         gated = [result for result in self.report.results if result.threshold is not None]
         return draw_check(gated, self._headline(), self._title())
+
+    def _notes(self) -> list[str]:
+        notes = few_trials(min((x.record.trials for x in self.report.checked), default=0))
+        undecided = (x for _, shown, *_ in self._groups() for x in shown if x.status == UNDECIDED)
+        if any(status_of(result.evidence, 1.0) == BREACHED for result in undecided):
+            notes.append(CORRECTED)
+        return notes
 
     def _groups(self) -> Iterator[tuple[str, CheckResults, CheckResults, CheckedScenario | None]]:
         """For each scenario and each set of measured elections, yield a heading, the results to

@@ -23,7 +23,6 @@ from ...comparisons.winner import GROUPS_MAX, ties_of
 from ...runs.result import Result
 from ...runs.timeout_samples import follower_timeouts
 from ...scenarios.range_parts import short_name
-from ...statistics.differences import ALPHA
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
 from . import metrics
@@ -301,9 +300,8 @@ class ComparisonReport(Report):
         judged = shown if len(pairs) <= _DETAILED_MAX else []
         if any(row.verdict == "same" for row in judged):
             parts.append(f'"Same" means within {100 * compared.band:g} %.')
-        is_corrected = (x.verdict == "undecided" and x.p < ALPHA <= x.p_corrected for x in judged)
-        if len(self.groups) > 1 or any(is_corrected):
-            parts.append("The verdicts allow for the number of tests, but the intervals do not.")
+        if len(self.groups) > 1 or metrics.need_correction_note(judged):
+            parts.append(metrics.CORRECTED)
         if any(row.words.endswith("of cases") for row in judged):
             parts.append("In a share of cases, a tie counts as half.")
         if compared.only_shown:
@@ -329,7 +327,7 @@ class ComparisonReport(Report):
                 "on the strategies alone, compare them on one network at a time, with -p."
             )
         if "needless_campaigns.mean" in seen and len({x.protocol.pre_vote for x in scenarios}) != 1:
-            notes.append("Needless campaigns include pre-votes, which depose no leader.")
+            notes.append("Needless campaigns include any pre-votes, which depose no leader.")
         limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
         if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
             notes.append(

@@ -18,6 +18,7 @@ from ...readers.method import Method
 from ...statistics.metric import Metric
 from ...statistics.summary import histogram
 from .document import Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
+from .metrics import CORRECTED, need_correction_note
 
 if TYPE_CHECKING:
     from ...checks.result import CheckResult
@@ -165,6 +166,8 @@ class FilesReport(Report):
         return shorten_all(names, max(8, (width - _OTHER_COLUMNS) // 2)) if width else names
 
     def _notes(self) -> Iterator[str]:
+        if need_correction_note(row for other in self.others for row in self._shown(other)):
+            yield CORRECTED
         first, *others = self.compared.sides
         for other in others:
             if conflict := first.measured.method.conflict(other.measured.method):

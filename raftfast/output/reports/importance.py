@@ -95,7 +95,8 @@ def sentences(ranking: Importance) -> list[str]:
     if top and (little := [_names(x.best) for x in known if x.negligible and x is not top]):
         notes.append(f"For {ranking.by}, you can ignore {joined(little)}.")
     interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
-    notes += [_interaction(ranking, interaction) for interaction in interactions[:1]]
+    if interactions and not ranking.limited:  # The time limit itself looks like an interaction.
+        notes.append(_interaction(ranking, interactions[0]))
     if any(map(_may_be_chance, known)):
         notes.append(f"{_UNSURE} marks effects that may be due to chance.")
     notes += [f"{_names(x.best)} {x.problem}." for x in ranking.effects if x.problem]

@@ -12,12 +12,14 @@ from ...comparisons.metrics import AGAINST, is_rate, plain
 from ...comparisons.result import PairwiseResult, by_metric
 from ...comparisons.verdicts import excludes_zero, percent
 from ...comparisons.winner import costs_of
+from ...statistics.differences import ALPHA
 from ...statistics.metric import RATE, Metric
 from .document import Aside, CodeText, Item, Strong, Table
 from .table_width import visible_cells
 
 _LEADING_MAX = 3
 BEST, MAYBE = "*", "~"
+CORRECTED = "The verdicts allow for the number of tests, but the intervals do not."
 _CELL = 7
 _WIDE = 90
 """A terminal of this width also has room for the p-values."""
@@ -82,6 +84,11 @@ def p_value(row: Comparison) -> str:
     if p < 0.001:
         return "<.001"
     return "1" if p > 0.995 else f"{p:.2f}"[1:] if p >= 0.1 else f"{p:.3f}"[1:]
+
+
+def need_correction_note(rows: Iterable[Comparison]) -> bool:
+    """Return whether a row is undecided only because of the number of tests."""
+    return any(row.verdict == "undecided" and row.p < ALPHA <= row.p_corrected for row in rows)
 
 
 def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None) -> Table:
@@ -273,5 +280,9 @@ def _may_be_best(
     best, sides = costs.index(min(costs)), range(len(costs))
     is_open = [True, *(row.verdict in ("same", "undecided") if row else not ties for row in rows)]
     ties = ties or [i == best or 0 not in (i, best) for i in sides]
-    tied = {costs[i] for i in sides if ties[i] or (0 in (i, best) and is_open[max(i, best)])}
-    return [cost in tied for cost in costs]
+    doubted = [costs[i] for i in sides if not ties[i] and 0 in (i, best) and is_open[max(i, best)]]
+    if doubted and any(row and Metric.of(row.metric).quantile for row in rows):
+        # A thin tail limits the p-value however large the gap is, so no side can be singled out.
+        return [True] * len(costs)
+    tied = {*compress(costs, ties)}
+    return [cost in tied or cost <= max(doubted, default=-math.inf) for cost in costs]

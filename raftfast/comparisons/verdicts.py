@@ -160,11 +160,12 @@ def _faster(difference: Difference, verdict_name: str) -> str:
 
 
 def _likelier(difference: Difference, verdict_name: str) -> str:
-    ratio = difference.ratio or 1.0
+    ratio = difference.ratio
+    if not ratio:
+        return f"ends {'sooner' if verdict_name == 'higher' else 'later'}"
     if ratio >= _DOUBLE:
-        return f"at any moment {number(ratio, 2)} times as likely to end"
-    way = "more" if verdict_name == "higher" else "less"
-    return f"at any moment {_apart(ratio)} {way} likely to end"
+        return f"ends at {number(ratio, 2)} times the rate"
+    return f"ends at a rate {_apart(ratio)} {verdict_name}"
 
 
 _SPECIAL = {"faster": _faster, "hazard_ratio": _likelier}
@@ -182,7 +183,7 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
         return "undecided: no trial ends before the limit"
     if None in difference.ci95:
         which = " for this quantile" if Metric.of(metric).quantile else ""
-        is_cut = None in (difference.reference, difference.value)
+        is_cut = which and None in (difference.reference, difference.value)
         return f"undecided: too {'many censored' if is_cut else 'few'} trials{which}"
     return "undecided"
 

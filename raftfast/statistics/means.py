@@ -23,6 +23,9 @@ from .differences import (
     z_of,
 )
 
+_LOG_RATIO_MAX = 20.0
+"""A hazard ratio with a larger logarithm counts as infinite."""
+
 _ROUNDING = 1e-14
 """A standard error smaller than this fraction of the means is treated as rounding error."""
 
@@ -260,9 +263,10 @@ def log_rank(
 ) -> Difference:
     """Return the hazard ratio, other / reference, and test it against 1 with the log-rank test.
 
-    A ratio above 1 means that the trials in `other` end sooner. The ratio is Peto's estimate
-    exp((O - E) / V), which is accurate for ratios near 1 (Peto et al., Br. J. Cancer 35 (1977)
-    1-39). If no trial ended, the ratio is None and p is 1.
+    A ratio above 1 means that the trials in `other` end sooner. The ratio is Cox's estimate: the
+    factor on their risk with which they are expected (E) to end as often as observed (O). The
+    interval has all factors that the same test accepts. An infinite ratio or end is None. If no
+    trial ended, the ratio is None and p is 1.
 
     `reference` and `other` hold the time at which each trial ended or was censored, and `ended` and
     `other_ended` mark the trials that ended. A censored trial still counts as at risk at the moment
@@ -270,7 +274,7 @@ def log_rank(
 
     Unpaired samples use the hypergeometric variance V (in R: survival::survdiff). Paired samples
     use the variance of each pair's contribution to O - E (Jung, Lifetime Data Anal. 5 (1999)
-    67-79).
+    67-79), taken at the estimate.
     """
     from scipy import special
 
@@ -281,24 +285,42 @@ def log_rank(
     left = np.bincount(place[ends], minlength=moments.size)
     left_other = np.bincount(second[other_ended], minlength=moments.size)
     risk, risk_other = (_at_risk(x, moments.size) for x in (place, second))
-    share = risk_other / risk
-    excess = float((left_other - left * share).sum())
-    spread = left * share * (1 - share) * (risk - left) / np.maximum(risk - 1, 1)
-    information = float(spread.sum())
-    if not information:
+    untied = left * (risk - left) / np.maximum(risk - 1, 1)
+
+    def score(ratio: float) -> tuple[float, float]:
+        share = ratio * risk_other / (risk - risk_other + ratio * risk_other)
+        return float((left_other - left * share).sum()), float((untied * share * (1 - share)).sum())
+
+    def deviation(ratio: float) -> float:
+        excess, variance = score(ratio)
+        return excess / math.sqrt(variance)
+
+    if not score(1.0)[1]:
         return Difference(None, None, None, UNKNOWN, 1.0, testable=False)
-    variance = information
-    if paired:
-        hazard = left / risk
-        parts = _parts(second, other_ended, 1 - share, hazard)
+    ratio, scale = _ratio_at(deviation, 0.0), 1.0
+    if paired and ratio:
+        weighted = risk - risk_other + ratio * risk_other
+        share, hazard = ratio * risk_other / weighted, left / weighted
+        parts = _parts(second, other_ended, 1 - share, ratio * hazard)
         parts -= _parts(first, ended, share, hazard)
-        parts -= parts.mean()
-        variance = float((parts * parts).sum())
-    ratio, error = math.exp(excess / information), math.sqrt(variance)
-    p = 2 * float(special.ndtr(-abs(excess) / error)) if error else float(excess == 0)
-    half = z_of(alpha) * error / information
-    low, high = (math.exp(excess / information + side) for side in (-half, half))
-    return Difference(1.0, ratio, ratio - 1, (low - 1, high - 1), p, ratio, (low, high))
+        scale = math.sqrt(parts.size * parts.var() / score(ratio)[1])
+    p = 2 * float(special.ndtr(-abs(deviation(1.0)) / scale)) if scale else float(ratio == 1)
+    low, high = (_ratio_at(deviation, side * scale * z_of(alpha)) for side in (1, -1))
+    change, least, most = (None if x is None else x - 1 for x in (ratio, low, high))
+    return Difference(1.0, ratio, change, (least, most), p, ratio, (low, high))
+
+
+def _ratio_at(falling: Callable[[float], float], value: float) -> float | None:
+    """Return the ratio at which a function has a value, which may be 0, or None for infinity."""
+    from scipy import optimize
+
+    def distance(logarithm: float) -> float:
+        return falling(math.exp(logarithm)) - value
+
+    end = math.copysign(_LOG_RATIO_MAX, at_one := distance(0.0))
+    if at_one * distance(end) > 0:
+        return None if end > 0 else 0.0
+    return math.exp(optimize.brentq(distance, 0.0, end))
 
 
 def _at_risk(place: NDArray[np.intp], moments: int) -> NDArray[np.int64]:

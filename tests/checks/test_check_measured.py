@@ -102,7 +102,7 @@ def test_the_thresholds_are_those_of_the_file(here: Folder) -> None:
     }
     assert float(rows["rate.censored"]["value"]) == pytest.approx(1 / 6)
     done = here.check("--measured", "lost.csv", "--against", "b.json")
-    assert f"{MEASURED}: 300, of which 50 found no leader (a mean counts them" in done.out
+    assert f"{MEASURED}: 300, of which 50 found no leader; " in done.out
 
 
 def test_elections_without_a_leader_count_as_the_longest(here: Folder) -> None:

@@ -31,7 +31,7 @@ def test_effects_on_a_rate_are_in_percentage_points():
     ]
     found = Importance("rate.censored", effects, [replace(BY_B, least=0.1, most=0.6)], 2, 7)
     expected = """a has a clear effect ...
-        ~c | 50 points | 0 to 90 points | 5 | 6 / a | 30 points | 20 to 40 points | 1 | 2 /
+        ~c | 50 points | 0 to 90 points | | / a | 30 points | 20 to 40 points | 1 | 2 /
         ... ignore b.
         ... is 60 percentage points when b is 4, but 10 percentage points when it is 3
         ... ~ marks ... omits 7 points"""

@@ -26,9 +26,36 @@ def test_freireichs_remissions():
     assert ndtri(freireich(paired=False).p / 2) ** 2 == pytest.approx(16.79, abs=0.005)
 
 
-def test_petos_hazard_ratio_of_freireichs_remissions():
-    # R: O = 21, E = 10.75 under placebo; V = (O - E)^2 / chisq = 6.257; exp((O - E) / V).
-    assert freireich(paired=False).ratio == pytest.approx(np.exp((21 - 10.75) / 6.257), rel=0.002)
+def test_the_hazard_ratio_maximises_coxs_partial_likelihood():
+    rng = np.random.default_rng(1)
+    x, y = rng.exponential(1, 60), rng.exponential(1 / 20, 60)
+    ratio = log_rank(x, x < 9, y, y < 9, paired=False).ratio
+
+    def likelihood(ratio):
+        risks = [(x >= time).sum() + ratio * (y >= time).sum() for time in (*x, *y)]
+        return y.size * np.log(ratio) - np.log(risks).sum()
+
+    assert likelihood(ratio) > max(likelihood(0.999 * ratio), likelihood(1.001 * ratio))
+
+
+@pytest.mark.parametrize("paired", [False, True])
+@pytest.mark.parametrize("ratio", [0.01, 1.5, 100])
+def test_the_interval_covers_a_hazard_ratio_of_any_size(ratio, paired):
+    rng, covered = np.random.default_rng(1), 0
+    for _ in range(200):
+        x, other = rng.exponential(1, (2, 300))
+        y = np.where(rng.random(300) < 0.7 * paired, x, other) / ratio
+        found = log_rank(np.minimum(x, 3), x < 3, np.minimum(y, 3), y < 3, paired=paired)
+        covered += found.ratio_ci95[0] <= ratio <= (found.ratio_ci95[1] or np.inf)
+    assert 180 <= covered < 200
+
+
+@pytest.mark.parametrize("paired", [False, True])
+def test_a_side_that_never_ends_has_no_finite_hazard_ratio(paired):
+    quick, never = (np.arange(50.0), np.ones(50, bool)), (np.full(50, 99.0), np.zeros(50, bool))
+    down, up = log_rank(*quick, *never, paired=paired), log_rank(*never, *quick, paired=paired)
+    assert (down.ratio, down.ratio_ci95[0], up.ratio, up.ratio_ci95[1]) == (0, 0, None, None)
+    assert up.ratio_ci95[0] == pytest.approx(1 / down.ratio_ci95[1]) and up.p < 1e-9
 
 
 @pytest.mark.parametrize("seed", range(5))

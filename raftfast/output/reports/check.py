@@ -13,6 +13,7 @@ from ...checks.result import ADVICE, CHANGED, CheckResult
 from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
 from ...checks.thresholds import ALL, BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED, status_of
 from ...errors import BaselineError
+from ...statistics.quantiles import Sample
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .elections import defects
 from .metrics import CORRECTED
@@ -242,12 +243,17 @@ def _elections(measured: CheckedElections, has_baseline: bool) -> str:
     sample, reference = measured.sample, measured.reference
     text = f"{MEASURED}{f' of {measured.benchmark}' if measured.benchmark else ''}: {sample.size:,}"
     text += " means of several iterations" if measured.elections.are_means else ""
-    if sample.seen < sample.size:
-        text += f", of which {sample.size - sample.seen:,} found no leader"
-        text += "" if measured.elections.are_stalls else " (a mean counts them as the longest time)"
-    if reference is None:
-        return f"{text}; not in the baseline" if has_baseline else text
-    return f"{text}; {reference.size:,} in the baseline"
+    text += _failures(sample)
+    if reference is not None:
+        text += f"; {reference.size:,} in the baseline{_failures(reference)}"
+    if not measured.elections.are_stalls and any(x and _failures(x) for x in (sample, reference)):
+        text += " (a mean counts a failure as the longest time)"
+    return f"{text}; not in the baseline" if has_baseline and reference is None else text
+
+
+def _failures(sample: Sample) -> str:
+    failed = sample.size - sample.seen
+    return f", of which {failed:,} found no leader" if failed else ""
 
 
 def _how(checked: CheckedScenario) -> str:

@@ -98,7 +98,9 @@ def sentences(ranking: Importance) -> list[str]:
     if interactions and not ranking.limited:  # The time limit itself looks like an interaction.
         notes.append(_interaction(ranking, interactions[0]))
     if any(map(_may_be_chance, known)):
-        notes.append(f"{_UNSURE} marks effects that may be due to chance.")
+        notes.append(
+            f"{_UNSURE} marks averages that may be due to chance, or hide opposite effects."
+        )
     notes += [f"{_names(x.best)} {x.problem}." for x in ranking.effects if x.problem]
     if known and not has_intervals(ranking):
         why = "some trials reached their limit" if ranking.limited else "there are too few trials"
@@ -120,6 +122,10 @@ def _is_relative(ranking: Importance) -> bool:
 
 def _may_be_chance(effect: Effect) -> bool:
     return effect.relative.ci95[0] == 1 if effect.relative else effect.ci95[0] == 0
+
+
+def _has_order(effect: Effect) -> bool:
+    return bool(effect.difference) and not _may_be_chance(effect)
 
 
 def _factor(ratio: float) -> str:
@@ -146,7 +152,10 @@ def _relative_rows(ranking: Importance) -> list[list[str]]:
             cells = [
                 _ratio(relative.ratio),
                 "" if relative.ci95 == (None, None) else interval,
-                *(_values(x) if effect.difference else "" for x in (relative.best, relative.worst)),
+                *(
+                    _values(x) if _has_order(effect) else ""
+                    for x in (relative.best, relative.worst)
+                ),
             ]
         rows.append([_marked_name(effect), *cells])
     return rows
@@ -176,7 +185,7 @@ def _rows(ranking: Importance) -> list[list[str]]:
             _marked_name(effect),
             "?" if effect.difference is None else f"{factor * effect.difference:.{places}f}{unit}",
             "" if effect.ci95 == (None, None) else between(interval, places, unit),
-            *([_values(effect.best), _values(effect.worst)] if effect.difference else ["", ""]),
+            *(_values(x) if _has_order(effect) else "" for x in (effect.best, effect.worst)),
         ]
         for effect, interval in zip(ranking.effects, ends, strict=True)
     ]

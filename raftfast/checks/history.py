@@ -32,7 +32,7 @@ from ..comparisons.verdicts import excludes_zero
 from ..errors import InputError, Notice
 from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
 from ..statistics.histograms.on_request import estimate
-from ..statistics.intervals import Z
+from ..statistics.intervals import Z, trials_for
 from ..statistics.metric import Metric, full_metric
 from ..statistics.steps import find_steps, with_noise
 from . import git
@@ -45,13 +45,15 @@ _ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
 """The false-alarm probabilities allowed when searching measured elections for steps.
 
 The first probability applies to the test on the fastest elections (see _BODY). The second applies
-to the tests on the mean and the failure rate.
+to the tests on the mean, the tail and the failure rate.
 """
 _BODY = 0.7
 """The fraction of elections that count as the fastest. These best reveal a changed timeout."""
 _OF_ELECTIONS = ("election_ms.p50", "election_ms.mean", "election_ms.p99")
 _OF_MONTHS = ("leader_changes.mean", "unavailable_ms.mean", "longest_outage_ms.p50")
 _OF_MEASURED = ("election_ms.p50", "election_ms.mean", CHANGES, CENSORED)
+_TAIL = 0.95
+"""If every run is large enough, this quantile is shown by default, because `check` tests it."""
 
 
 @dataclass(frozen=True)
@@ -233,7 +235,9 @@ def trends(
         runs = _like_latest(runs, versions)
         limits = for_measured(checklist.measured, *runs.values()) if checklist else ()
         named = [*map(full_metric, metrics)]
-        chosen = [*dict.fromkeys(named or [x.metric for x in limits] or _OF_MEASURED)]
+        has_tail = all(run.sample.size >= trials_for(_TAIL) for run in runs.values())
+        usual = [*_OF_MEASURED, *([f"election_ms.p{100 * _TAIL:g}"] if has_tail else [])]
+        chosen = [*dict.fromkeys(named or [x.metric for x in limits] or usual)]
         known = [x for x in chosen if is_measured(x) and is_known(x, *runs.values())]
         for column in dict.fromkeys(map(further_column, known)):
             group = [x for x in known if further_column(x) == column]
@@ -374,19 +378,33 @@ def _of_measured(
         if not points:
             continue
         own, is_drift = [timed[i] for i in places], have_drifted
+        alpha = caution * _ALPHA_OTHERS
         if is_rate:
-            # The arcsine transform makes the variance of a rate independent of the rate.
-            sizes = np.array([runs[i].sample.size for i in versions])
-            shares = np.array([estimates[i][0] for i in versions], dtype=np.float64)
-            values = np.arcsin(np.sqrt((shares * sizes + 3 / 8) / (sizes + 3 / 4)))
-            variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
-            found = find_steps(values, variances, caution * _ALPHA_OTHERS, degrees)
-            own, is_drift = [versions[i] for i in found], _is_drift(values, variances, found)
+            shares = {i: estimates[i].value or 0.0 for i in versions}
+            own, is_drift = _steps_of_shares(shares, runs, alpha)
+        elif not own and (quantile := Metric.of(metric).quantile or 0.0) > _BODY:
+            # A second hump can appear without moving the fastest elections or the mean.
+            mark_ms = np.quantile(np.concatenate([*times.values()]), quantile, method="lower")
+            shares = {i: float(np.mean(times[i] > mark_ms)) for i in versions}
+            own, is_drift = _steps_of_shares(shares, runs, alpha)
         first, last = (samples[points[i].version] for i in (0, -1))
         total: Difference | None = unchanged(points[0].value)
         if len(versions) > 1:
             total = election_difference(metric, first, last)
         yield Trend(name, metric, points, total, _steps(points, own), is_drift)
+
+
+def _steps_of_shares(
+    shares: Mapping[int, float], runs: Mapping[int, Elections], alpha: float
+) -> tuple[list[int], bool]:
+    """Return the versions at which a share of the elections steps, and whether it drifts."""
+    versions = [*shares]
+    sizes = np.array([runs[i].sample.size for i in versions])
+    # The arcsine transform makes the variance of a share independent of the share.
+    values = np.arcsin(np.sqrt((sizes * [*shares.values()] + 3 / 8) / (sizes + 3 / 4)))
+    variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
+    places = find_steps(values, variances, alpha, degrees)
+    return [versions[i] for i in places], _is_drift(values, variances, places)
 
 
 def _is_drift(values: Floats, variances: Floats, places: Sequence[int]) -> bool:

@@ -101,7 +101,7 @@ def history(
 
 
 def _limits(versions: Sequence[Version], found: Sequence[Trend]) -> Iterator[str]:
-    """Yield notes on the trends that cover fewer versions, and on means that are cut off."""
+    """Yield notes on the trends that cover fewer versions, and on elections without a leader."""
     by_span: dict[tuple[str, int, int], list[str]] = {}
     for trend in found:
         span = trend.name, trend.points[0].version, trend.points[-1].version
@@ -112,8 +112,12 @@ def _limits(versions: Sequence[Version], found: Sequence[Trend]) -> Iterator[str
                 f"For {joined(metrics)} of {name}, the first version with a value is "
                 f"{versions[first].name}, and the last is {versions[last].name}."
             )
+    runs = [(x.sample, version.name) for version in versions for x in version.measured.values()]
+    if failing := [(x.size - x.seen, x.size, name) for x, name in runs if x.seen < x.size]:
+        failed, size, name = max(failing, key=lambda x: x[0] / x[1])
+        yield f"At worst, {failed:,} of {size:,} elections found no leader, in {name}."
     if any(trend.metric.endswith("_ms.mean") for trend in found):
-        if any(x.sample.seen < x.sample.size for y in versions for x in y.measured.values()):
+        if failing:
             yield "A mean counts an election without a leader as the longest time of any version."
         if any(x.censored for y in versions for x in y.records.values()):
             yield "A mean counts a trial without a leader as lasting until its time limit."

@@ -199,8 +199,9 @@ class Compared(Displayed):
             row for row in pair.rows if known.is_headline(row.metric) and _has_change(row, pair)
         )
         if too_few_for_same(pair.trials, self.band) and any(row.difference for row in pair.rows):
-            # A few ties show no sameness, so they are worth a row only for the main time.
-            main = (row for row in main if row.ci95 != (0, 0) or row.metric.endswith("_ms.mean"))
+            # A few ties show no sameness, so they are worth a row only for the main question.
+            vital = ("_ms.mean", ".availability")
+            main = (row for row in main if row.ci95 != (0, 0) or row.metric.endswith(vital))
         return [row for row in main if can_estimate(row.metric, pair.trials)]
 
     @property

@@ -31,7 +31,7 @@ def report(*trends):
     [
         ([trend([200])], "only one version"),
         ([trend([200, 150], has_steps=False)], "p50 of lan fell by 25 %."),
-        ([trend([200, 170, 150], has_steps=False)], "fell by 25 %, but no step stands out"),
+        ([trend([200, 170, 150], has_steps=False)], "fell by 25 %, without a clear step"),
         ([trend([200, 170, 201], has_steps=False)], "No metric shows a lasting change."),
         (
             [trend([200, 300, 201])],
@@ -40,10 +40,11 @@ def report(*trends):
         ([trend([200, 220, 300])], "rose by 50 %, in 2 steps."),
         ([trend([200, 220, 300], is_drift=True)], "rose by 50 %, gradually over 3 versions."),
         ([trend([0, 0, 7])], "rose to 7, with a step at v2."),
-        ([trend([200, 300]), trend([50, 20], "messages.mean")], "messages.mean of lan fell by 60"),
+        ([trend([200, 300]), trend([50, 20], "messages.mean")], "p50 of lan rose by 50"),
+        ([trend([200, 150]), trend([50, 20], "messages.mean")], "messages.mean of lan fell by 60"),
     ],
 )
-def test_the_headline_names_the_largest_relative_change(trends, said):
+def test_the_headline_names_the_largest_regression_or_else_improvement(trends, said):
     assert said in report(*trends).document().as_page()[0]
 
 
@@ -108,6 +109,20 @@ def test_an_earlier_value_is_not_passed_off_as_the_last(tmp_path):
         np.savetxt(tmp_path / f"{i}.csv", times_ms)
     found = raftfast.history(*sorted(tmp_path.glob("*.csv")))
     assert "(225 ms)" in str(found)
-    assert "the last is 1.csv" in found.notes[0] and "longest time" in found.notes[1]
+    assert "the last is 1.csv" in found.notes[0] and "30 of 51" in found.notes[1]
     first, *_, last = (mean := found.trends[1]).points
     assert mean.total.difference == pytest.approx(last.value - first.value)
+
+
+@pytest.mark.parametrize("body", [0.8, 1])
+def test_a_new_tail_is_the_headline_whatever_the_median_does(tmp_path, body):
+    rng = np.random.default_rng(1)
+    for i in range(12):
+        times_ms = np.sort(1000 * rng.lognormal(0, 0.5, 150))
+        if i >= 7:
+            times_ms[:-18] *= body
+            times_ms[-18:] = rng.normal(3300, 50, 18)
+        np.savetxt(tmp_path / f"{i:02}.csv", times_ms)
+    found = raftfast.history(*sorted(tmp_path.glob("*.csv")))
+    headline = HistoryReport(found).document().as_page()[0]
+    assert "p95 of measured elections rose" in headline and "step at 07.csv" in headline

@@ -345,3 +345,8 @@ def test_an_undecided_verdict_beside_a_clear_interval_is_explained():
         limits = ["mean<=152", "p50<=1s", "p10<=1s", "p90<=1s"]
         verdict = raftfast.check(measured=new, thresholds=limits)
         assert (note in table.text(report(verdict))) == is_borderline
+
+
+def test_an_answer_is_about_availability_even_if_no_side_has_an_outage():
+    text = checked_text(raftfast.compare("etcd", "logcabin", "nuraft", under="bridge", n=20))
+    assert "no clear winner for availability" in text and "(%) 100.00 100.00" in text

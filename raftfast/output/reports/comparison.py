@@ -148,6 +148,7 @@ class ComparisonReport(Report):
         shown = self.compared.shown_rows(pair)
         wanted = {*_ANSWERED, *self.compared.asked}
         main = [row for row in shown if row.metric in wanted]
+        main = main or [row for row in shown if row.metric == "rate.availability"]
         return main if main and len(shown) > len(self.compared.asked) else shown
 
     def _finding(self, pair: PairwiseResult) -> str:

@@ -10,6 +10,7 @@ from ..._util.wording import counted, number_text
 from ...checks.history import History, HistoryStep, Trend
 from ...checks.result import change_text, unit_of
 from ...statistics.differences import UNKNOWN
+from ...statistics.metric import Metric
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table
 
 _STEPS_SHOWN = 8
@@ -93,7 +94,7 @@ class HistoryReport(Report):
         if trend.is_drift:
             return f"gradually over {counted(len(trend.points), 'version')}"
         if not trend.steps:
-            return "but no step stands out from the variation between versions"
+            return "without a clear step; the cause may be a drift, or noise between versions"
         if len(trend.steps) > 1:
             ways = {step.after > step.before for step in trend.steps}
             return f"in {len(trend.steps)} steps{' up and down' if len(ways) > 1 else ''}"
@@ -128,8 +129,11 @@ class HistoryReport(Report):
         return items
 
 
-def _size(trend: Trend) -> float:
-    return _step_size(HistoryStep(0, trend.points[0].value, trend.points[-1].value))
+def _size(trend: Trend) -> tuple[bool, float]:
+    """Return a key by which every regression is larger than every improvement."""
+    whole = HistoryStep(0, trend.points[0].value, trend.points[-1].value)
+    is_worse = (whole.after > whole.before) != Metric.of(trend.metric).is_better_if_larger
+    return is_worse, _step_size(whole)
 
 
 def _step_size(step: HistoryStep) -> float:

@@ -34,21 +34,14 @@ from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
 from ..statistics.histograms.on_request import estimate
 from ..statistics.intervals import Z, trials_for
 from ..statistics.metric import Metric, full_metric
-from ..statistics.steps import find_steps, with_noise
+from ..statistics.steps import find_steps, fits_a_drift
 from . import git
 from .baseline import Baseline, Record
 from .checklist import Checklist
+from .measured_steps import steps_of_metric, steps_of_times
 from .thresholds import ALL, DIGEST, THROUGHPUT, for_measured, part_name
 
 _ALPHA = 0.05
-_ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
-"""The false-alarm probabilities allowed when searching measured elections for steps.
-
-The first probability applies to the test on the fastest elections (see _BODY). The second applies
-to the tests on the mean, the tail and the failure rate.
-"""
-_BODY = 0.7
-"""The fraction of elections that count as the fastest. These best reveal a changed timeout."""
 _OF_ELECTIONS = ("election_ms.p50", "election_ms.mean", "election_ms.p99")
 _OF_MONTHS = ("leader_changes.mean", "unavailable_ms.mean", "longest_outage_ms.p50")
 _OF_MEASURED = ("election_ms.p50", "election_ms.mean", CHANGES, CENSORED)
@@ -349,22 +342,10 @@ def _of_measured(
     times = {i: run.sample.by_trial for i, run in runs.items()}
     versions += (i for before, i in pairwise(runs) if not np.array_equal(times[before], times[i]))
     has_failures = any(run.sample.seen < run.sample.size for run in runs.values())
-
-    # All time metrics share the same steps. Steps show most clearly in the fastest elections, so
-    # search those first. Then search the overall mean for any remaining steps.
+    distinct = {i: runs[i] for i in versions}
     has_times = any(Metric.of(metric).is_time for metric in metrics)
-    timed = [i for i in versions if has_times and runs[i].sample.seen]
-    # With few runs, the correction for the possible places of a step has no slack.
-    caution = min(1.0, max(0.25, len(versions) / 30))
-    places: list[int] = []
-    for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)) if timed else ():
-        values, variances, within = _log_means([runs[i] for i in timed], share)
-        noisy, degrees = with_noise(values, variances)
-        places = find_steps(values, noisy, caution * alpha, min(degrees, within), places)
-    have_drifted = bool(places) and _is_drift(values, variances, places)
-
+    shared, have_drifted = steps_of_times(distinct) if has_times else ([], False)
     for metric in metrics:
-        is_rate = Metric.of(metric).is_share
         if metric == CENSORED and not has_failures:
             continue
         samples = {i: run.sample for i, run in runs.items()}
@@ -377,16 +358,10 @@ def _of_measured(
         ]
         if not points:
             continue
-        own, is_drift = [timed[i] for i in places], have_drifted
-        alpha = caution * _ALPHA_OTHERS
-        if is_rate:
-            shares = {i: estimates[i].value or 0.0 for i in versions}
-            own, is_drift = _steps_of_shares(shares, runs, alpha)
-        elif not own and (quantile := Metric.of(metric).quantile or 0.0) > _BODY:
-            # A second hump can appear without moving the fastest elections or the mean.
-            mark_ms = np.quantile(np.concatenate([*times.values()]), quantile, method="lower")
-            shares = {i: float(np.mean(times[i] > mark_ms)) for i in versions}
-            own, is_drift = _steps_of_shares(shares, runs, alpha)
+        known = [] if Metric.of(metric).is_share else shared
+        own = steps_of_metric(metric, distinct, known)
+        # The shared verdict is more precise, so only a clear jump of this metric overrules a drift.
+        is_drift = (have_drifted and _drifts(points, own, 0)) if known else _drifts(points, own, 1)
         first, last = (samples[points[i].version] for i in (0, -1))
         total: Difference | None = unchanged(points[0].value)
         if len(versions) > 1:
@@ -394,52 +369,7 @@ def _of_measured(
         yield Trend(name, metric, points, total, _steps(points, own), is_drift)
 
 
-def _steps_of_shares(
-    shares: Mapping[int, float], runs: Mapping[int, Elections], alpha: float
-) -> tuple[list[int], bool]:
-    """Return the versions at which a share of the elections steps, and whether it drifts."""
-    versions = [*shares]
-    sizes = np.array([runs[i].sample.size for i in versions])
-    # The arcsine transform makes the variance of a share independent of the share.
-    values = np.arcsin(np.sqrt((sizes * [*shares.values()] + 3 / 8) / (sizes + 3 / 4)))
-    variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
-    places = find_steps(values, variances, alpha, degrees)
-    return [versions[i] for i in places], _is_drift(values, variances, places)
-
-
-def _is_drift(values: Floats, variances: Floats, places: Sequence[int]) -> bool:
-    """Return whether a steady rise or fall fits the values better than steps at these places do.
-
-    Enough steps can follow any curve. As in Mallows's Cp, each step after the first therefore costs
-    two variances for its place and two for its height.
-    """
-    if not places or values.size < 3:
-        return False
-    order = np.arange(values.size)
-    # A line bends on the scale of the values, which shows only in a drift that spans many steps.
-    curve = np.polyval(np.polyfit(order, values, 1 if len(places) < 3 else 2), order)
-    of_steps = sum(part.size * part.var() for part in np.split(values, places))
-    of_steps += 4 * (len(places) - 1) * variances.mean()
-    return len({*np.sign(np.diff(curve))}) == 1 and bool(((values - curve) ** 2).sum() < of_steps)
-
-
-def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats, float]:
-    """Return the mean logarithm of each run's times, its variance, and the degrees of freedom.
-
-    The times are first capped at the quantile `share` of all runs together. With polled times, a
-    cap for each run would jump by a whole polling interval.
-    """
-    times = [run.sample.ascending[: run.sample.seen] for run in runs]
-    cap_ms = float(np.quantile(np.concatenate(times), share)) + 1e-9
-    logarithms = [np.log(np.clip(x, 1e-3 * cap_ms, cap_ms)) for x in times]
-    if any(run.method.is_summary for run in runs):
-        # Use the tangent at each mean (the delta method), which needs only the mean and variance.
-        means = [x.mean() + 1e-12 for x in times]
-        logarithms = [np.log(mean) + x / mean - 1 for x, mean in zip(times, means, strict=True)]
-    sizes = np.array([x.size for x in times])
-    squares = np.array([x.var() * x.size for x in logarithms])
-    degrees = int(sizes.sum()) - sizes.size
-    pooled = squares.sum() / degrees if degrees else 1.0
-    # A run that has not seen the rare times would seem more precise than it is.
-    variances = np.maximum(squares / np.maximum(sizes - 1, 1), pooled) / sizes
-    return np.array([x.mean() for x in logarithms]), variances, degrees or math.inf
+def _drifts(points: Sequence[HistoryPoint], steps: Sequence[int], free_steps: int) -> bool:
+    versions, values = np.array([point[:2] for point in points], dtype=np.float64).T
+    places = [i for i in np.unique(np.searchsorted(versions, steps)) if 0 < i < len(points)]
+    return fits_a_drift(values, _variances(points), places, free_steps)

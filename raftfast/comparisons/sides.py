@@ -225,8 +225,11 @@ class TwoSides:
     def _repeats_elections(self) -> bool:
         """Whether unavailable_ms equals election_ms, and so needs no tests of its own.
 
-        The two measurements are equal if trials end with the first leader.
+        The two measurements are equal if trials end with the first leader. If both are 0, a cluster
+        that began with a leader had no outage, which is a result of its own.
         """
+        if not any(self._values(i, "election_ms").any() for i in range(2)):
+            return False
         times = zip(self._columns("election_ms"), self._columns("unavailable_ms"), strict=False)
         return all(np.array_equal(x.values, y.values, equal_nan=True) for x, y in times)
 

@@ -83,3 +83,21 @@ def find_steps(
         ends[i : i + 1] = [place] if score > limit else []
         i += score > limit
     return ends[1:-1]
+
+
+def fits_a_drift(
+    values: Floats, variances: Floats, places: Sequence[int], free_steps: int = 1
+) -> bool:
+    """Return whether a steady rise or fall fits the values better than steps at these places do.
+
+    Enough steps can follow any curve. As in Mallows's Cp, each step beyond `free_steps` therefore
+    costs two variances for its place and two for its height.
+    """
+    if not places or values.size < 3:
+        return False
+    order = np.arange(values.size)
+    # A line bends on the scale of the values, which shows only in a drift that spans many steps.
+    curve = np.polyval(np.polyfit(order, values, 1 if len(places) < 3 else 2), order)
+    of_steps = sum(part.size * part.var() for part in np.split(values, places))
+    of_steps += 4 * (len(places) - free_steps) * variances.mean()
+    return len({*np.sign(np.diff(curve))}) == 1 and bool(((values - curve) ** 2).sum() < of_steps)

@@ -126,3 +126,12 @@ def test_a_new_tail_is_the_headline_whatever_the_median_does(tmp_path, body):
     found = raftfast.history(*sorted(tmp_path.glob("*.csv")))
     headline = HistoryReport(found).document().as_page()[0]
     assert "p95 of measured elections rose" in headline and "step at 07.csv" in headline
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_a_sudden_wider_spread_is_no_drift(tmp_path, seed):
+    rng = np.random.default_rng(seed)
+    for i in range(12):
+        np.savetxt(tmp_path / f"{i:02}.csv", 1000 * rng.lognormal(0, 0.45 if i >= 6 else 0.1, 200))
+    (p95,) = raftfast.history(*sorted(tmp_path.glob("*.csv")), metrics="p95").trends
+    assert ([step.version for step in p95.steps], p95.is_drift) == ([6], False)

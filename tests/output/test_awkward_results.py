@@ -350,3 +350,15 @@ def test_an_undecided_verdict_beside_a_clear_interval_is_explained():
 def test_an_answer_is_about_availability_even_if_no_side_has_an_outage():
     text = checked_text(raftfast.compare("etcd", "logcabin", "nuraft", under="bridge", n=20))
     assert "no clear winner for availability" in text and "(%) 100.00 100.00" in text
+
+
+def test_a_side_without_a_leader_makes_no_slow_tail_look_good():
+    line = "compare logcabin --strategy all --latency-ms 100..250 -n 400"
+    text = command(*line.split()).stdout
+    assert "\nescape has the shortest" in text and re.search(r"\nphi-accrual +[\d.]+ +\d", text)
+
+
+def test_no_downtime_is_shown_as_zero_and_not_as_unknown():
+    sides = ["etcd-3.4", "etcd", "raft-rs", "nuraft", "kafka", "jraft"]
+    text = checked_text(raftfast.compare(*sides, under="bridge", n=100))
+    assert " - " not in text and " kafka 0.0 " in text

@@ -129,11 +129,11 @@ class HistoryReport(Report):
         return items
 
 
-def _size(trend: Trend) -> tuple[bool, float]:
-    """Return a key by which every regression is larger than every improvement."""
+def _size(trend: Trend) -> tuple[bool, bool, float]:
+    """Return a key that puts regressions above improvements, and failures above times."""
     whole = HistoryStep(0, trend.points[0].value, trend.points[-1].value)
     is_worse = (whole.after > whole.before) != Metric.of(trend.metric).is_better_if_larger
-    return is_worse, _step_size(whole)
+    return is_worse, trend.metric == "rate.censored", _step_size(whole)
 
 
 def _step_size(step: HistoryStep) -> float:

@@ -8,7 +8,7 @@ from itertools import compress
 
 from ..._util.wording import decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
-from ...comparisons.metrics import AGAINST, is_rate, plain
+from ...comparisons.metrics import AGAINST, is_rate, names as metric_names, plain
 from ...comparisons.result import PairwiseResult, by_metric
 from ...comparisons.verdicts import excludes_zero, percent
 from ...comparisons.winner import costs_of
@@ -101,7 +101,7 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
     for row in rows:
         name = f"{row.metric.removeprefix('rate.')} (%)" if is_rate(row.metric) else row.metric
         words = row.verdict if width else row.words
-        is_unconfirmed = row.verdict == "undecided" and row.difference and excludes_zero(row.ci95)
+        is_unconfirmed = row.verdict == "undecided" and excludes_zero(row.ci95)
         if row.verdict in ("lower", "higher"):
             words = Strong(row.words)
         elif width and (is_unconfirmed or "too few trials" in row.words):
@@ -194,6 +194,8 @@ class SideTable:
     ) -> None:
         rows = by_metric(pair.rows for pair in pairs)
         self.metrics = [metric for metric in by_metric(map(shown, pairs)) if metric not in AGAINST]
+        usual = {metric: place for place, metric in enumerate(metric_names())}
+        self.metrics.sort(key=lambda metric: usual.get(metric, len(usual)))
         # If only some scenarios have censored trials, their restricted means come last.
         self.metrics.sort(key=lambda x: (x != plain(x) and plain(x) in rows, x == "rate.censored"))
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]
@@ -241,6 +243,7 @@ class SideTable:
         header = ["", *map(CodeText, heads)]
         spare = [i for i, x in enumerate(self.metrics, 1) if x.startswith("unavailable_ms.p")]
         spare += (i for i, x in enumerate(self.metrics, 1) if Metric.of(x).statistic == "p99.9")
+        spare += (i for i, x in enumerate(self.metrics, 1) if x.startswith("messages") and i > 1)
         table = Table(header, [rows[i] for i in self.order], spare=spare, vital=[1])
         marks = self.marked & {cell[:1] for cell in visible_cells(table, width)}
         maybe = f", {MAYBE} may be as good" if MAYBE in marks else ""
@@ -264,7 +267,7 @@ def _superlatives(metrics: Sequence[str]) -> str:
 def _marks(costs: Sequence[float], ties: Sequence[bool]) -> list[str]:
     """Return the mark (BEST, MAYBE or "") of the reference and of each other scenario."""
     ties = [tie and cost < math.inf for tie, cost in zip(ties, costs, strict=True)]
-    if all(ties) or not any(ties):
+    if not any(ties) or 1 < sum(ties) == sum(cost < math.inf for cost in costs):
         return [""] * len(costs)
     best = costs.index(min(costs))
     return [BEST if i == best else MAYBE if tie else "" for i, tie in enumerate(ties)]

@@ -1,0 +1,92 @@
+"""Finds the versions at which measured elections change. Runs are keyed by their version."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+
+import numpy as np
+
+from .._util.array_types import Floats
+from ..comparisons.elections import Elections, election_estimate
+from ..statistics.metric import Metric
+from ..statistics.quantiles import Sample
+from ..statistics.steps import find_steps, fits_a_drift, with_noise
+
+_ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
+"""The false-alarm probabilities allowed when searching measured elections for steps.
+
+The first probability applies to the test on the fastest elections (see _BODY). The second applies
+to the tests on the mean, the tail and the failure rate.
+"""
+_BODY = 0.7
+"""The fraction of elections that count as the fastest. These best reveal a changed timeout."""
+
+
+def steps_of_times(runs: Mapping[int, Elections]) -> tuple[list[int], bool]:
+    """Return the steps that all time metrics share, and whether a drift fits better.
+
+    Steps show most clearly in the fastest elections, so those are searched before the whole mean.
+    """
+    if not (timed := [i for i, run in runs.items() if run.sample.seen]):
+        return [], False
+    places: list[int] = []
+    for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
+        values, variances, within = _log_means([runs[i] for i in timed], share)
+        noisy, degrees = with_noise(values, variances)
+        places = find_steps(values, noisy, _level(alpha, len(runs)), min(degrees, within), places)
+    return [timed[i] for i in places], fits_a_drift(values, variances, places)
+
+
+def steps_of_metric(metric: str, runs: Mapping[int, Elections], known: list[int]) -> list[int]:
+    """Return the `known` steps, and those that show only in a rate, the failures or the tail."""
+    versions, samples = [*runs], [run.sample for run in runs.values()]
+    if not any(shares := _telling_shares(metric, samples)):
+        return known
+    sizes = np.array([sample.size for sample in samples])
+    # The arcsine transform makes the variance of a share independent of the share.
+    values = np.arcsin(np.sqrt((sizes * shares + 3 / 8) / (sizes + 3 / 4)))
+    variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
+    alpha, places = _level(_ALPHA_OTHERS, len(runs)), [*map(versions.index, known)]
+    return [versions[i] for i in find_steps(values, variances, alpha, degrees, places)]
+
+
+def _level(alpha: float, runs: int) -> float:
+    # With few runs, the correction for the possible places of a step has no slack.
+    return alpha * min(1.0, max(0.25, runs / 30))
+
+
+def _telling_shares(metric: str, samples: Sequence[Sample]) -> list[float]:
+    """Return the share of each run that can move a metric while the typical times stay the same."""
+    named = Metric.of(metric)
+    if named.is_share:
+        return [election_estimate(metric, sample).value or 0.0 for sample in samples]
+    if named.quantile is None:
+        return [1 - sample.seen / sample.size for sample in samples]
+    if named.quantile <= _BODY:
+        return []
+    every = np.concatenate([sample.by_trial for sample in samples])
+    mark_ms = np.quantile(every, named.quantile, method="lower")
+    return [float(np.mean(sample.by_trial > mark_ms)) for sample in samples]
+
+
+def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats, float]:
+    """Return the mean logarithm of each run's times, its variance, and the degrees of freedom.
+
+    The times are first capped at the quantile `share` of all runs together. With polled times, a
+    cap for each run would jump by a whole polling interval.
+    """
+    times = [run.sample.ascending[: run.sample.seen] for run in runs]
+    cap_ms = float(np.quantile(np.concatenate(times), share)) + 1e-9
+    logarithms = [np.log(np.clip(x, 1e-3 * cap_ms, cap_ms)) for x in times]
+    if any(run.method.is_summary for run in runs):
+        # Use the tangent at each mean (the delta method), which needs only the mean and variance.
+        means = [x.mean() + 1e-12 for x in times]
+        logarithms = [np.log(mean) + x / mean - 1 for x, mean in zip(times, means, strict=True)]
+    sizes = np.array([x.size for x in times])
+    squares = np.array([x.var() * x.size for x in logarithms])
+    degrees = int(sizes.sum()) - sizes.size
+    pooled = squares.sum() / degrees if degrees else 1.0
+    # A run that has not seen the rare times would seem more precise than it is.
+    variances = np.maximum(squares / np.maximum(sizes - 1, 1), pooled) / sizes
+    return np.array([x.mean() for x in logarithms]), variances, degrees or math.inf

@@ -72,3 +72,8 @@ def test_a_doubtful_row_of_latencies_can_be_counted(tmp_path):
 def test_a_run_says_if_too_few_voters_are_left(kind, keys):
     result = raftfast.run({"kind": kind, "limit": 3000, **keys}, 3)
     assert ("There is no quorum" in str(result)) == (result["rate.censored"] == 1)
+
+
+@pytest.mark.parametrize(("preset", "loss"), [("etcd", 0.5), ("etcd", 0), ("paper", 0.5)])
+def test_a_run_says_that_tcp_resends_lost_messages(preset, loss):
+    assert ("TCP" in str(raftfast.run(preset, 5, loss=loss))) == (preset == "etcd" and loss > 0)

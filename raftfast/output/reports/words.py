@@ -123,7 +123,8 @@ def assumptions(scenario: Scenario) -> str:
         latency += " (some links have their own)"
     every = "at first every" if scenario.timeouts.detector == "dynatune" else "every"
     interval_ns = heartbeat_interval_ns(scenario.timeouts)
-    return f"one-way latency {latency}, heartbeat {every} {interval_ns / 1e6:g} ms"
+    resent = ", TCP resends what is lost" if network.transport == "tcp" and network.loss else ""
+    return f"one-way latency {latency}, heartbeat {every} {interval_ns / 1e6:g} ms{resent}"
 
 
 def _times(times: Distribution) -> str:

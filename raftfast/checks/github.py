@@ -26,7 +26,7 @@ def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
     Each row has the keys name, unit, value, range and extra. A scenario has rows for election_ms,
     messages, the rates, every metric that a threshold names, and the time per trial relative to the
     zlib yardstick (see throughput.py). The rows for measured elections come last, and include every
-    breached metric. Metrics without a value are omitted.
+    checked metric. Metrics without a value are omitted.
     """
     rows = []
     for part in report.parts:
@@ -57,8 +57,8 @@ def _of_elections(checked: CheckedElections) -> _Values:
     for metric in wanted:
         estimate = election_estimate(metric, checked.sample)
         yield metric, unit_of(metric).strip() or share, estimate.value, estimate.ends
-    breached = {x.metric: x.value for x in checked.breaches if x.metric not in wanted}
-    for metric, value in breached.items():
+    gated = {x.metric: x.value for x in checked.results if x.metric not in (*wanted, CENSORED)}
+    for metric, value in gated.items():
         yield metric, unit_of(metric).strip() or share, value, None
 
 

@@ -116,7 +116,7 @@ def test_elections_without_a_leader_count_as_the_longest(here: Folder) -> None:
 def test_the_values_are_those_of_github_action_benchmark(here: Folder) -> None:
     done = here.check("--measured", "after.csv", "--against", "b.json", "--format", "json")
     rows = json.loads(done.out)
-    names = ("p50", "p99", "mean", "p95")  # The last two are there because they are breached.
+    names = ("p50", "p99", "mean", "p95")  # The last two have default thresholds.
     assert [row["name"] for row in rows] == [f"{MEASURED}: election_ms.{x}" for x in names]
     assert all(row["unit"] == "ms" and row["value"] > 1080 for row in rows)
 

@@ -362,3 +362,10 @@ def test_no_downtime_is_shown_as_zero_and_not_as_unknown():
     sides = ["etcd-3.4", "etcd", "raft-rs", "nuraft", "kafka", "jraft"]
     text = checked_text(raftfast.compare(*sides, under="bridge", n=100))
     assert " - " not in text and " kafka 0.0 " in text
+
+
+def test_a_value_that_is_beaten_elsewhere_is_not_called_the_best(tmp_path):
+    sweep = "sweep ratis -L nodes=3,4,5 -L loss=0,0.2,0.6 -n 300 -j1 -o a.db"
+    command(*sweep.split(), cwd=tmp_path)
+    text = command("top", "a.db", "--importance", "--by", "p50", cwd=tmp_path).stdout
+    assert re.search(r"nodes .* varies\n", text) and re.search(r"loss .* 0 +0.6\n", text)

@@ -124,8 +124,12 @@ def _may_be_chance(effect: Effect) -> bool:
     return effect.relative.ci95[0] == 1 if effect.relative else effect.ci95[0] == 0
 
 
-def _has_order(effect: Effect) -> bool:
-    return bool(effect.difference) and not _may_be_chance(effect)
+def _order(effect: Effect) -> list[str]:
+    """Return the best and the worst value of a key, if the sweep shows one order throughout."""
+    if effect.best_varies or not effect.difference or _may_be_chance(effect):
+        return ["varies" if effect.best_varies else "", ""]
+    shown = effect.relative or effect
+    return [_values(shown.best), _values(shown.worst)]
 
 
 def _factor(ratio: float) -> str:
@@ -152,10 +156,7 @@ def _relative_rows(ranking: Importance) -> list[list[str]]:
             cells = [
                 _ratio(relative.ratio),
                 "" if relative.ci95 == (None, None) else interval,
-                *(
-                    _values(x) if _has_order(effect) else ""
-                    for x in (relative.best, relative.worst)
-                ),
+                *_order(effect),
             ]
         rows.append([_marked_name(effect), *cells])
     return rows
@@ -185,7 +186,7 @@ def _rows(ranking: Importance) -> list[list[str]]:
             _marked_name(effect),
             "?" if effect.difference is None else f"{factor * effect.difference:.{places}f}{unit}",
             "" if effect.ci95 == (None, None) else between(interval, places, unit),
-            *(_values(x) if _has_order(effect) else "" for x in (effect.best, effect.worst)),
+            *_order(effect),
         ]
         for effect, interval in zip(ranking.effects, ends, strict=True)
     ]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import combinations
 from typing import Any
@@ -72,6 +72,7 @@ class Effect:
         problem: The reason why `difference` is None.
         relative: The effect as a ratio, if the column is a time.
         negligible: Whether the effect is clearly small, both overall and among the best points.
+        best_varies: Whether another value beats the best value for some values of the other keys.
     """
 
     best: Values
@@ -81,6 +82,7 @@ class Effect:
     problem: str = ""
     relative: Ratio | None = None
     negligible: bool = False
+    best_varies: bool = False
 
     @property
     def keys(self) -> list[str]:
@@ -136,7 +138,15 @@ class EffectGrid:
             elif axis.keys in self.scattered:
                 yield from self.scattered[axis.keys].effects()
             else:
-                yield _effect(levels, [axis.values(k) for k in range(len(axis))])
+                effect = _effect(levels, [axis.values(k) for k in range(len(axis))])
+                yield replace(effect, best_varies=self._is_beaten(i, levels.spread()[0]))
+
+    def _is_beaten(self, i: int, best: int) -> bool:
+        """Return whether a value of axis `i` is worse than another anywhere, beyond the noise."""
+        values, errors = (x.take([best], axis=i) for x in (self.values, self.errors))
+        noise = np.hypot(self.errors, errors)
+        noise = np.where(np.isfinite(noise), noise, 0.0)
+        return bool(np.any(values - self.values > z_of(ALPHA / self.values.size) * noise))
 
     @cached_property
     def is_good(self) -> NDArray[np.bool_]:

@@ -124,7 +124,9 @@ def _with_ratio(effect: Effect, of_logs: Effect | None, logs: EffectGrid) -> Eff
     ratio, most = math.exp(of_logs.difference), _exp(logs.largest_effect(of_logs))
     ends = _exp(of_logs.ci95[0]), _exp(of_logs.ci95[1])
     relative = Ratio(of_logs.best, of_logs.worst, ratio, ends, most)
-    return replace(effect, relative=relative, negligible=of_logs.negligible)
+    return replace(
+        effect, relative=relative, negligible=of_logs.negligible, best_varies=of_logs.best_varies
+    )
 
 
 def _as_ratios(of_logs: Interaction) -> Interaction:

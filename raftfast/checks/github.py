@@ -57,9 +57,10 @@ def _of_elections(checked: CheckedElections) -> _Values:
     for metric in wanted:
         estimate = election_estimate(metric, checked.sample)
         yield metric, unit_of(metric).strip() or share, estimate.value, estimate.ends
-    gated = {x.metric: x.value for x in checked.results if x.metric not in (*wanted, CENSORED)}
+    gated = {x.metric: x.value for x in checked.results if x.value is not None}
     for metric, value in gated.items():
-        yield metric, unit_of(metric).strip() or share, value, None
+        if metric not in (*wanted, CENSORED):
+            yield metric, unit_of(metric).strip() or share, value, None
 
 
 def _of_scenario(checked: CheckedScenario) -> _Values:

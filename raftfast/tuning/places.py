@@ -19,6 +19,7 @@ PROFILES: Mapping[str, Mapping[str, int]] = {
 }
 """The only settings that OpenShift permits (Red Hat's documentation, "Set tuning parameters for
 etcd")."""
+_OTHER_PROFILE = "\n# OpenShift has only fixed profiles, and this one differs from the advice."
 OPENSHIFT_LEASE = {
     "clients.renew_ms": 26_000,
     "clients.deadline_ms": 107_000,
@@ -38,6 +39,7 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
     arguments = lines('  - "{name}={value}"')
     quoted = lines('      {name}: "{value}"')
     profile = f'{{"spec": {{"controlPlaneHardwareSpeed": "{profile_of(settings)}"}}}}'
+    other = "" if settings in PROFILES.values() else _OTHER_PROFILE
     return {
         "file": f"# etcd --config-file: etcd ignores all flags then\n{lines('{name}: {value}')}",
         "kubeadm": (
@@ -52,7 +54,7 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
         "k3s": f"# /etc/rancher/k3s/config.yaml\netcd-arg:\n{arguments}",
         "rke2": f"# /etc/rancher/rke2/config.yaml\netcd-arg:\n{arguments}",
         "talos": f"cluster:\n  etcd:\n    extraArgs:\n{quoted}",
-        "openshift": f"oc patch etcd/cluster --type=merge -p '{profile}'",
+        "openshift": f"oc patch etcd/cluster --type=merge -p '{profile}'{other}",
     }
 
 

@@ -108,7 +108,7 @@ def test_an_earlier_value_is_not_passed_off_as_the_last(tmp_path):
         times_ms = [*range(200, 250 - failures), 300 + 900 * i, *[np.inf] * failures]
         np.savetxt(tmp_path / f"{i}.csv", times_ms)
     found = raftfast.history(*sorted(tmp_path.glob("*.csv")))
-    assert "(225 ms)" in str(found)
+    assert " % until 1.csv" in str(found)
     assert "the last is 1.csv" in found.notes[0] and "30 of 51" in found.notes[1]
     first, *_, last = (mean := found.trends[1]).points
     assert mean.total.difference == pytest.approx(last.value - first.value)
@@ -135,3 +135,11 @@ def test_a_sudden_wider_spread_is_no_drift(tmp_path, seed):
         np.savetxt(tmp_path / f"{i:02}.csv", 1000 * rng.lognormal(0, 0.45 if i >= 6 else 0.1, 200))
     (p95,) = raftfast.history(*sorted(tmp_path.glob("*.csv")), metrics="p95").trends
     assert ([step.version for step in p95.steps], p95.is_drift) == ([6], False)
+
+
+def test_history_and_check_give_a_change_the_same_interval(tmp_path):
+    rng, paths = np.random.default_rng(1), [tmp_path / "a.csv", tmp_path / "b.csv"]
+    for path, level_ms in zip(paths, (1000, 3000), strict=True):
+        np.savetxt(path, level_ms * rng.lognormal(0, 0.3, 50))
+    breaches = raftfast.check(measured=paths[1], against=paths[0]).breaches
+    assert breaches and all(x.change in str(raftfast.history(*paths)) for x in breaches)

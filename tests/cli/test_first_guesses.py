@@ -247,7 +247,10 @@ def test_the_json_of_tune_has_the_uncertainty_that_its_text_names(capsys):
     assert main(["tune", "--demo", "--json", "--since", "7d"]) == 0
     printed = capsys.readouterr()
     advice = json.loads(printed.out)
-    assert f"up to {advice['counted_per_month_ci95'][1]:.1f} a month" in advice["finding"]
+    assert (
+        f"up to {advice['counted_per_month_ci95'][1]:.1f} needless elections a month"
+        in advice["finding"]
+    )
     assert "--since applies only to --prometheus" in printed.err
 
 

@@ -11,6 +11,7 @@ import raftfast
 from raftfast.output.formats import table
 from raftfast.output.pages.notebook import report
 from raftfast.output.reports.document import Strong, Table
+from raftfast.tuning.places import texts
 
 from ..support.command import raftfast as command
 from ..support.examples import examples
@@ -314,8 +315,8 @@ def test_the_interval_of_a_difference_is_not_shown_beside_a_value(tmp_path):
 
 @pytest.mark.parametrize("line", ["run etcd", "check etcd --threshold mean<=9s", "compare etcd pd"])
 def test_a_few_trials_come_with_a_note(line):
-    texts = (command(*line.split(), f"-n{trials}").stdout for trials in (3, 30))
-    assert ["can miss rare outcomes" in text for text in texts] == [True, False]
+    outputs = (command(*line.split(), f"-n{trials}").stdout for trials in (3, 30))
+    assert ["can miss rare outcomes" in text for text in outputs] == [True, False]
 
 
 def test_a_cold_start_is_no_better_failover():
@@ -369,3 +370,14 @@ def test_a_value_that_is_beaten_elsewhere_is_not_called_the_best(tmp_path):
     command(*sweep.split(), cwd=tmp_path)
     text = command("top", "a.db", "--importance", "--by", "p50", cwd=tmp_path).stdout
     assert re.search(r"nodes .* varies\n", text) and re.search(r"loss .* 0 +0.6\n", text)
+
+
+def test_the_json_of_a_check_has_each_measured_metric_with_a_limit():
+    rows = report(raftfast.check(measured=[100, 300], thresholds="mean<=1s")).json()
+    assert [row["value"] for row in rows if row["name"].endswith("mean")] == [200]
+
+
+@pytest.mark.parametrize("timeout_ms", [500, 1000])
+def test_a_profile_of_openshift_is_not_passed_off_as_other_settings(timeout_ms):
+    text = texts({"heartbeat-interval": 100, "election-timeout": timeout_ms})["openshift"]
+    assert ("differs from the advice" in text) == (timeout_ms != 1000)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ..._util.wording import shorten, shorten_all
+from ...checks.result import as_changes
 from ...checks.thresholds import BREACHED
 from ...statistics.metric import Metric
 from .style import COLOURS, FAINT, draw_interval, metric_name, new_figure, style
@@ -71,7 +72,8 @@ def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure
         middle = 0.0 if result.reference is None else value - result.reference
         is_drawn = threshold is not None and threshold.is_relative == (result.reference is not None)
         bounds = threshold.bounds(result.reference) if threshold and is_drawn else ()
-        low, high = (None if end is None else scale * (end - offset) for end in result.ends)
+        interval = as_changes(result.reference, result.ratio_ends) or result.ends
+        low, high = (None if end is None else scale * (end - offset) for end in interval)
         drawn.append(
             (scale * middle, (low, high), [scale * (x - offset) for x in bounds if x is not None])
         )

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..._util.wording import counted, number_text
-from ...checks.history import History, HistoryStep, Trend
-from ...checks.result import change_text, unit_of
+from ...checks.history import History, HistoryStep, Trend, Version
+from ...checks.result import as_changes, change_text, unit_of
 from ...statistics.differences import UNKNOWN
 from ...statistics.metric import Metric
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table
@@ -27,7 +27,7 @@ class HistoryReport(Report):
         for name in dict.fromkeys(trend.name for trend in self.history.trends):
             trends = [trend for trend in self.history.trends if trend.name == name]
             header = [name, "first", "last", "change, 95 % interval"]
-            sections.append([Table(header, [_row(x, len(self.history.versions)) for x in trends])])
+            sections.append([Table(header, [_row(x, self.history.versions) for x in trends])])
             sections.append(self._steps(trends, is_short=width is not None))
         return Document([*sections, [*self.history.notes], self.repeat()], [self._about()])
 
@@ -148,10 +148,11 @@ def _step(step: HistoryStep | None) -> str:
     return f"{100 * (step.after / step.before - 1):+.1f} %"
 
 
-def _row(trend: Trend, versions: int) -> list[str]:
+def _row(trend: Trend, versions: Sequence[Version]) -> list[str]:
     first, last = trend.points[0].value, trend.points[-1].value
-    change = change_text(trend.metric, first, last, trend.total.ci95 if trend.total else UNKNOWN)
+    ends = trend.total and (as_changes(first, trend.total.ratio_ci95) or trend.total.ci95)
+    change = change_text(trend.metric, first, last, ends or UNKNOWN)
     values = [number_text(value) + unit_of(trend.metric) for value in (first, last)]
-    if trend.points[-1].version < versions - 1:  # A note names the version of this value.
-        values[-1] = f"({values[-1]})"
+    if (latest := versions[trend.points[-1].version]) is not versions[-1]:
+        values[-1], change = "-", f"{change.partition(' (')[0]} until {latest.name}"
     return [CodeText(trend.metric), *values, change]

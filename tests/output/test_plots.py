@@ -440,7 +440,7 @@ def test_a_recommendation_shows_the_price_of_each_timeout():
     (axes,) = figure.axes
     labels = [text.get_text() for text in axes.texts]
     best = found.best.settings["election-timeout"]
-    assert labels[1:] == ["1000 (now)", f"{best} (best)", f"{2 * best}", f"{4 * best}"]
+    assert labels[1:] == ["1000 (now)", f"{best} (use)", f"{2 * best}", f"{4 * best}"]
     known, extrapolated = axes.lines[:2]
     assert (known.get_linestyle(), extrapolated.get_linestyle()) == ("-", "--")
     # The longest stall was 1.7 s.

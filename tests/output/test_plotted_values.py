@@ -47,9 +47,10 @@ def test_a_check_is_drawn_relative_to_its_baseline():
     common = {"metric": "m", "reference": 200, "threshold": threshold, "has_own_threshold": True}
     passed = SimpleNamespace(scenario="a", status="ok", value=196, ends=(-8, 2), **common)
     failed = SimpleNamespace(scenario="b", status="breached", value=240, ends=(30, 60), **common)
+    passed.ratio_ends, failed.ratio_ends = (None, None), (1.125, 1.375)
     (axes,) = checks.draw_check([passed, failed], "", "").axes
     assert labels(axes) == ["b: m (breached)", "a: m (ok)"]
-    assert lines(axes)[1:5] == [[[15, 0], [30, 0]], [[20, 0]], [[5, 0]], [[-4, 1], [1, 1]]]
+    assert lines(axes)[1:5] == [[[12.5, 0], [37.5, 0]], [[20, 0]], [[5, 0]], [[-4, 1], [1, 1]]]
 
 
 def test_the_frontier_connects_the_unbeaten_and_omits_the_far_slower():

@@ -45,7 +45,7 @@ def report(reason, best=1000, data=None, evidence=None, **limits):
 def test_a_change_has_its_gain_its_price_and_a_check():
     shorter = """to 500 ms, and expect 9.0 needless elections a month.
         No timeout was tried below 500 ms, because ... at least 5 heartbeat ... | needless
-        elections | lost leases | / 500 | 600 ms | 1 s | 9.0 a month | hardly ever | best /
+        elections | lost leases | / 500 | 600 ms | 1 s | 9.0 a month | hardly ever | use /
         1000 | 1.2 s | 2 s | 6.0 a month | 6.0 a year | now / ... is 1000, as you specified ...
         one by one, the leader last. ... raftfast run cluster.toml -p election-timeout=500 /"""
     assert_says(report("shorter", 500), shorter, ["In return", "far fewer", "stops its service"])
@@ -162,3 +162,7 @@ def test_the_plot_marks_rates_that_leave_out_elections(others):
 )
 def test_a_rare_reason_is_explained(reason, best, said):
     assert_says(report(reason, best), said)
+
+
+def test_a_timeout_that_is_kept_is_not_called_the_best():
+    assert_says(report("keep", 1000), "less than a third. ... keep /", ["best"])

@@ -94,7 +94,7 @@ class ComparisonReport(Report):
             sections = [[Strong(self._answer())], *self._tables(self.compared.pairs, width)]
         if self.compared.prices:
             if self.compared.stalls != "own":
-                sections[0] = ["Without those stalls:", *sections[0]]
+                sections[0] = ["In a newly started cluster, without those stalls:", *sections[0]]
             # Put this table first: choosing depends on both failover time and needless elections.
             sections.insert(0, _price_section(self.compared, self._label))
         if names := [name for name, x in self.results.items() if x.scenario.late_events]:

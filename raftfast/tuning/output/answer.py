@@ -244,6 +244,10 @@ def _meets(advice: Recommendation) -> str:
     return f"{_keep(advice)}: it meets your limit of {_limit(advice)}."
 
 
+def _little_gain(advice: Recommendation) -> str:
+    return f"{_meets(advice)} raftfast does not advise shortening a timeout by less than a third."
+
+
 def _lower_bound(advice: Recommendation) -> str:
     return f"{_meets(advice)} {_lowest(advice)}"
 
@@ -426,8 +430,8 @@ def _other_elections(advice: Recommendation) -> str:
 
 _ANSWERS: Mapping[str, Callable[[Recommendation], str]] = {
     "longer": _longer, "shorter": _shorter, "chosen": _chosen, "round trips": _round_trips,
-    "profiles": _profiles, "leases": _leases, "longer for leases": _leases, "keep": _meets,
-    "lower bound": _lower_bound, "few days": _few_days, "stalls": _stalls,
+    "profiles": _profiles, "leases": _leases, "longer for leases": _leases,
+    "keep": _little_gain, "lower bound": _lower_bound, "few days": _few_days, "stalls": _stalls,
     "unexplained": _unexplained, "chance": _chance, "changed": _changed, "cause": _cause,
     "unseen": _unseen, "incident": _incident, "no rate": _no_rate, "counters": _counters,
     "hidden": _hidden, "misfit": _misfit, "unknown change": _unknown_change,

@@ -58,7 +58,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         is_best = option.settings == advice.best.settings
         is_present = option.settings == advice.current.settings
         marks = (["assumed" if advice.present is None else "now"] if is_present else []) + (
-            ["best"] if is_best else []
+            ["use" if advice.is_new else "keep"] if is_best else []
         )
         label = ", ".join(str(option.settings[name]) for name in advice.varied)
         label += f" ({', '.join(marks)})" if marks else ""

@@ -146,7 +146,8 @@ def _table(advice: Recommendation, width: int | None) -> Table:
     ]
     marks = {
         "assumed" if advice.present is None else "now": advice.current.settings,
-        "best": advice.best.settings if advice.has_rates or advice.is_new else None,
+        "use": advice.best.settings if advice.is_new else None,
+        "keep": advice.best.settings if advice.has_rates and not advice.is_new else None,
         **(PROFILES if is_openshift else {}),
     }
     rows = []

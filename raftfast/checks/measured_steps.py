@@ -40,6 +40,8 @@ def steps_of_times(runs: Mapping[int, Elections]) -> tuple[list[int], bool]:
 
 def steps_of_metric(metric: str, runs: Mapping[int, Elections], known: list[int]) -> list[int]:
     """Return the `known` steps, and those that show only in a rate, the failures or the tail."""
+    if Metric.of(metric).is_time:  # A run without any leader has no time that could step.
+        runs = {i: run for i, run in runs.items() if run.sample.seen}
     versions, samples = [*runs], [run.sample for run in runs.values()]
     if not any(shares := _telling_shares(metric, samples)):
         return known

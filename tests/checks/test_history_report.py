@@ -143,3 +143,10 @@ def test_history_and_check_give_a_change_the_same_interval(tmp_path):
         np.savetxt(path, level_ms * rng.lognormal(0, 0.3, 50))
     breaches = raftfast.check(measured=paths[1], against=paths[0]).breaches
     assert breaches and all(x.change in str(raftfast.history(*paths)) for x in breaches)
+
+
+def test_a_version_without_any_leader_hides_no_step_of_the_mean(tmp_path):
+    for i, level_ms in enumerate([1000] * 5 + [np.inf] + [1500] * 5):
+        np.savetxt(tmp_path / f"{i:02}.csv", level_ms + i + np.arange(0, 600, 6))
+    (mean,) = raftfast.history(*sorted(tmp_path.glob("*.csv")), metrics="mean").trends
+    assert [step.version for step in mean.steps] == [6]

@@ -231,7 +231,7 @@ def test_tune_keeps_lost_leases_rare():
     rare = json.loads(run_command(*command, "--lost-leases", "1/year", "--format", "json").stdout)
     assert rare["recommended"]["lost_leases_per_month"] <= 1 / 12
     # A shorter timeout replaces a stalled leader before the client gives up.
-    best = re.search(r"(\d+) [\d.]+ s [\d.]+ s [\d.]+ a month (\d+) a year (?:now, )?best", shown)
+    best = re.search(r"(\d+) [\d.]+ s [\d.]+ s [\d.]+ a month (\d+) a year now, keep", shown)
     assert int(best[2]) > 12
     assert rare["recommended"]["settings"]["election-timeout"] < int(best[1])
     assert "with at most 1 lost lease a year" in rare["finding"]

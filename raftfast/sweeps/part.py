@@ -22,6 +22,7 @@ class Begun(NamedTuple):
     first: int
     trials: int
     samples: bytes
+    events: int = 0  # Older files lack this count.
 
 
 class Part(NamedTuple):

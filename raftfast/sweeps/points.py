@@ -229,7 +229,8 @@ class Runner:
             elapsed_ns += time.perf_counter_ns() - began
             if (done := values.shape[1]) < count:
                 if done > 1:
-                    outcome.begun[piece.point] = Begun(VERSION, start, done, pack_samples(values))
+                    packed = pack_samples(values)
+                    outcome.begun[piece.point] = Begun(VERSION, start, done, packed, handled)
                 end = start
                 break
             self._trials += count
@@ -252,12 +253,12 @@ class Runner:
         with suppress(ValueError):
             stored = unpack_samples(begun.samples, begun.trials)[:, :count]
             last = stored.shape[1] - 1
-            if begun.version == VERSION and np.array_equal(
-                worker.run(seed, begun.first + last, 1)[0], stored[:, last:]
-            ):
+            repeated, repeated_events = worker.run(seed, begun.first + last, 1)
+            if begun.version == VERSION and np.array_equal(repeated, stored[:, last:]):
                 self._trials += last
                 rest, events = worker.run(seed, begun.first + last, count - last)
                 self._trials -= last
+                events += max(begun.events - repeated_events, 0)
                 return np.concatenate([stored[:, :last], rest], axis=1), events
         return worker.run(seed, begun.first, count)
 

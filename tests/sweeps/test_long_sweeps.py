@@ -3,6 +3,7 @@
 import json
 import sqlite3
 import threading
+from collections import namedtuple
 
 import numpy as np
 import pytest
@@ -16,6 +17,7 @@ from raftfast.sweeps.specs.spec import Spec
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as command
+from ..support.sweeps import contents
 from ..support.time_limits import PATIENCE_S
 
 SAMPLED = """trials = 20
@@ -120,7 +122,8 @@ def test_estimates_scale_with_the_trials_the_points_and_the_workers(monkeypatch)
 
 
 @pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
-def test_an_interrupted_block_is_continued(tmp_path, monkeypatch):
+@pytest.mark.parametrize("has_events", [True, False], ids=["current", "stored by cb37d80"])
+def test_an_interrupted_block_is_continued(tmp_path, monkeypatch, has_events):
     spec, path = {"trials": 60, "sweep": {"cluster.nodes": [5]}}, tmp_path / "s.db"
     run, stopped, counts = Worker.run, threading.Event(), []
     has_run = threading.Event()
@@ -138,6 +141,9 @@ def test_an_interrupted_block_is_continued(tmp_path, monkeypatch):
         counts.append(0)
 
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        if not has_events:
+            released = namedtuple("Begun", "version first trials samples")
+            patch.setattr("raftfast.sweeps.points.Begun", lambda *fields: released(*fields[:4]))
         patch.setattr(Worker, "run", cut_short)
         patch.setattr(Worker, "stop", lambda _: stopped.set())
         raftfast.sweep(spec, path, jobs=1, executor="threads", progress=interrupt)
@@ -145,3 +151,8 @@ def test_an_interrupted_block_is_continued(tmp_path, monkeypatch):
     with raftfast.sweep(spec, path, jobs=1, executor="threads") as resumed:
         assert sum(counts) < 25
         assert resumed["digest"][0] == raftfast.run(resumed.scenario(0)).digest
+    raftfast.sweep(spec, tmp_path / "whole.db", jobs=1, executor="threads").close()
+    *stored, events = contents(path)[0]
+    *expected, all_events = contents(tmp_path / "whole.db")[0]
+    assert stored == expected
+    assert events == all_events if has_events else 0 < events < all_events

@@ -80,6 +80,7 @@ class Named:
 
     metrics: frozenset[str]
     extra: tuple[str, ...]
+    is_all: bool
 
     def __call__(self, metric: str) -> bool:
         return metric in self.metrics or metric in self.extra
@@ -104,7 +105,7 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
             meant = hint(name, [*known, *groups], "use a name such as election_ms.p99, rate or all")
             raise Origin(key).wrong(name, f"unknown metric; {meant}")
         chosen.update(matching)
-    return Named(frozenset(chosen), (*dict.fromkeys(extra),))
+    return Named(frozenset(chosen), (*dict.fromkeys(extra),), ALL in asked)
 
 
 def _is_asked(metric: str, name: str) -> bool:

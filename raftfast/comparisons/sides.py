@@ -18,7 +18,7 @@ from ..statistics.means import log_rank, mean_difference, restricted_mean_differ
 from ..statistics.metric import Metric
 from ..statistics.quantiles import Sample, quantile_difference
 from ..statistics.summary import RATES
-from .metrics import AGAINST, COUNTS, ON_REQUEST, Chosen, Named, names, plain
+from .metrics import AGAINST, COUNTS, OF_LEASES, ON_REQUEST, Chosen, Named, names, plain
 
 if TYPE_CHECKING:
     from ..runs.result import Result
@@ -144,6 +144,8 @@ class TwoSides:
             is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
             if column == "lost_leases" and not isinstance(chosen, Named):
                 is_chosen = (chosen is None or is_chosen) and self._have_leases
+            elif column in OF_LEASES and isinstance(chosen, Named) and chosen.is_all:
+                is_chosen = is_chosen and {x.has_leases for x in self.both} != {True, False}
             if is_chosen and metric == "election_ms.hazard_ratio":
                 is_chosen = any(x.limited for x in self._columns(column))
             is_named = metric in extra or (

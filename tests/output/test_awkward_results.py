@@ -297,12 +297,14 @@ def test_the_bound_of_a_search_is_no_optimum():
     assert "No timeout was tried below 800 ms" in said
 
 
-def test_a_side_without_clients_does_not_win_on_lost_leases():
+@pytest.mark.parametrize("asked", [{}, {"metrics": ["all"]}])
+def test_a_side_without_clients_does_not_win_on_lost_leases(asked):
     with raftfast.sweep(vary={"preset": ["etcd", "pd"]}, n=50, executor="threads") as points:
-        both = raftfast.compare(points, by="preset"), raftfast.compare("etcd", "pd", n=50)
+        by_preset = raftfast.compare(points, by="preset", **asked)
+    both = by_preset, raftfast.compare("etcd", "pd", n=50, **asked)
     assert not any("lease" in row["metric"] for compared in both for row in compared.rows())
     sides = [{"preset": "etcd", "election-timeout": ms} for ms in (1000, 1100, 20_000)]
-    rows = raftfast.compare(*sides, n=50, **{"clients.lease": "kubernetes"}).rows()
+    rows = raftfast.compare(*sides, n=50, **{"clients.lease": "kubernetes"}, **asked).rows()
     assert [row["value"] for row in rows if row["metric"] == "lost_leases.mean"] == [0, 1]
 
 

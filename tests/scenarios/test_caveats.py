@@ -1,8 +1,11 @@
 """When a scenario gets a preset's note, and a warning about events that never happen."""
 
+import re
+
 import pytest
 
 from raftfast import Scenario
+from raftfast.scenarios import preset
 from raftfast.scenarios.caveats import CONDITIONS, late_events
 
 START, CUT, STALL = "all servers start", "links are cut", "servers stall or are cut off"
@@ -87,3 +90,9 @@ def test_an_event_is_late_if_its_earliest_time_is_not_before_the_end(stop, end_m
 def test_a_cut_gets_a_note_if_real_connections_may_differ(events, more, word):
     notes = scenario(f"network.transport=tcp {EVENT % events} {more}").caveats
     assert [word in note for note in notes] == ([True] if word else [])
+
+
+def test_no_note_advises_the_preset_that_is_in_use():
+    for name in preset.names():
+        notes = " ".join(preset.describe(name).caveats.values())
+        assert name not in re.findall(r"use the preset (\S*\w)", notes)

@@ -222,7 +222,7 @@ class Runner:
             count, skipped = min(BLOCK, end - start), max(piece.first - start, 0)
             self._trials -= skipped
             began = time.perf_counter_ns()
-            if piece.begun is not None and piece.begun.first == start:
+            if piece.begun and piece.begun.first == start and piece.begun.version == VERSION:
                 values, handled = self._continued(piece.begun, worker, scenario.seed, count)
             else:
                 values, handled = worker.run(scenario.seed, start, count)
@@ -254,7 +254,7 @@ class Runner:
             stored = unpack_samples(begun.samples, begun.trials)[:, :count]
             last = stored.shape[1] - 1
             repeated, repeated_events = worker.run(seed, begun.first + last, 1)
-            if begun.version == VERSION and np.array_equal(repeated, stored[:, last:]):
+            if np.array_equal(repeated, stored[:, last:]):
                 self._trials += last
                 rest, events = worker.run(seed, begun.first + last, count - last)
                 self._trials -= last

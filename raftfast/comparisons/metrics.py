@@ -80,7 +80,7 @@ class Named:
 
     metrics: frozenset[str]
     extra: tuple[str, ...]
-    is_all: bool
+    columns: frozenset[str]  # the measurements that were named, rather than implied by "all"
 
     def __call__(self, metric: str) -> bool:
         return metric in self.metrics or metric in self.extra
@@ -105,7 +105,8 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
             meant = hint(name, [*known, *groups], "use a name such as election_ms.p99, rate or all")
             raise Origin(key).wrong(name, f"unknown metric; {meant}")
         chosen.update(matching)
-    return Named(frozenset(chosen), (*dict.fromkeys(extra),), ALL in asked)
+    columns = frozenset(Metric.of(name).column for name in asked if name != ALL)
+    return Named(frozenset(chosen), (*dict.fromkeys(extra),), columns)
 
 
 def _is_asked(metric: str, name: str) -> bool:

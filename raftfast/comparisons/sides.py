@@ -144,7 +144,7 @@ class TwoSides:
             is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
             if column == "lost_leases" and not isinstance(chosen, Named):
                 is_chosen = (chosen is None or is_chosen) and self._have_leases
-            elif column in OF_LEASES and isinstance(chosen, Named) and chosen.is_all:
+            elif column in OF_LEASES and isinstance(chosen, Named) and column not in chosen.columns:
                 is_chosen = is_chosen and {x.has_leases for x in self.both} != {True, False}
             if is_chosen and metric == "election_ms.hazard_ratio":
                 is_chosen = any(x.limited for x in self._columns(column))

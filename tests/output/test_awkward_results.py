@@ -383,3 +383,11 @@ def test_the_json_of_a_check_has_each_measured_metric_with_a_limit():
 def test_a_profile_of_openshift_is_not_passed_off_as_other_settings(timeout_ms):
     text = texts({"heartbeat-interval": 100, "election-timeout": timeout_ms})["openshift"]
     assert ("differs from the advice" in text) == (timeout_ms != 1000)
+
+
+@pytest.mark.parametrize("others", [[], ["all"]])
+@pytest.mark.parametrize("named", ["lost_leases", "lost_leases.mean", "leaseless_ms.p50"])
+def test_a_named_metric_of_leases_is_compared_with_a_warning(named, others):
+    with pytest.warns(UserWarning, match="needs clients"):
+        rows = raftfast.compare("consul", "pd", n=50, metrics=[*others, named]).rows()
+    assert any(row["metric"].startswith(named) for row in rows)

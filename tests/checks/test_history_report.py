@@ -150,3 +150,11 @@ def test_a_version_without_any_leader_hides_no_step_of_the_mean(tmp_path):
         np.savetxt(tmp_path / f"{i:02}.csv", level_ms + i + np.arange(0, 600, 6))
     (mean,) = raftfast.history(*sorted(tmp_path.glob("*.csv")), metrics="mean").trends
     assert [step.version for step in mean.steps] == [6]
+
+
+@pytest.mark.parametrize("only", range(3))
+def test_a_metric_with_one_value_shows_no_change(tmp_path, only):
+    for i in range(3):
+        np.savetxt(tmp_path / f"{i}.csv", np.arange(200, 250 + i) + (0 if i == only else np.inf))
+    lines = str(raftfast.history(*sorted(tmp_path.glob("*.csv")))).splitlines()
+    assert next(x for x in lines if x.startswith("election_ms.p50  ")).endswith(" -")

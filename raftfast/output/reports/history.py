@@ -155,4 +155,4 @@ def _row(trend: Trend, versions: Sequence[Version]) -> list[str]:
     values = [number_text(value) + unit_of(trend.metric) for value in (first, last)]
     if (latest := versions[trend.points[-1].version]) is not versions[-1]:
         values[-1], change = "-", f"{change.partition(' (')[0]} until {latest.name}"
-    return [CodeText(trend.metric), *values, change]
+    return [CodeText(trend.metric), *values, change if len(trend.points) > 1 else "-"]

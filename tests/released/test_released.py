@@ -38,6 +38,7 @@ VERSIONS = {
     "318d135": "0.3.0",
     "942f57f": "0.4.0",
     "cb37d80": "0.5.0",
+    "ebfa4df": "0.6.0",
 }
 """The number of each release in CHANGELOG.md."""
 INTERVALS = {
@@ -57,6 +58,7 @@ CORRECTED_PRESETS = {
     "318d135": {"kafka", *SINCE_0_4},
     "942f57f": SINCE_0_4,
     "cb37d80": set(),
+    "ebfa4df": set(),
 }
 """By release: the presets that have another digest today. CHANGELOG.md says why."""
 

@@ -15,6 +15,9 @@ _OF_OUTAGES = ("unavailable_ms", "longest_outage_ms", "rate.availability", "lost
 
 def corrected_rules(scenario: Simulated, version: str, metric: str = "digest") -> Iterator[str]:
     """Yield the name of each rule that was corrected after `version`, and can change the metric."""
+    counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
+    if is_before(version, "0.7.0") and counts_messages and _delays_ignored_requests(scenario):
+        yield "the count of messages, which now includes responses that waited for a write"
     if is_before(version, "0.6.0") and scenario.protocol.pre_vote == "on":
         yield "pre-votes, which a server now grants if it knows no leader"
     if not is_before(version, "0.5.0"):
@@ -29,3 +32,11 @@ def corrected_rules(scenario: Simulated, version: str, metric: str = "digest") -
     can_fail = has_faults or outlasts_election or scenario.clients.lease != "none"
     if can_fail and metric.startswith(("digest", *_OF_OUTAGES)):
         yield "availability, which now needs a quorum that still supports the leader"
+
+
+def _delays_ignored_requests(scenario: Simulated) -> bool:
+    """Whether a request can reach a server that is writing, and is still in its wait after boot."""
+    protocol, write = scenario.protocol, scenario.node.persist_ms
+    ignores = "wait-after-start" in protocol.quirks and protocol.refusals == "silent"
+    is_early = scenario.scenario.kind == "cold-start" and protocol.pre_vote == "off"
+    return ignores and is_early and write is not None and not write.is_nothing

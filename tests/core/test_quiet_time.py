@@ -47,6 +47,12 @@ def test_random_clusters_that_run_for_long(seed):
 
 
 @pytest.mark.sampled
+@pytest.mark.parametrize("quirk", shortcut_scenarios.QUIRKS)
+def test_every_preset_agrees_with_every_quirk(quirk, both):
+    shortcuts.compare_every_preset(shortcut_scenarios.running_cluster, quirk, 1)
+
+
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", seeds(4))
 def test_random_clusters_with_cuts(seed):
     for scenario, first in islice(shortcuts.scenarios(shortcut_scenarios.cut_cluster, seed), 40):

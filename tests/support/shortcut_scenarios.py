@@ -11,6 +11,7 @@ from raftfast.scenarios import preset
 from raftfast.scenarios.schema import Quirk
 from raftfast.scenarios.timer_policies import ALWAYS_REDRAW, TIMER_EVENTS
 
+QUIRKS = get_args(Quirk)
 STRATEGIES = [
     "fixed", "exponential-backoff", "linear-backoff", "quick-retry", "adaptive", "slots", "by-log",
     "escape", "escape", "phi-accrual",
@@ -130,7 +131,7 @@ def election(rng: random.Random) -> dict:
         "protocol.on_rejection": (0.3, choice(["wait", "follower"])),
         "protocol.step_down_timer": (0.3, choice(["keep", "redraw"])),
         "protocol.redraw_on_precandidate": (0.2, choice([True, False])),
-        "protocol.quirks": (0.2, rng.sample(get_args(Quirk), choice([1, 2]))),
+        "protocol.quirks": (0.2, rng.sample(QUIRKS, choice([1, 2]))),
         "protocol.repoll_ms": (0.1, choice([10, 40, 500])),
         "protocol.outdated_wait_ms": (0.05, 300),
         "protocol.catch_up_ms": (0.05, 2000),
@@ -164,11 +165,44 @@ def election(rng: random.Random) -> dict:
     return _drawn(rng, name, keys | _unsupported(rng, nodes))
 
 
-def running_cluster(rng: random.Random) -> dict:
+def close_election(rng: random.Random, name: str | None = None, quirk: str | None = None) -> dict:
+    """The tables of any preset's election, in which messages and writes take a part of its timeout.
+
+    The times of `election` are too short for the rivals of a slow preset to meet, and its options
+    are too sparse for a quirk to meet the three or four options with which it interacts.
+    """
+    choice = rng.choice
+    name = name or choice(preset.names())
+    own = Scenario.preset(name)
+    low_ms, high_ms = own.timeouts.election_ms
+    scale_ms = low_ms / choice([500, 100, 50, 20, 10])
+    quirks = {*own.protocol.quirks, quirk or choice(QUIRKS), *rng.sample(QUIRKS, choice([0, 2]))}
+    keys = {
+        "cluster.nodes": (0.8, choice([3, 4, 5, 6, 7, 9])),
+        "scenario.kind": (1, choice(["cold-start", "leader-crash"])),
+        "network.latency_ms": (1, choice([scale_ms, distribution(rng, scale_ms)])),
+        "network.loss": (0.35, choice([0.02, 0.1])),
+        "network.transport": (0.3, choice(["tcp", "datagram"])),
+        "node.persist_ms": (0.5, distribution(rng, scale_ms * choice([0.5, 1, 2]))),
+        "node.writes_block": (0.4, choice(["everything", "sending", "nothing"])),
+        "protocol.pre_vote": (0.7, choice(["off", choice(["on", "log", "heartbeat-dead"])])),
+        "protocol.sticky": (0.3, choice(["off", "min", "max", "until-own-timer"])),
+        "protocol.refusals": (0.6, choice(["explicit", "silent"])),
+        "protocol.on_rejection": (0.3, choice(["wait", "follower"])),
+        "protocol.quirks": (1, sorted(quirks)),
+        "timeouts.tick_ms": (0.3, own.timeouts.heartbeat_ms),
+        "timeouts.strategy": (0.2, choice(["uniform_ms / 2", "low_ms * (0.8 + u)", "slots"])),
+        "stop.limit_ms": (1, high_ms * choice([1, 5, 5, 5])),
+        "stop.on": (1, "leader"),
+    }
+    return _drawn(rng, name, keys)
+
+
+def running_cluster(rng: random.Random, name: str | None = None, quirk: str | None = None) -> dict:
     """The tables of a cluster that runs for long, with loss and a few events of every kind."""
     choice = rng.choice
     usual = ["etcd-3.5", "consul", "hashicorp-raft", "paper", "default", "mongodb", "ratis"]
-    name = choice([choice(preset.names()), choice(usual), choice(usual)])
+    name = name or choice([choice(preset.names()), choice(usual), choice(usual)])
     timeouts = Scenario.preset(name).timeouts
     beat_ms, (low_ms, high_ms), keys = timeouts.heartbeat_ms, timeouts.election_ms, {}
     if name in usual[1:] and rng.random() < 0.7:
@@ -213,7 +247,7 @@ def running_cluster(rng: random.Random) -> dict:
         "protocol.check_quorum": (0.25, choice([True, "periodic"])),
         "protocol.check_quorum_ms": (0.25, beat_ms * choice([1, 2, 2.5, 3, 4])),
         "protocol.pre_vote": (0.15, choice(["off", "on", "log"])),
-        "protocol.quirks": (0.2, rng.sample(get_args(Quirk), 3)),
+        "protocol.quirks": (0.2, rng.sample(QUIRKS, 3)),
         "timeouts.timer": (0.2, choice(["redraw", "keep", "poll", "poll-own-draw", "jitter"])),
         "timeouts.tick_ms": (0.1, beat_ms / choice([1, 2])),
         "timeouts.first_ms": (0.05, [low_ms / 4, low_ms / 2]),
@@ -226,6 +260,8 @@ def running_cluster(rng: random.Random) -> dict:
         "stop.duration_ms": (1, duration_ms),
         "stop.limit_ms": (1, duration_ms),
     }
+    if quirk:
+        keys["protocol.quirks"] = 1, sorted({quirk, *Scenario.preset(name).protocol.quirks})
     return _drawn(rng, name, keys | _unsupported(rng, nodes))
 
 

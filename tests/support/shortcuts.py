@@ -2,7 +2,7 @@
 
     python -m tests.support.shortcuts GENERATOR SCENARIOS [SEED]
 
-compares as many random scenarios as you like; the tests compare a few dozen. GENERATOR is a
+compares as many random scenarios as you like; the tests compare a few thousand. GENERATOR is a
 function of shortcut_scenarios.py, such as election or distant_cluster.
 """
 
@@ -12,6 +12,7 @@ import itertools
 import random
 import sys
 import warnings
+from functools import partial
 
 import msgspec
 import numpy as np
@@ -21,9 +22,11 @@ from raftfast import InputError, RunError, Scenario, engine as engines, run
 from raftfast.core.shortcuts import lane_config
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
+from raftfast.scenarios import preset
 from raftfast.statistics.columns import COLUMNS
 
 from . import shortcut_scenarios
+from .examples import SEED, examples
 
 KINDS = {"first term": lane_config.FIRST_TERM, "rounds": lane_config.ROUNDS}
 INTERPRETED_TRIALS = 4
@@ -112,6 +115,14 @@ def scenarios(generator, seed):
         except InputError:
             continue
         yield scenario, rng.choice([0, rng.getrandbits(40), 2**62 + rng.getrandbits(40)])
+
+
+def compare_every_preset(generator, quirk, count):
+    """Compare `count` random scenarios of each preset with the quirk."""
+    for name in preset.names():
+        cases = scenarios(partial(generator, name=name, quirk=quirk), f"{SEED} {name} {quirk}")
+        for scenario, first in itertools.islice(cases, examples(count)):
+            compare(scenario, first, trials_for(scenario, 10_000), 0)
 
 
 def trials_for(scenario, events):

@@ -67,8 +67,12 @@ class Given:
         return self.rank.get(key, 0) > 0
 
     def layer(self, key: str) -> Layer:
-        """Return the layer that sets a key, or layer 0 if the key has its default value."""
-        return self.layers[self.rank.get(key, 0)]
+        """Return the layer that sets a key, or layer 0 if the key has its default value.
+
+        A field such as scenario.event[0].for_ms comes from the layer of its list, unless it is set
+        by itself.
+        """
+        return self.layers[self.rank.get(key) or self.rank.get(key.partition("[")[0], 0)]
 
     @property
     def declared(self) -> Mapping[str, Any]:

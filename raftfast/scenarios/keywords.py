@@ -10,9 +10,10 @@ from typing import Any
 from .._util.toml import inline
 from ..errors import Notice
 from . import settings
+from .event_fields import shape_of
 from .given import SETTINGS
 from .layers import plain
-from .schema import DISTRIBUTIONS, KEYS, PARAMETERS, TABLES
+from .schema import KEYS, PARAMETERS, TABLES
 from .short_keys import full_key, key_among
 
 KEYWORDS = "replace"
@@ -32,7 +33,8 @@ def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[st
 def keyword_value(key: str, value: object) -> object:
     """Read a tuple of two times as a uniform distribution, if the key takes one."""
     is_pair = isinstance(value, tuple) and len(value) == 2
-    return {"uniform": value} if is_pair and full_key(key) in DISTRIBUTIONS else value
+    shape = shape_of(full_key(key)) if is_pair else None
+    return {"uniform": value} if shape and shape.is_distribution else value
 
 
 def as_parameter(key: str, formulas: Iterable[object]) -> str:

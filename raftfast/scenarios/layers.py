@@ -14,11 +14,11 @@ from .._util.error_messages import Origin, show, suggestion, unknown_key
 from .._util.files import read_text
 from .._util.units import ambiguous
 from ..errors import InputError, UnknownKeyError
-from . import heartbeat_share, named_strategies, range_parts, setting_values, settings
+from . import event_fields, heartbeat_share, named_strategies, range_parts, setting_values, settings
 from .given import SETTINGS, Given, Layer
 from .notation import in_numbers, takes_whole_numbers
 from .range_parts import PART_KEYS, PARTS, RANGES
-from .schema import DEFAULT_SPECS, KEYS, PARAMETERS, STRATEGY, TABLES, dotted
+from .schema import DEFAULT_SPECS, EVENTS, KEYS, PARAMETERS, STRATEGY, TABLES, dotted
 from .short_keys import full_key
 
 OVERRIDE = "-p"
@@ -90,7 +90,7 @@ def _merged(layers: tuple[Layer, ...]) -> Given:
 
 def _over(merged: Given, layer: Layer) -> Given:
     values, rank = dict(merged.values), dict(merged.rank)
-    for replaced in _replaced_by(layer):
+    for replaced in (*_replaced_by(layer), *event_fields.replaced_fields(values, layer.values)):
         values.pop(replaced, None)
         rank.pop(replaced, None)
     own = settings.as_declared(layer.values, merged.declared)
@@ -146,6 +146,8 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
             raise Origin(key, source).wrong(value, f"must be a table, [scenario]; {remedy}")
         elif name and key in TABLES:
             yield from _walk(Origin(key, source).table(value, f"[{key}]"), key, source)
+        elif event_fields.is_below_events(key) or event_fields.is_table_of_fields(key, value):
+            yield from _walk_fields(key, value, source)
         elif _has_parts(key, value):
             kind = ("such as { factor = 1.5 }", ()) if key == PARAMETERS else ("a range", PARTS)
             for part, number in Origin(key, source).table(value, *kind).items():
@@ -161,6 +163,21 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
             if table or _is_close_to_a_key(key):
                 raise InputError(problem, key=key, source=source)
             raise UnknownKeyError(problem, key=_whole_name(key, value), source=source)
+
+
+def _walk_fields(key: str, value: Any, source: str | None) -> Iterator[Pair]:
+    """Yield the fields of an event from a table, a single field, or a part of a distribution."""
+    if event_fields.is_table_of_fields(key, value):
+        yield from _walk(value, key, source)
+        return
+    names = key.split(".", _KEY_PARTS_MAX)
+    field, parts = ".".join(names[:3]), names[3:]
+    shape = event_fields.shape_of(field)
+    if shape is None or (parts and not shape.is_distribution):
+        raise InputError(event_fields.unknown_field(key), key=key, source=source)
+    for part in reversed(parts):
+        value = {part: value}
+    yield field, in_numbers(field, plain(value))
 
 
 def _whole_name(key: str, value: object) -> str:
@@ -292,7 +309,7 @@ def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
         if type(value) in (int, float) and (key in PART_KEYS or named_strategies.is_parameter(key)):
             values[key] = value
             continue
-        if key in PART_KEYS or (key in KEYS and not _has_parts(key, value)):
+        if key in PART_KEYS or (key in KEYS and key != EVENTS and not _has_parts(key, value)):
             values[key] = in_numbers(key, plain(value))
             continue
         for name, leaf in flatten({key: value}, source).items():

@@ -9,14 +9,16 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 
+from .._util.error_messages import Origin
 from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split_rate, whole, with_common_unit
 from ..errors import InputError
 from .distributions import FILE_KEYS
+from .event_fields import shape_of
 from .named_strategies import is_parameter
 from .range_parts import PART_KEYS
-from .schema import KEYS, RECORDS, checked
+from .schema import RECORDS
 from .short_keys import full_key
-from .value_types import integer
+from .value_types import Key, convert, integer
 
 _SWITCHES: Mapping[object, object] = {"on": True, "off": False, True: "on", False: "off"}
 """The equivalent spellings of a switch. A key that accepts one spelling also accepts the other."""
@@ -36,7 +38,8 @@ def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
 
 
 def _in_numbers(key: str, value: object, is_time: bool) -> object:
-    is_switch = key in KEYS and isinstance(value, bool | str) and value in _SWITCHES
+    shape = shape_of(key)
+    is_switch = shape and isinstance(value, bool | str) and value in _SWITCHES
     if is_switch and not _takes(key, value) and _takes(key, _SWITCHES[value]):
         value = _SWITCHES[value]
     if type(value) in (int, bool):
@@ -44,19 +47,18 @@ def _in_numbers(key: str, value: object, is_time: bool) -> object:
     if key in PART_KEYS or is_parameter(key):
         name = "_ms" if key in PART_KEYS else key
         return value if key.endswith("_ms.ratio") else _converted(name, value)
-    if key not in KEYS:  # A setting is a whole number.
+    if shape is None:  # A setting is a whole number.
         return whole(_converted("_ms" if is_time else "", value))
     if isinstance(value, float):
         return integer(value) if takes_whole_numbers(key) else value
-    if not _has_text(value) or (not KEYS[key].is_distribution and _takes(key, value)):
+    if not _has_text(value) or (not shape.is_distribution and _takes(key, value)):
         return value
-    number = _range(key, value) or _converted(key, value)
+    number = _range(shape, value) or _converted(key, value)
     return whole(number) if takes_whole_numbers(key) else number
 
 
-def _range(key: str, value: object) -> object:
+def _range(shape: Key, value: object) -> object:
     """Convert "LOW..HIGH" to a range of times or a uniform distribution. Otherwise return None."""
-    shape = KEYS[key]
     if not (isinstance(value, str) and value.count("..") == 1):
         return None
     low, high = (parse(end, TIMES_MS) for end in with_common_unit(*value.split("..")))
@@ -71,7 +73,7 @@ def is_one_value(name: str, value: object) -> bool:
     if not isinstance(value, list):
         return True
     key = full_key(name)
-    if key not in KEYS or KEYS[key].is_distribution:
+    if (shape := shape_of(key)) is None or shape.is_distribution:
         return False
     return key in RECORDS or _takes(key, in_numbers(key, value))
 
@@ -79,15 +81,16 @@ def is_one_value(name: str, value: object) -> bool:
 @cache
 def takes_whole_numbers(key: str) -> bool:
     """Return whether a key accepts only whole numbers, as all settings do."""
-    if key not in KEYS:
+    if shape_of(key) is None:
         return key.startswith("settings.")
     return _takes(key, 2) and not _takes(key, 2.5)
 
 
 def _takes(key: str, value: object) -> bool:
     with suppress(InputError):
-        checked(key, value)
-        return True
+        if shape := shape_of(key):
+            convert(shape, value, Origin(key))
+            return True
     return False
 
 

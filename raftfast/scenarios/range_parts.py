@@ -14,7 +14,7 @@ from .._util.error_messages import Origin
 from .._util.units import MS_MAX
 from .._util.wording import joined
 from .given import Given
-from .schema import KEYS, Timeouts, checked
+from .schema import EVENTS, KEYS, Timeouts, checked
 
 PARTS = ("low", "high", "width", "ratio")
 
@@ -28,8 +28,9 @@ PART_KEYS: Mapping[str, tuple[str, str]] = {
 
 
 def short_name(key: str) -> str:
-    """Return a key without its table, such as "loss", or "election_ms.low" for a range part."""
-    return key.partition(".")[2] if key in PART_KEYS else key.rpartition(".")[2]
+    """Return a key without its table, such as "loss", "election_ms.low" or "event[0].for_ms"."""
+    is_part = key in PART_KEYS or key.startswith(EVENTS)
+    return key.partition(".")[2] if is_part else key.rpartition(".")[2]
 
 
 def range_of(timeouts: Timeouts, key: str) -> tuple[float, float]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any
@@ -14,13 +14,23 @@ from msgspec.structs import replace
 from .._util.error_messages import NAMES_WIDTH, Origin, listed, show, suggestion
 from .._util.units import MS_MAX
 from ..errors import InputError
-from . import schema
+from . import event_fields, schema
 from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
 from .given import Given, Layer
 from .layers import merge_layers, nested, with_derived_keys
 from .preset import is_preset
-from .schema import DISTRIBUTIONS, KEYS, LINKS, PARAMETERS, RECORD_KEYS, RECORDS, TABLES, checked
+from .schema import (
+    DISTRIBUTIONS,
+    EVENTS,
+    KEYS,
+    LINKS,
+    PARAMETERS,
+    RECORD_KEYS,
+    RECORDS,
+    TABLES,
+    checked,
+)
 from .value_types import UNSETTABLE, Key, convert, integer, short_ids
 
 if TYPE_CHECKING:
@@ -81,7 +91,7 @@ def resolve(
     Values that are shared with the similar scenario `like` are not parsed or checked again, and its
     loaded strategies are the default for `codes`.
     """
-    merged = with_derived_keys(merge_layers(layers))
+    merged = event_fields.apply(with_derived_keys(merge_layers(layers)))
     try:
         return _resolve(merged, parsed_files, like, codes)
     except InputError as error:
@@ -106,7 +116,9 @@ def _resolve(
         parsed.pop(key, None)
     files = dict(parsed_files or {})
     for key in sorted(ORDER.keys() & changed, key=ORDER.__getitem__):
-        if key in merged.values:
+        if key in RECORDS and key in merged.values:
+            parsed[key] = _records(key, merged.values[key], merged.layer, files)
+        elif key in merged.values:
             parsed[key] = parse_value(key, merged.values[key], merged.layer(key), files)
     stale = {*changed, *(_TABLE_AND_NAME[key][0] for key in changed & ORDER.keys())}
     if merged.rank != before.given.rank:
@@ -139,7 +151,7 @@ def _changes(merged: Given, before: Given) -> set[str]:
             for key in values.keys() - changed
             if names_file(key, values[key]) and merged.layer(key).folder != before.layer(key).folder
         }
-    return changed
+    return changed | {EVENTS} if any(map(event_fields.field_of, changed)) else changed
 
 
 def names_file(key: str, value: object) -> bool:
@@ -162,7 +174,9 @@ def parse_value(key: str, value: object, layer: Layer, files: ParsedFiles) -> An
     if key in DISTRIBUTIONS and (value is not None or key not in UNSETTABLE):
         return _distribution(value, Origin(key, layer.source), layer.folder, files)
     if key in RECORDS:
-        return _records(key, value, layer, files)
+        return _records(key, value, lambda _: layer, files)
+    if field := event_fields.field_of(key):
+        return _field(event_fields.FIELDS[field.name], key, value, layer, files)
     converted = checked(key, value, layer.source)
     if key in _MATRICES:
         return _latencies(converted, key, layer, files)
@@ -191,13 +205,15 @@ def _latencies(path: str, key: str, layer: Layer, files: ParsedFiles) -> Latenci
     return read
 
 
-def _records(key: str, entries: object, layer: Layer, files: ParsedFiles) -> tuple[Any, ...]:
-    at = Origin(key, layer.source)
+def _records(
+    key: str, entries: object, layer_of: Callable[[str], Layer], files: ParsedFiles
+) -> tuple[Any, ...]:
+    at = Origin(key, layer_of(key).source)
     if not isinstance(entries, list):
         raise at.mismatch(entries, "a list of tables")
     structs = []
     for i, entry in enumerate(entries):
-        values = _record(RECORD_KEYS[key], entry, at.item(i), layer.folder, files)
+        values = _record(RECORD_KEYS[key], entry, at.item(i), layer_of, files)
         if key == LINKS:
             if not entry.keys() & {"latency_ms", "loss", "duplicate"}:
                 raise at.item(i).wrong(entry, "must have latency_ms, loss or duplicate")
@@ -208,20 +224,29 @@ def _records(key: str, entries: object, layer: Layer, files: ParsedFiles) -> tup
 
 
 def _record(
-    shapes: Mapping[str, Key], entry: object, at: Origin, folder: PurePath, files: ParsedFiles
+    shapes: Mapping[str, Key],
+    entry: object,
+    at: Origin,
+    layer_of: Callable[[str], Layer],
+    files: ParsedFiles,
 ) -> dict[str, Any]:
     """Parse one entry of a list of tables, and return its values under the names used in files."""
     entry = at.table(entry, keys=[*shapes])
     values: dict[str, Any] = {}
     for name, shape in shapes.items():
-        if name not in entry:
-            if shape.needed:
-                raise at.part(name).error(f"is missing; must be {shape.expected}")
-        elif shape.is_distribution:
-            values[name] = _distribution(entry[name], at.part(name), folder, files)
-        else:
-            values[name] = convert(shape, entry[name], at.part(name))
+        if name in entry:
+            key = f"{at.key}.{name}"
+            values[name] = _field(shape, key, entry[name], layer_of(key), files)
+        elif shape.needed:
+            raise at.part(name).error(f"is missing; must be {shape.expected}")
     return values
+
+
+def _field(shape: Key, key: str, value: object, layer: Layer, files: ParsedFiles) -> Any:
+    at = Origin(key, layer.source)
+    if shape.is_distribution:
+        return _distribution(value, at, layer.folder, files)
+    return convert(shape, value, at)
 
 
 def _share_lost(distribution: Distribution) -> float:
@@ -326,18 +351,19 @@ def written_value(resolved: Resolved, key: str) -> Any:
         return None
     if key == PARAMETERS:
         return {name: list(x) if isinstance(x, tuple) else x for name, x in value}
-    written, folder = resolved.given.values.get(key, 0), resolved.given.layer(key).folder
+    written: Any = resolved.given.values.get(key, 0)
+    layer_of = resolved.given.layer
     if key not in RECORDS:
-        return _as_written(KEYS[key], value, written, folder)
+        return _as_written(KEYS[key], value, written, layer_of(key).folder)
     # For links, also write the values that were derived or defaulted.
     return [
         {
-            name: _as_written(shape, part, entry.get(name), folder)
+            name: _as_written(shape, part, entry.get(name), layer_of(f"{key}[{i}].{name}").folder)
             for name, shape in RECORD_KEYS[key].items()
             if (part := getattr(struct, _FIELDS.get(name, name))) is not None
             and (name in entry or key == LINKS)
         }
-        for struct, entry in zip(value, written, strict=True)  # type: ignore[call-overload]
+        for i, (struct, entry) in enumerate(zip(value, written, strict=True))
     ]
 
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._util import toml
 from ..errors import InputError
-from . import builtin, consistency, named_strategies, rules, setting_values, settings
+from . import builtin, consistency, event_fields, named_strategies, rules, setting_values, settings
 from .caveats import (
     CONDITIONS,
     late_events,
@@ -30,7 +30,7 @@ from .preset import (
     is_preset,
 )
 from .range_parts import PART_KEYS, part_of, range_of
-from .schema import FORMULA, PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
+from .schema import EVENTS, FORMULA, PARAMETERS, RECORDS, STRATEGY, TABLES, dotted
 from .settings import Setting
 from .simulated import Simulated
 from .timer_policies import POLICIES
@@ -381,7 +381,8 @@ class Scenario(Simulated):
         """Return the value of one key, as it would be written in a file.
 
         Args:
-            key: A key, its short name, a part of a range, or the name of a setting.
+            key: A key, its short name, a part of a range, a field of an event, or the name of a
+                setting.
 
         Returns:
             The value, or None if the key is unset. File names are returned as they were given. An
@@ -396,6 +397,10 @@ class Scenario(Simulated):
         if key in PART_KEYS:
             whole, part = PART_KEYS[key]
             return part_of(range_of(self.timeouts, whole), part)
+        if event_field := event_fields.field_of(key):
+            events = self.value(EVENTS)
+            is_unset = event_fields.index_problem(event_field, events)
+            return None if is_unset else events[event_field.event or 0].get(event_field.name)
         value = rules.written_value(self._resolved, key)
         if rules.names_file(key, value):
             return self._resolved.given.values[key]
@@ -418,6 +423,9 @@ class Scenario(Simulated):
         if not is_preset(base.source) or depends_on_layers:
             return self.to_toml()
         merged = merge_layers(others)
+        if any(map(event_fields.field_of, merged.values)):
+            events = Layer(None, Path(), {EVENTS: rules.written_value(self._resolved, EVENTS)})
+            merged = merge_layers([*others, events])
         own: dict[str, Any] = {}
         keys: dict[str, Any] = {"preset": name}
         for key in sorted(merged.values, key=lambda key: rules.ORDER.get(key, -1)):

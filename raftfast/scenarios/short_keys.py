@@ -8,25 +8,29 @@ from functools import lru_cache
 
 from .._util.wording import joined
 from ..errors import InputError
+from .event_fields import FIELDS, indexed
 from .named_strategies import named
 from .range_parts import PART_KEYS
-from .schema import KEYS, PARAMETERS, TABLES
+from .schema import EVENTS, KEYS, PARAMETERS, TABLES
 
 _UNIT = re.compile(r"_ms\b")
+_INDEX = re.compile(r"\[\d+\]")
+_OF_EVENT = re.compile(r"(?:scenario\.)?event(\[[^.]*\])?(?:\.([^.]+)(\..+)?)?")
 _SYNONYMS = {"servers": "nodes", "prevote": "pre_vote", "scenario": "under"}
 
 
 def key_among(name: str, keys: Iterable[str]) -> str | None:
     """Return the key that ends in `name`, in which `_ms` is optional, or None if there is none.
 
-    The least nested key wins, and then the exact spelling. Raises InputError for a tie.
+    The index of an event is optional, too. The least nested key wins, and then the exact spelling.
+    Raises InputError for a tie.
     """
     by_rank: dict[tuple[int, bool], list[str]] = {}
     other = _SYNONYMS.get(name, name.replace("_", "-"))
     for key in keys:
-        for spelling in {key, _UNIT.sub("", key)}:
-            if f".{spelling}".endswith((f".{name}", f".{other}")):
-                by_rank.setdefault((key.count("."), spelling != key), []).append(key)
+        endings = (f".{name}", f".{other}")
+        if found := [is_short for text, is_short in _spellings(key) if text.endswith(endings)]:
+            by_rank.setdefault((key.count("."), min(found)), []).append(key)
     if not by_rank:
         return None
     meanings = by_rank[min(by_rank)]
@@ -36,11 +40,21 @@ def key_among(name: str, keys: Iterable[str]) -> str | None:
 
 
 @lru_cache(maxsize=1024)
+def _spellings(key: str) -> list[tuple[str, bool]]:
+    """Return each spelling of a key after a leading dot, and whether it lacks the unit."""
+    exact = {f".{text}" for text in (key, indexed(key), _INDEX.sub("", key))}
+    return [(text, text != whole) for whole in exact for text in {whole, _UNIT.sub("", whole)}]
+
+
+@lru_cache(maxsize=1024)
 def full_key(name: str) -> str:
     """Expand a short key, also before a part as in "latency.plus". Other names stay unchanged.
 
     "strategy" stays, too, because results files store it under that name.
     """
+    if match := _OF_EVENT.fullmatch(name):
+        index, field, rest = match.groups("")
+        return f"{EVENTS}{index}.{key_among(field, FIELDS) or field}{rest}".removesuffix(".")
     parts = name.split(".")
     for length in (3, 2, 1):
         start = ".".join(parts[:length])
@@ -50,5 +64,8 @@ def full_key(name: str) -> str:
             return ".".join([key, *parts[length:]])
     else:
         parameters = {f"{PARAMETERS}.{x}" for one in named().values() for x in one.parameters}
-        return key_among(name, parameters) or name
+        if key := key_among(name, parameters):
+            return key
+        if key_among(parts[0], FIELDS):
+            return full_key(f"{EVENTS}.{name}")
     return name

@@ -12,6 +12,7 @@ from typing import Any
 from .._util.error_messages import Origin, show
 from .._util.units import COUNTS, SHARES, TIMES_MS, parse, split, whole
 from ..scenarios import settings
+from ..scenarios.event_fields import shape_of
 from ..scenarios.range_parts import RANGES
 from ..scenarios.schema import KEYS
 from ..statistics.metric import Metric
@@ -92,7 +93,7 @@ def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Co
         return Condition(text, name, sign, _number(name, written, text))
     values: Sequence[Any] = [part.strip() for part in written.split(",")]
     if name in keys:
-        is_range = name in KEYS and (KEYS[name].is_range or KEYS[name].is_distribution)
+        is_range = (shape := shape_of(name)) and (shape.is_range or shape.is_distribution)
         with _WHERE.blamed():
             (values,) = parse_list(f"{name}={written}", is_axis=not is_range).columns
     elif name != "digest":

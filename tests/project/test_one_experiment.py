@@ -37,6 +37,16 @@ VALUES = {
     "node.persist_ms": [3],
     "stop.duration_ms": [30_000],
 }
+EVENTS = [
+    {"do": "pause", "who": "random", "at_ms": 10, "for_ms": 500},
+    {"do": "crash", "who": 1, "every_ms": 5000, "for_ms": 100},
+]
+FIELDS = {
+    "scenario.event[0].for_ms": [2000, "1..3s"],
+    "event[0].do": ["isolate"],
+    "event.at_ms": [0, [5, 50]],
+    "event[1].every": ["2s"],
+}
 AXIS = "network.duplicate"
 """The key that sweeps and comparisons vary. Its first value, 0, changes nothing."""
 
@@ -63,9 +73,14 @@ class Question:
             keys[setting] = int(2 * declared[setting])
         if rng.random() < 0.2:
             in_file["strategy"] = rng.choice([*named()])
+        has_events = rng.random() < 0.3
+        if has_events:
+            in_file["scenario.event"] = EVENTS[: rng.choice([1, 2])]
+            field = rng.choice([*FIELDS])
+            keys[field] = rng.choice(FIELDS[field])
         if in_file:
             write("cluster.toml", {"preset": name, **in_file})
-        under = maybe(builtin.names())
+        under = maybe(["leader-crash"] if has_events and rng.random() < 0.8 else builtin.names())
         # A trace of the whole fault would be huge in these cases.
         has_long_timeouts = any("election_ms" in key for key in (*keys, *in_file))
         if under in ("member-down", "slow-member") or (under and has_long_timeouts):
@@ -163,6 +178,11 @@ def ways(q):
         ),
         "sweep": lambda: sweep_in_shell(*q.words(), f"-L{AXIS}=0"),
         "sweep -L strategy": lambda: sweep_in_shell(*q.words("-Lstrategy={}"), f"-L{AXIS}=0"),
+        "sweep of fields": lambda: sweep_in_python(
+            q.start,
+            vary={AXIS: [0], **{x: [q.keys[x]] for x in FIELDS if x in q.keys}},
+            **{x: value for x, value in q.arguments.items() if x not in FIELDS},
+        ),
         "sweep FILE": lambda: sweep_in_shell(sweep_file),
         "sweep()": lambda: sweep_in_python(q.start, vary={AXIS: [0]}, **q.arguments),
         "sweep(FILE)": lambda: sweep_in_python(plain_sweep, **q.arguments),

@@ -374,3 +374,12 @@ def test_a_file_that_cannot_be_read_has_no_fingerprint(folder: Path) -> None:
     (folder / "slow.csv").unlink()
     with pytest.raises(InputError, match=r"slow.csv: no such file"):
         load(folder).fingerprint()
+
+
+def test_keys_that_override_a_strategy_still_do_so_in_a_stored_sweep():
+    keys = raftfast.Scenario.of("paper").description.with_keys(keys={"timer": "keep"})
+    base = raftfast.Scenario.described(keys.with_keys(strategy="quick-retry"))
+    spec = Spec.from_dict({"base": base, "sweep": {"nodes": [3, 5]}})
+    stored = Spec.from_resolved(spec.to_dict())
+    assert stored.scenario(0) == spec.scenario(0)
+    assert stored.to_dict() == spec.to_dict()

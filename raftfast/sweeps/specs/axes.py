@@ -20,14 +20,14 @@ import msgspec
 from ..._util.error_messages import Origin
 from ..._util.units import compound_ms, split
 from ...errors import InputError, Notice
-from ...scenarios import preset, settings
+from ...scenarios import event_fields, preset, settings
 from ...scenarios.given import SETTINGS
 from ...scenarios.layers import flatten, from_keys, nested, parse_value, plain
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.notation import takes_whole_numbers
 from ...scenarios.range_parts import PART_KEYS, PARTS, RANGES
 from ...scenarios.rules import with_absolute_paths
-from ...scenarios.schema import DISTRIBUTIONS, KEYS, PARAMETERS, TABLES, dotted
+from ...scenarios.schema import DISTRIBUTIONS, EVENTS, KEYS, PARAMETERS, TABLES, dotted
 from ...scenarios.short_keys import full_key
 
 POINTS_MAX = 10_000_000
@@ -102,7 +102,7 @@ def scenario_key(key: str) -> str:
     This is usually the key itself. A part of a distribution, such as network.latency_ms.plus, sets
     network.latency_ms. The name of a setting sets settings.NAME.
     """
-    whole = key
+    whole = EVENTS if event_fields.is_below_events(key) else key
     while whole and whole not in KEYS:
         whole = whole.rpartition(".")[0]
     return whole or settings.whole_key(key)
@@ -111,8 +111,11 @@ def scenario_key(key: str) -> str:
 def layer_key(key: str) -> str:
     """Return the key under which a layer stores the value of a swept key.
 
-    Parameters and parts of ranges keep their own keys. All other keys use their `scenario_key`.
+    Parameters, parts of ranges and fields of events keep their own keys. All other keys use their
+    `scenario_key`.
     """
+    if event_fields.is_below_events(key):
+        return ".".join(key.split(".")[:3])
     return key if key in PART_KEYS or is_parameter(key) else scenario_key(key)
 
 
@@ -168,6 +171,7 @@ def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, objec
     for name, value in table.items():
         key = full_key(dotted(prefix, str(name)))
         is_table = key in TABLES or key in (SETTINGS, PARAMETERS)
+        is_table = is_table or event_fields.is_table_of_fields(key, value)
         if key and is_table and isinstance(value, Mapping):
             yield from _walk(value, key)
         else:
@@ -193,15 +197,17 @@ def check_key(key: str, at: Origin) -> None:
         inside = next(known for known in KEYS if known.startswith(f"{key}."))
         raise at.error(f"is a table; name a key of it, such as {inside}")
     whole = scenario_key(key)
-    with at.blamed():  # The dots in the name of a setting do not separate tables.
-        flatten({key: None} if key in settings.known() else nested({key: None}), at.source)
-    if whole not in DISTRIBUTIONS and not settings.is_setting(whole):
+    # The dots in the name of a setting or of a field do not separate tables.
+    is_one_name = key in settings.known() or whole == EVENTS
+    with at.blamed():
+        flatten({key: None} if is_one_name else nested({key: None}), at.source)
+    if whole not in (*DISTRIBUTIONS, EVENTS) and not settings.is_setting(whole):
         raise at.error(f"unknown key; {whole} has no parts")
 
 
 def is_integer_key(key: str) -> bool:
     """Return whether a key takes whole numbers only."""
-    return takes_whole_numbers(scenario_key(key))
+    return takes_whole_numbers(key if event_fields.field_of(key) else scenario_key(key))
 
 
 def expand(key: str, written: object, at: Origin) -> list[Any]:

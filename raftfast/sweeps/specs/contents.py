@@ -16,10 +16,10 @@ from ..._util.units import MS_MAX
 from ...errors import InputError
 from ...readers.latencies import Latencies
 from ...scenarios.distributions import Distribution, is_valid
+from ...scenarios.event_fields import shape_of
 from ...scenarios.given import Layer
 from ...scenarios.layers import from_keys
 from ...scenarios.rules import ParsedFiles, names_file, parse_value
-from ...scenarios.schema import KEYS
 from .axes import BASE_KEYS, canonical
 
 
@@ -31,7 +31,7 @@ def read(
     Unreadable files are skipped. The error is raised later, by the scenario that needs the file.
     """
     for key, value in values:
-        if key in KEYS and names_file(key, value):
+        if shape_of(key) and names_file(key, value):
             with suppress(InputError):
                 parse_value(key, value, Layer(source, folder, {}), known)
 
@@ -104,9 +104,9 @@ def comparable_value(
         return value
     layer = from_keys({key: value}, source=source, folder=folder)
     ((whole, written),) = layer.values.items()
-    if whole not in KEYS or not names_file(whole, written):
+    if (shape := shape_of(whole)) is None or not names_file(whole, written):
         is_fixed = isinstance(value, list) and len(value) == 2 and value[0] == value[1]
-        return value[0] if is_fixed and whole in KEYS and KEYS[whole].is_range else value
+        return value[0] if is_fixed and shape and shape.is_range else value
     read = parse_value(whole, written, layer, dict(known))
     contents = read.matrix if isinstance(read, Latencies) else read
     return {"sha256": digest(msgspec.to_builtins(contents))}

@@ -18,6 +18,7 @@ from ..._util.plain_data import plain_data
 from ..._util.wording import joined
 from ...errors import InputError, Notice
 from ...scenarios.description import Description, Layers, preset_of
+from ...scenarios.event_fields import indexed
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.keywords import KEYWORDS
 from ...scenarios.layers import merge_layers, read_toml
@@ -25,7 +26,7 @@ from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.rules import ParsedFiles
 from ...scenarios.scenario import Scenario
-from ...scenarios.schema import KEYS, STRATEGY, TABLES, Stop, Top, checked
+from ...scenarios.schema import EVENTS, KEYS, STRATEGY, TABLES, Stop, Top, checked
 from ...scenarios.settings import is_setting, keys_behind, of_preset, whole_key
 from ...scenarios.value_types import convert
 from ...statistics.columns import COLUMNS
@@ -254,20 +255,22 @@ class SpecParser:
         both = list(written)
         for axis in (_from_folder(given, self.folder) for given in axes):
             (key,) = axis.keys
-            at = next((a for a, other in enumerate(both) if key in other.keys), len(both))
+            same = (a for a, other in enumerate(both) if indexed(key) in map(indexed, other.keys))
+            at = next(same, len(both))
             if at < len(both) and both[at].source != self.source:
                 raise InputError("is given twice", key=key, source=axis.source)
-            if at < len(both) and both[at].keys != axis.keys:
+            if at < len(both) and len(both[at].keys) > 1:
                 problem = f"varies together with other keys in {self.source or 'the sweep'}"
                 raise InputError(f"{problem}; remove it there", key=key, source=axis.source)
-            both[at : at + 1] = [axis]
+            # Keep the spelling of the file, to which its [[exclude]] tables refer.
+            both[at : at + 1] = [replace(axis, keys=both[at].keys) if both[at:] else axis]
         swept: dict[str, tuple[int, str]] = {}
         for a, axis in enumerate(both):
             for key in axis.keys:
-                other, as_key = swept.setdefault(layer_key(key), (a, key))
+                other, as_key = swept.setdefault(indexed(layer_key(key)), (a, key))
                 if other == a:
                     continue
-                if key == as_key:
+                if indexed(key) == indexed(as_key):
                     raise InputError("varies in two axes", key=key, source=axis.source)
                 problem = f"sets a part of the same value as {as_key}, which varies, too"
                 problem += "; put both into one [[zip]], or vary the whole value"
@@ -288,18 +291,18 @@ class SpecParser:
 
     def _overruled(self, over: Layers, varied: set[str], base: Base) -> Iterator[InputError]:
         """Yield an error for each -p option that has no effect, because its key varies."""
-        vary = {*map(layer_key, varied)}
+        vary = {indexed(layer_key(key)) for key in varied}
         behind = keys_behind(base.all_layers())
         for layer in over:
             for key, value in layer.values.items():
-                if key in vary:
+                if indexed(key) in vary:
                     yield varying_key_error(key, value, layer.source, self.source)
-                if key in vary or is_parameter(key):
+                if indexed(key) in vary or is_parameter(key):
                     continue
                 whole = scenario_key(key)
                 setting = [name for name in (whole, behind.get(whole, "")) if name in vary]
                 parts = sorted(name for name in vary if name != whole == scenario_key(name))
-                if setting or len(parts) > 1:
+                if setting or (len(parts) > 1 and whole != EVENTS):
                     what = f"{setting[0]} varies" if setting else f"{joined(parts)} vary"
                     problem = f"value {show(value)}: {what}, which sets this key"
                     if key in PART_KEYS and setting:

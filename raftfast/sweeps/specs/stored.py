@@ -15,6 +15,7 @@ from msgspec import Struct
 from ..._util.error_messages import Origin
 from ...errors import InputError
 from ...scenarios import builtin
+from ...scenarios.event_fields import field_of
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
@@ -180,14 +181,16 @@ def _written(layer: Layer) -> _Layer:
 def _read(layer: _Layer) -> Layer:
     values = dict(layer.values)
     for key in values:
-        is_part = key in PART_KEYS or is_parameter(key) or is_setting(key)
+        is_part = key in PART_KEYS or is_parameter(key) or is_setting(key) or field_of(key)
         if key not in KEYS and key != SETTINGS and not is_part:
             raise InputError("unknown key", key=key)
     if SETTINGS in values:
         values[SETTINGS] = read(values[SETTINGS], layer.source)
     if layer.fault is not None:
         builtin.check_name(layer.fault)
-    return Layer(layer.source, PurePath(layer.folder), values, layer.fault, layer.yields_to)
+    return Layer(
+        layer.source, PurePath(layer.folder), values, layer.fault, yields_to=layer.yields_to
+    )
 
 
 def parse(text: str) -> Any:

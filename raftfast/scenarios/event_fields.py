@@ -1,0 +1,128 @@
+"""Keys such as scenario.event[0].for_ms, which read or change one field of an event.
+
+If the scenario has a single event, the index may be left out.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from .._util.error_messages import show, unknown_key
+from .._util.wording import counted, joined
+from ..errors import InputError
+from .given import Given
+from .schema import EVENTS, KEYS, RECORD_KEYS
+from .value_types import Key
+
+FIELDS = RECORD_KEYS[EVENTS]
+
+_FIELD = re.compile(r"scenario\.event(?:\[(0|-?[1-9][0-9]{0,8})\])?\.(\w+)")
+_LISTED_MAX = 8
+
+
+class EventField(NamedTuple):
+    event: int | None
+    name: str
+
+    @property
+    def key(self) -> str:
+        """The key with its index."""
+        return f"{EVENTS}[{self.event or 0}].{self.name}"
+
+
+@lru_cache(maxsize=1024)
+def field_of(key: str) -> EventField | None:
+    match = _FIELD.fullmatch(key)
+    if match is None or match[2] not in FIELDS:
+        return None
+    return EventField(int(match[1]) if match[1] else None, match[2])
+
+
+def indexed(key: str) -> str:
+    """Add the index to the field of a single event. Other keys stay unchanged."""
+    return field.key if (field := field_of(key)) else key
+
+
+def shape_of(key: str) -> Key | None:
+    """Return the type of a key in KEYS or of an event's field, or None for any other name."""
+    return FIELDS[field.name] if (field := field_of(key)) else KEYS.get(key)
+
+
+def is_below_events(key: str) -> bool:
+    return key.startswith((f"{EVENTS}.", f"{EVENTS}["))
+
+
+def is_table_of_fields(key: str, value: object) -> bool:
+    """Return whether TOML has turned the dots in the keys of fields into a table.
+
+    A table with `do` and no index is more likely an event that lacks its double brackets.
+    """
+    if not isinstance(value, Mapping) or not value or field_of(f"{key}.do") is None:
+        return False
+    return key != EVENTS or "do" not in value
+
+
+def unknown_field(key: str) -> str:
+    """Return the error message for a name below scenario.event that is not a field."""
+    event, _, name = key.rpartition(".")
+    if field_of(event):
+        return f"unknown key; {event} has no parts"
+    if field_of(f"{event}.do"):
+        return unknown_key(name, FIELDS, "an event")
+    return f"unknown key; write the field of an event like {EVENTS}[0].for_ms"
+
+
+def replaced_fields(lower: Mapping[str, object], higher: Mapping[str, object]) -> list[str]:
+    """Return the fields of lower layers that a higher layer replaces, in either spelling."""
+    own = {*map(indexed, filter(field_of, higher))}
+    if not own and EVENTS not in higher:
+        return []
+    return [key for key in filter(field_of, lower) if EVENTS in higher or indexed(key) in own]
+
+
+def apply(merged: Given) -> Given:
+    """Write the fields into their events. `rank` records the layer of each field, with its index.
+
+    Raises InputError if a field names no event of the user's own.
+    """
+    fields = {key: field for key in merged.values if (field := field_of(key))}
+    events = merged.values.get(EVENTS, [])
+    if not fields or not isinstance(events, list) or not all(isinstance(x, dict) for x in events):
+        return merged  # Malformed events get their own error later.
+    events, rank = [*map(dict, events)], dict(merged.rank)
+    for key, field in fields.items():
+        problem = index_problem(field, events)
+        if fault := merged.layer(EVENTS).fault:
+            problem = (
+                f"the events of the built-in scenario {fault} are not keys; "
+                "set time_unit, or write the events in a scenario file"
+            )
+        elif key != field.key and field.key in fields:
+            problem = problem or f"is given twice, also as {field.key}"
+        if problem:
+            raise InputError(problem, key=key, source=merged.layer(key).source)
+        events[field.event or 0][field.name] = merged.values[key]
+        rank[field.key] = rank[key]
+    return replace(merged, values={**merged.values, EVENTS: events}, rank=rank)
+
+
+def index_problem(field: EventField, events: Sequence[Mapping[str, Any]]) -> str:
+    """Return an error message that lists the events, unless the field names exactly one of them."""
+    if field.event in range(len(events)) or (field.event is None and len(events) == 1):
+        return ""
+    if not events:
+        return f"the scenario has no events; add a [[{EVENTS}]] table to a scenario file"
+    names = [f"[{i}] {_described(event)}" for i, event in enumerate(events[:_LISTED_MAX])]
+    if len(events) > _LISTED_MAX:
+        names.append(f"{len(events) - _LISTED_MAX:,} more")
+    problem = f"needs an index, as in {field.key}" if field.event is None else "no such event"
+    return f"{problem}; the scenario has {counted(len(events), 'event')}: {joined(names)}"
+
+
+def _described(event: Mapping[str, Any]) -> str:
+    forms = {"do": "{}", "who": "{}", "at_ms": "at {} ms", "every_ms": "every {} ms"}
+    return " ".join(forms[x].format(show(event[x]).strip('"')) for x in forms if x in event)

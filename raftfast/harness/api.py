@@ -155,7 +155,8 @@ def measure(
     sizes = sizes_of(trials, until, max_trials, len(named))
     method = with_network(method_of(servers, fault, who, for_ms, stall_ms), latency_ms, loss)
     hold_ms = next(iter(named.values())).hold_ms
-    method = msgspec.structs.replace(method, looks=len(sizes), hold_ms=hold_ms)
+    write_ms = max(system.write_ms for system in named.values())
+    method = msgspec.structs.replace(method, looks=len(sizes), hold_ms=hold_ms, write_ms=write_ms)
     if clusters is None:
         clusters = max(1, min(CLUSTERS, PROCESSES_MAX // (servers * len(named)))) if suite else 1
     clusters = min(whole(clusters, "--clusters", 1), sizes[-1])

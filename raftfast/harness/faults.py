@@ -64,8 +64,9 @@ class Injector:
         row = judge(self.history, method)
         if method.fault == "outage" and row.election_ms == math.inf:
             self._check_outage_was_long_enough()
+        is_stuck = math.inf in (row.election_ms, row.committed_ms)
         # After a cut, TCP's backoff would reach into the next row.
-        if method.fault in CUTS or row.election_ms == math.inf or self.history.episodes[-1].rivals:
+        if method.fault in CUTS or is_stuck or self.history.episodes[-1].rivals:
             cluster.close()
         self._rows += 1
         self._rows_followed += row.followed_ms is not None
@@ -73,8 +74,10 @@ class Injector:
 
     def _cold_start(self) -> None:
         began_s = self.cluster.boot(stagger_s=0.0)
+        self.cluster.start_writes()
         if not self._rows:
             self.cluster.await_all()  # This shows whether followers match `leads`, too.
+            self.cluster.await_write(began_s, is_required=True)
         if self._await_election(began_s):
             self.cluster.record("calm")
 
@@ -83,7 +86,9 @@ class Injector:
         self._inject("fault", 0)
         self.cluster.sleep(self._length_s)
         earlier = len(self.history.episodes[-1].claims)
-        if self._await_election(self._repair(0), earlier) and self.method.fault not in CUTS:
+        repaired_s = self._repair(0)
+        self.cluster.start_writes()
+        if self._await_election(repaired_s, earlier) and self.method.fault not in CUTS:
             self.cluster.await_all()
 
     def _overlap(self) -> None:
@@ -97,10 +102,15 @@ class Injector:
         second = cluster.leader
         began_s = self._inject("fault", second)
         cluster.kill(second)
+        if not self.method.is_timed_from_repair:
+            cluster.start_writes(second)
         cluster.sleep(self._length_s)
         repaired_s = cluster.record("repair", first)
         cluster.start(first)
-        if self._await_election(repaired_s if self.method.is_timed_from_repair else began_s):
+        if self.method.is_timed_from_repair:
+            began_s = repaired_s
+            cluster.start_writes(second)
+        if self._await_election(began_s):
             cluster.start(second)
             cluster.await_all()
 
@@ -125,6 +135,7 @@ class Injector:
     def _replace_leader(self, kind: str) -> None:
         cluster, old = self.cluster, self.cluster.leader
         began_s = self._inject(kind, old)
+        cluster.start_writes(old)
         if not self._await_election(began_s):
             cluster.close()
             return
@@ -206,11 +217,12 @@ class Injector:
             self.cluster.await_all()
 
     def _await_election(self, began_s: float, earlier: int = 0) -> bool:
-        """Wait for a claim that lasts, and for its followers. Return whether there was a claim."""
+        """Wait for a lasting claim, its followers and a write. Return whether there was a claim."""
         history, episode, size = self.history, self.history.episodes[-1], len(self.cluster.numbers)
         if not self.cluster.wait(lambda: episode.claims[earlier:], self.system.limit_s):
             return False
         self._failovers_s.append(episode.claims[earlier].at_s - began_s)
+        self.cluster.await_write(began_s)
         self._await_lasting()
         # Some systems never report a new leader, so wait only if most rows had such reports.
         is_reported = 2 * self._rows_followed >= self._rows and not history.is_probed
@@ -249,6 +261,9 @@ class Injector:
                 began_s = cluster.boot(stagger_s=self._spread_s() / 2)
                 cluster.await_all()
                 self._boot_s = cluster.elected_s - began_s
+                if not self._rows:
+                    cluster.start_writes()
+                    cluster.await_write(time.monotonic(), is_required=True)
             cluster.await_all()
             if not self._await_agreement():
                 first, second = self.history.episodes[-1].rivals

@@ -24,7 +24,8 @@ class HistoryEntry(NamedTuple):
     A server "leads", "follows", "wavers" (its probe shows neither role) or "exits". The harness
     records the "boot" of an empty cluster, each "start" of a server, the "restart" of a server that
     did not join, a "calm" cluster, the "fault" and its "repair", a pause to "force" an election,
-    and the beginning of each "row".
+    and the beginning of each "row". The "attempts" of `write`, which may "lag" behind their
+    schedule, end when a server "writes".
     """
 
     at_s: float
@@ -65,10 +66,25 @@ class Episode:
     claims: list[Claim] = field(default_factory=list)
     followings: list[HistoryEntry] = field(default_factory=list)
     repaired_s: float = math.inf
+    written_s: float = math.inf
     started: set[int] = field(default_factory=set)
     restarts: int = 0
     reclaims: int = 0
     rivals: tuple[Claim, ...] = ()
+    writes_lagged: bool = False
+
+    def add(self, entry: HistoryEntry) -> None:
+        match entry.kind:
+            case "start":
+                self.started.add(entry.server)
+            case "restart":
+                self.restarts += 1
+            case "repair":
+                self.repaired_s = entry.at_s
+            case "writes":
+                self.written_s = entry.at_s
+            case "lag":
+                self.writes_lagged = True
 
 
 class ClusterHistory:
@@ -97,12 +113,14 @@ class ClusterHistory:
         self._unconfirmed: HistoryEntry | None = None
         """A repeated `leads` that counts as an election once all followers react to it."""
         self._reports_changes = False
+        self.has_writes = False
         self._longest_failover_s = self._longest_calm_s = 0.0
         self._echoes: list[int] = []
         """How often each leader of a calm cluster had matched `follows`, as etcd's leader does."""
 
     def add(self, entry: HistoryEntry) -> None:
         episode, own = self.episodes[-1], self.claims.get(entry.server)
+        episode.add(entry)
         match entry.kind:
             case "leads":
                 self._note_leads(entry, own)
@@ -111,13 +129,10 @@ class ClusterHistory:
             case "wavers" if own and own.is_hit:
                 own.follows_s.append(entry.at_s)
             case "start":
-                episode.started.add(entry.server)
                 self.joined.discard(entry.server)
                 self.claims.pop(entry.server, None)
-            case "restart":
-                episode.restarts += 1
-            case "repair":
-                episode.repaired_s = entry.at_s
+            case "attempts":
+                self.has_writes = True
             case "calm" if self.leader:
                 self._echoes.append(len(self.leader.follows_s))
                 self._longest_calm_s = max(self._longest_calm_s, entry.at_s - self.leader.at_s)
@@ -254,7 +269,8 @@ class ClusterHistory:
 
 def judge(history: ClusterHistory, method: Method) -> Failover:
     """Return the current row of a history."""
-    row, unplanned = Failover(math.inf, failover_ms=math.inf), 0
+    committed_ms = math.inf if history.has_writes else None
+    row, unplanned = Failover(math.inf, failover_ms=math.inf, committed_ms=committed_ms), 0
     for episode in history.episodes:
         claims, began_s = episode.claims, episode.act.at_s
         is_timed = episode.act.kind == ("boot" if method.fault == "start" else "fault")
@@ -284,6 +300,10 @@ def _outcome(
 
     old = episode.old
     row = Failover(math.inf, old.server if old else None, failover_ms=math.inf)
+    if history.has_writes:
+        row = row._replace(
+            committed_ms=since_ms(episode.written_s), writes_lagged=episode.writes_lagged
+        )
     if method.stall_ms is not None and old:
         row = row._replace(stall_ms=since_ms(episode.repaired_s))
         # After a stall of the leader, the forced election shows whether the cluster is stuck.

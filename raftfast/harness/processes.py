@@ -10,8 +10,9 @@ import sys
 import sysconfig
 import tempfile
 import threading
+import time
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from .guard import signal_session
@@ -39,7 +40,8 @@ class ProcessGroups:
     def __init__(self) -> None:
         self.folder = Path(tempfile.mkdtemp(prefix="raftfast-measure-"))
         self.is_closed = False
-        self._lock = threading.Lock()
+        self._lock = threading.Condition()
+        self._starting = 0
         program = str(Path(__file__).with_name("guard.py"))
         self._guard = subprocess.Popen(
             [sys.executable, "-I", "-S", program, str(self.folder)], bufsize=0,
@@ -54,29 +56,28 @@ class ProcessGroups:
         with self._lock:
             if self.is_closed:
                 raise StoppedError
+            self._starting += 1
+        try:  # On a busy machine, holding the lock here would make all clusters wait in line.
             return subprocess.Popen(
                 ["/bin/sh", "-c", _LAUNCH, "sh", *words], cwd=folder, stdin=self._guard.stdin,
                 stdout=output, stderr=output, env=environment, start_new_session=True,
             )  # fmt: skip
+        finally:
+            with self._lock:
+                self._starting -= 1
+                self._lock.notify_all()
 
     def run(
         self, words: Sequence[str], folder: Path, environment: Mapping[str, str], limit_s: float
     ) -> tuple[bool, str]:
         """Run a command for at most `limit_s`. Return whether it succeeded, and its output."""
-        with tempfile.TemporaryFile() as output:
-            process = self.start(words, folder, environment, output.fileno())
-            timer = threading.Timer(limit_s, send, (process, signal.SIGKILL))
-            timer.daemon = True
-            timer.start()
-            if hasattr(os, "waitid"):  # This leaves the id reserved until `end` has used it.
-                os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
-            else:
-                process.wait()
-            timer.cancel()
-            timer.join()
-            self.end(process)
-            output.seek(0)
-            return process.returncode == 0, output.read(2**22).decode(errors="replace")
+        command = RunningCommand(self, words, folder, environment)
+        timer = threading.Timer(limit_s, command.kill)
+        timer.daemon = True
+        timer.start()
+        result = command.result()
+        timer.cancel()
+        return result
 
     def end(self, process: Process) -> None:
         """Kill a program and its children, even if they are frozen."""
@@ -95,7 +96,44 @@ class ProcessGroups:
         with self._lock, suppress(BrokenPipeError):
             if not self.is_closed:
                 self.is_closed = number == 0
+                self._lock.wait_for(lambda: not (self.is_closed and self._starting))
                 self._guard.stdin.write(b"%d\n" % number)
+
+
+class RunningCommand:
+    """A command that has just started. One thread must call `result`, and any thread may `kill`."""
+
+    def __init__(
+        self,
+        processes: ProcessGroups,
+        words: Sequence[str],
+        folder: Path,
+        environment: Mapping[str, str],
+    ) -> None:
+        self._processes, self._lock = processes, threading.Lock()
+        with ExitStack() as files:
+            self._output = files.enter_context(tempfile.TemporaryFile())
+            self._process = processes.start(words, folder, environment, self._output.fileno())
+            files.pop_all()
+        self.began_s = self.ended_s = time.monotonic()
+
+    def result(self) -> tuple[bool, str]:
+        """Wait for the command, and set `ended_s`. Return whether it succeeded, and its output."""
+        with self._output as output:
+            if hasattr(os, "waitid"):  # This leaves the id reserved until `end` has used it.
+                os.waitid(os.P_PID, self._process.pid, os.WEXITED | os.WNOWAIT)
+            else:
+                self._process.wait()
+            self.ended_s = time.monotonic()
+            with self._lock:
+                self._processes.end(self._process)
+            output.seek(0)
+            return self._process.returncode == 0, output.read(2**22).decode(errors="replace")
+
+    def kill(self) -> None:
+        with self._lock:
+            if self._process.returncode is None:
+                send(self._process, signal.SIGKILL)
 
 
 def send(process: Process, number: int) -> None:

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from ..comparisons.result import Compared
 
 _BARS = 10
+_LOG_DELAY_MS = 100
+"""A leader's line can arrive this long after its first write."""
 _FAULTS = {
     "kill": "{} killed",
     "freeze": "{} frozen and restarted",
@@ -73,6 +75,7 @@ def caveats(measured: Failovers) -> Iterator[str]:
             f"A probe looked for leaders every {measured.probe_ms:g} ms, so the times are too long "
             "by about half of that, plus the time that the probe takes."
         )
+    yield from _write_caveats(measured)
     if measured.method.fault in ("start", "overlap", "restart-all"):
         yield "The times include the start of the servers' processes."
     if measured.method.is_timed_from_repair:
@@ -98,6 +101,31 @@ def caveats(measured: Failovers) -> Iterator[str]:
         )
     if unplanned := sum(row.unplanned for row in rows):
         yield f"In all, {name} had {counted(unplanned, 'unplanned election')}."
+
+
+def _write_caveats(measured: Failovers) -> Iterator[str]:
+    if not (write_ms := measured.method.write_ms):
+        return
+    if measured.method.stall_ms is not None:
+        yield "`write` was not run, because the leader may survive this fault."
+    elif "committed_ms" not in measured.elections.columns:
+        yield f"{measured.name} has no `write`, so its writes were not timed."
+    else:
+        yield (
+            f"committed_ms has a resolution of {write_ms:g} ms, the interval between the attempts "
+            "on each server (probe_ms). It includes the time that `write` itself takes."
+        )
+        if lagged := sum(row.writes_lagged for row in measured.failovers):
+            yield (
+                f"In {counted(lagged, noun_of(measured.method))} of {measured.name}, the machine "
+                "was too busy to keep that interval, so committed_ms is coarser."
+            )
+        early = (measured["committed_ms"] + _LOG_DELAY_MS < measured.election_ms).sum()
+        if early and measured.probe_ms is None:
+            yield (
+                f"In {counted(early, noun_of(measured.method))} of {measured.name}, `write` "
+                "succeeded before there was a new leader. Check that it waits for the commit."
+            )
 
 
 class FailoversReport(Report):
@@ -164,11 +192,15 @@ class FailoversReport(Report):
                 f"The median {self.noun} takes {entry['p50']:.{places}f} ms, and {slowest} took "
                 f"{entry['max']:.{places}f} ms."
             )
+        if (write_ms := self.summary["metrics"].get("committed_ms", {}).get("p50")) is not None:
+            median = "a median of " if size > 1 else ""
+            texts.append(f"The first write succeeded after {median}{write_ms:.0f} ms.")
         return " ".join(texts)
 
     def _times(self, width: int | None) -> list[list[Item]]:
         times_ms, metrics = self.elections.sample_of(self.main).by_trial, self.summary["metrics"]
-        entries = {x: metrics[x] for x in (self.main, "election_ms", "followed_ms") if x in metrics}
+        shown = (self.main, "election_ms", "followed_ms", "committed_ms")
+        entries = {x: metrics[x] for x in shown if x in metrics}
         # A percentile is shown only if at least one row is expected beyond it.
         names = [
             x for x, share in PERCENTILES.items() if len(times_ms) * min(share, 1 - share) >= 0.999

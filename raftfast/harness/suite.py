@@ -135,7 +135,9 @@ class SuiteRun:
         )
         method = method_of(usual.servers or 0, name, None, lengths_ms, None)
         method = with_network(method, latency_ms, 0)
-        method = msgspec.structs.replace(method, looks=_LOOKS, hold_ms=usual.hold_ms)
+        method = msgspec.structs.replace(
+            method, looks=_LOOKS, hold_ms=usual.hold_ms, write_ms=usual.write_ms
+        )
         variants = tuple(replace(x, method=method) for x in self.result.variants)
         omission = obstacle if name in CUTS else ""
         if obstacle and fault.latency:

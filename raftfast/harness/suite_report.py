@@ -16,8 +16,13 @@ from ..version import VERSION
 from .report import experiment
 from .verdicts import FaultResult, SuiteResult
 
-_MEDIAN = "failover_ms.p50"
-_LABELS = {_MEDIAN: "median (ms)", CENSORED: "no leader", CHANGES: "leader changed"}
+_MEDIAN, _WRITE = "failover_ms.p50", "committed_ms.p50"
+_LABELS = {
+    _MEDIAN: "median (ms)",
+    _WRITE: "first write (ms)",
+    CENSORED: "no leader",
+    CHANGES: "leader changed",
+}
 
 
 class FaultSuiteReport(Report):
@@ -107,6 +112,8 @@ def _rows(name: str, fault: FaultResult) -> Iterator[list[str]]:
     start = [CodeText(name), fault.status]
     metrics = [_MEDIAN if fault.method.stall_ms is None else CHANGES]
     sides = [variant.elections for variant in fault.variants]
+    if any(applies_to(_WRITE, side) for side in sides):
+        metrics.append(_WRITE)
     for rate in (CENSORED, *OF_INCIDENTS):
         if any(applies_to(rate, side) and side.hits(rate) for side in sides):
             metrics.append(rate)
@@ -117,9 +124,10 @@ def _rows(name: str, fault: FaultResult) -> Iterator[list[str]]:
 
 
 def _cell(metric: str, variant: Failovers) -> str:
-    if not variant:
+    if not variant or not applies_to(metric, variant.elections):
         return "-"
-    if metric != _MEDIAN:
+    if metric not in (_MEDIAN, _WRITE):
         return f"{variant.elections.hits(metric):,} of {len(variant):,}"
     median_ms = variant.elections.sample_of(metric).quantile(0.5)
-    return "no leader" if median_ms is None else f"{median_ms:.0f}"
+    missing = "no write" if metric == _WRITE else "no leader"
+    return missing if median_ms is None else f"{median_ms:.0f}"

@@ -101,7 +101,7 @@ def read_elections(
         wanted = wanted._replace(column=None)
     has_stalls = wanted.column is None and _has_headings(contents, STALL_MS, LEADER_CHANGED)
     # The other columns of `raftfast measure` are known to be neither outcomes nor settings.
-    has_later = _has_headings(contents, "election_ms", *LATER_TIMES, "settled_s")
+    has_later = _has_headings(contents, "election_ms", "failover_ms", "followed_ms", "settled_s")
     is_own = bool(method.fault or has_stalls or has_later)
     rules = (NONE, *wanted.failed_if) if is_own else wanted.failed_if
     column = STALL_MS if has_stalls else wanted.column or ("election_ms" if has_later else None)

@@ -16,8 +16,8 @@ RESTARTS = ("restart", "overlap", "restart-all")
 FAULTS = ("kill", "freeze", "pause", "start", *RESTARTS, *CUTS)
 VARIANT, STALL_MS, LEADER_CHANGED = "variant", "stall_ms", "leader_changed"
 """Headings in the file of `raftfast measure`."""
-LATER_TIMES = ("failover_ms", "followed_ms")
-INCIDENTS = ("rivals", "forced_timeouts", "restarts", "unplanned", "reclaims")
+LATER_TIMES = ("failover_ms", "followed_ms", "committed_ms")
+INCIDENTS = ("rivals", "write_timeouts", "forced_timeouts", "restarts", "unplanned", "reclaims")
 """The further columns that are compared. The incidents are counts, and the worst comes first."""
 STALLS = "stalls"
 """The name of the benchmark in a file of stalls."""
@@ -60,6 +60,7 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         loss: The fraction of packets that were dropped.
         hold_ms: The time within which a claim can become void. It is part of the definition of
             LATER_TIMES and INCIDENTS, and is 0 in files of raftfast 0.4.
+        write_ms: The interval between the attempts to write to one server, or 0 without `write`.
     """
 
     column: str = ""
@@ -79,6 +80,7 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     latency_ms: tuple[float, float] | None = None
     loss: float = 0.0
     hold_ms: float = 0.0
+    write_ms: float = 0.0
 
     @property
     def needs_switch(self) -> bool:
@@ -136,7 +138,7 @@ def comments_of(system: str, method: Method, variants: Sequence[str] = ()) -> li
     """Return the comment lines that begin a file of `raftfast measure`."""
     lines = [f"{_SIGNATURE} {VERSION}", f"system: {system}"]
     lines += [f"servers: {method.servers}", f"fault: {method.fault}"]
-    for name in (*EXPERIMENT, "stall_ms", "hold_ms", "looks"):
+    for name in (*EXPERIMENT, "stall_ms", "hold_ms", "write_ms", "looks"):
         if getattr(method, name) != getattr(Method(), name):
             lines.append(f"{name}: {_text(getattr(method, name))}")
     if len(variants) > 1:
@@ -187,6 +189,7 @@ def _method(facts: dict[str, str]) -> Method:
         latency_ms=ends("latency_ms"),
         loss=number("loss"),
         hold_ms=number("hold_ms"),
+        write_ms=number("write_ms"),
         looks=max(1, int(looks)) if looks.isdecimal() else 1,
     )
 

@@ -21,6 +21,7 @@ _STATISTICS = ("mean", "restricted_mean", "sd", "min", "max", "faster", "hazard_
 _RATES = (
     "split_first_term", "contested_first_term", "multi_term", "censored", "availability",
     "leader_changed", "rivals", "forced_timeouts", "restarts", "unplanned", "reclaims",
+    "write_timeouts",
 )  # fmt: skip
 _SYNONYMS = {"median": "p50", "p999": "p99.9", "std": "sd", "split_votes": "split_first_term"}
 
@@ -97,7 +98,7 @@ class Metric:
     @property
     def like_election(self) -> Metric:
         """The metric, with election_ms in place of failover_ms, which only `measure` records."""
-        return Metric.of(self.name.replace("failover_ms.", "election_ms."))
+        return Metric.of(re.sub(r"^(failover|committed)_ms\.", "election_ms.", self.name))
 
     @property
     def is_better_if_larger(self) -> bool:

@@ -96,7 +96,7 @@ def test_the_template_has_every_key(tmp_path):
     assert command("init", "--measure", cwd=tmp_path).returncode == 0
     path = tmp_path / "system.toml"
     path.write_text(re.sub(r'(?m)^# (?=[\w"][\w."]* = |\[\w+\])', "", path.read_text()))
-    keys = {*System.__dataclass_fields__} - {"source", "here"}
+    keys = {*System.__dataclass_fields__} - {"source", "here", "write_ms"}
     assert {*re.findall(r"(?m)^\[?([a-z_]+)", path.read_text())} - {"binary"} == keys
 
 

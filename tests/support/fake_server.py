@@ -4,6 +4,7 @@
 
 It has no network. The servers of a cluster share a file with the process id of their leader. If the
 leader has been dead or stopped for DELAY_MS, the first server to notice takes its place.
+While a leader accepts writes, its folder has a file "writable".
 """
 
 # ruff: noqa: T201
@@ -34,7 +35,10 @@ if habit == "exits":
 if habit == "forks" and not os.fork():
     time.sleep(1e4)
 shared = os.open("../leader", os.O_RDWR | os.O_CREAT)
-known, missing_s = None, None
+known, missing_s, writable_s = None, None, None
+write_delay_s = {"late": 2, "readonly": 1e9}.get(habit, 0)
+if os.path.exists("writable"):
+    os.remove("writable")
 while True:
     leader = int(os.pread(shared, 20, 0) or 0)
     if habit == "floods":
@@ -52,6 +56,10 @@ while True:
                 os._exit(7)
             say(f"server {number} became leader in term 1")
             os.pwrite(shared, b"%20d" % os.getpid(), 0)
+            writable_s = time.monotonic() + (write_delay_s if leader else 0)
         fcntl.flock(shared, fcntl.LOCK_UN)
+    if writable_s and time.monotonic() >= writable_s:
+        os.close(os.open("writable", os.O_CREAT))
+        writable_s = None
     known = leader
     time.sleep(0.001)

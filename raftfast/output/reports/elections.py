@@ -36,6 +36,7 @@ _NOTABLE = 0.05
 """A rise in the share of failures that is mentioned even if it may be chance."""
 INCIDENT_NAMES = {
     "rate.rivals": "two leaders at the same time",
+    "rate.write_timeouts": "a leader but no successful write",
     "rate.forced_timeouts": "leaderless elections between the stalls",
     "rate.restarts": "forced restarts of servers that did not join",
     "rate.unplanned": "unplanned elections",
@@ -49,6 +50,7 @@ _DEFECTS = {
 _DELAYS = {
     "failover_ms": "a leader that lasts is elected too late",
     "followed_ms": "the survivors follow a new leader too late",
+    "committed_ms": "the first write succeeds too late",
 }
 
 
@@ -215,9 +217,8 @@ class FilesReport(Report):
     def late_row(self, other: Measured) -> Comparison | None:
         """Return a later time that is clearly longer, although the main time is not."""
         main = self.main_row(other)
-        rows = (
-            x for x in self._shown(other) if x.metric in ("failover_ms.mean", "followed_ms.p50")
-        )
+        later = ("failover_ms.mean", "followed_ms.p50", "committed_ms.p50")
+        rows = (x for x in self._shown(other) if x.metric in later)
         is_open = main is not None and main.verdict != "higher"
         return next((row for row in rows if is_open and row.verdict == "higher"), None)
 
@@ -350,7 +351,8 @@ def change_cells(row: Comparison) -> list[str]:
     low, high = ("?" if end is None else f"{100 * end:+.1f}" for end in _changes(row))
     change = "-" if row.ratio is None else f"{100 * (row.ratio - 1):+.1f} %"
     values = [row.reference, row.value]
-    unknown = "no leader" if None in values else "too few"
+    missing = "no write" if further_column(row.metric) == "committed_ms" else "no leader"
+    unknown = missing if None in values else "too few"
     within = unknown if low == high == "?" else f"{low} to {high} %"
     return [*numbers(values, _places(*values), 12), change, within]
 

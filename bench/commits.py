@@ -3,64 +3,47 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+import tempfile
+import zlib
 from pathlib import Path
 
-_NOTHING: Mapping[str, str] = {}
-
-
-class CommitError(Exception):
-    """A commit cannot be found or built. The message is one line."""
+from bench.counting import environment
+from bench.processes import BENCH, BenchError, output_of
 
 
 def last_commit(path: Path) -> str:
-    """The commit that last changed a file.
-
-    Raises CommitError without a repository, in a shallow clone, or if the file has uncommitted
-    changes.
-    """
+    """The commit that last changed a file. Raises BenchError if git cannot tell."""
     folder, name = path.resolve().parent, path.name
-    if _run(["git", "status", "--porcelain", "--", name], folder):
-        raise CommitError(f"{path} has uncommitted changes")
-    if _run(["git", "rev-parse", "--is-shallow-repository"], folder) == "true":
-        raise CommitError("this clone is shallow; run git fetch --unshallow")
-    commit = _run(["git", "log", "-1", "--format=%H", "--", name], folder)
+    if _git(folder, "status", "--porcelain", "--", name):
+        raise BenchError(f"{path} has uncommitted changes")
+    if _git(folder, "rev-parse", "--is-shallow-repository") == "true":
+        raise BenchError("this clone is shallow; run git fetch --unshallow")
+    commit = _git(folder, "log", "-1", "--format=%H", "--", name)
     if not commit:
-        raise CommitError(f"{path} is not committed")
+        raise BenchError(f"{path} is not committed")
     return commit
 
 
-def build_commit(commit: str, folder: Path) -> Path:
-    """Install a commit with its compiled engine below `folder`; return the path to import it from.
+def build_commit(commit: str) -> Path:
+    """Return the folder to import a commit from. It is reused while the tools stay the same."""
+    commit = _git(BENCH, "rev-parse", "--verify", f"{commit}^{{commit}}")
+    tools = environment(), [os.environ.get(x) for x in ("CC", "CFLAGS", "RAFTFAST_DEBUG")]
+    kept = BENCH.parent / f"build/commits/{commit[:12]}-{zlib.crc32(repr(tools).encode()):08x}"
+    if kept.exists():
+        return kept
+    print(f"building {commit[:12]}, which takes a minute or two", file=sys.stderr)
+    kept.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
+        source, site = Path(folder, "source"), Path(folder, "site")
+        _git(BENCH.parent, "clone", "-q", "--shared", "--no-checkout", ".", str(source))
+        _git(source, "checkout", "-q", "--detach", commit)
+        pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--target", str(site)]
+        output_of([*pip, str(source)], os.environ | {"RAFTFAST_REQUIRE_COMPILED": "1"})
+        if not kept.exists():  # Another process may have built the same commit meanwhile.
+            site.rename(kept)
+    return kept
 
-    Raises CommitError if the build fails.
-    """
-    source, site = folder / "source", folder / "site"
-    here = Path(__file__).resolve().parent
-    top = _run(["git", "rev-parse", "--show-toplevel"], here)
-    _run(["git", "clone", "-q", "--no-checkout", top, str(source)], here)
-    _run(["git", "checkout", "-q", "--detach", commit], source)
-    pip = [sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--target", str(site)]
-    _run([*pip, str(source)], folder, {"RAFTFAST_REQUIRE_COMPILED": "1"})
-    return site
 
-
-def _run(command: Sequence[str], folder: Path, extra: Mapping[str, str] = _NOTHING) -> str:
-    """Run a command and return its output. Raises CommitError if it fails."""
-    try:
-        done = subprocess.run(
-            command,
-            cwd=folder,
-            env={**os.environ, **extra},
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-    except FileNotFoundError:
-        raise CommitError(f"{command[0]} is not installed") from None
-    if done.returncode != 0:
-        lines = done.stderr.strip().splitlines() or ["no output"]
-        raise CommitError(f"{' '.join(command[:3])} ended with {done.returncode}: {lines[-1]}")
-    return done.stdout.strip()
+def _git(folder: Path, *arguments: str) -> str:
+    return output_of(["git", "-C", str(folder), *arguments])

@@ -1,108 +1,79 @@
-"""Fixtures that time an engine or a function, and the table of results.
-
-Wall times depend on the load of the machine. To detect regressions use bench/instructions.py.
-"""
+"""The options of `pytest bench`, and its table."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, NamedTuple
+import os
 
 import pytest
 
-from raftfast import Scenario, engine as engines
-from raftfast.runs.engine_config import engine_config
-from raftfast.runs.worker import Worker
+os.environ["OPENBLAS_NUM_THREADS"] = "1"  # Its idle threads would count as CPU time.
 
-ROUNDS = 7
-EVENTS_PER_ROUND = {"compiled": 200_000, "python": 4_000}
-"""About 20 ms per round. Counting events gives every run of a suite the same work."""
+from bench.commits import build_commit
+from bench.gate import Gate
+from bench.processes import BenchError
+from bench.suite import ALL
+from raftfast.output.formats.table import text
+from raftfast.output.reports.benchmark_table import BenchmarkRow, benchmark_table
+from raftfast.output.reports.document import Listing
+from raftfast.statistics.benchmark_runs import TOLERANCE
 
-_PROBED = 20
-_SEED = 1
-_TRIALS_MAX = 100_000
-
-
-class Line(NamedTuple):
-    """A row of the table: seconds per unit, their relative interquartile range, events per unit."""
-
-    group: str
-    name: str
-    unit: str
-    seconds: float
-    spread: float
-    events: float
+_GATE = pytest.StashKey[Gate]()
+_ROWS = pytest.StashKey[list[BenchmarkRow]]()
 
 
-_lines = pytest.StashKey[list[Line]]()
+def pytest_addoption(parser):
+    parser.addoption("--against", metavar="COMMIT", help="fail if slower than this commit")
+    parser.addoption("--slow", action="store_true", help="add all strategies and the full sizes")
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    config.stash[_lines] = []
+def pytest_configure(config):
+    config.stash[_ROWS] = []
+    given = [x for x in config.invocation_params.args if x.startswith("--benchmark-")]
+    if config.option.against is not None and given:
+        raise pytest.UsageError(f"{given[0]} cannot be combined with --against")
 
 
-@pytest.fixture
-def timed(request: pytest.FixtureRequest, benchmark: Any) -> Callable[..., None]:
-    """Time a function that does `units` units of work; it is called ROUNDS + 1 times."""
+def pytest_collection_modifyitems(config, items):
+    if not config.option.slow:
+        items[:] = [item for item in items if not item.get_closest_marker("slow")]
 
-    def time(
-        function: Callable[..., Any],
-        *arguments: Any,
-        group: str,
-        units: int = 1,
-        unit: str = "call",
-        events: float = 0.0,
-    ) -> None:
-        benchmark.group = group
-        benchmark.extra_info.update(units=units, unit=unit, events=events)
-        benchmark.pedantic(function, arguments, rounds=ROUNDS, warmup_rounds=1)
-        if benchmark.stats is None:  # With --benchmark-disable it was called once.
-            return
-        stats = benchmark.stats.stats
-        name = request.node.name.removeprefix("bench_")
-        seconds = stats.median / units
-        line = Line(group, name, unit, seconds, stats.iqr / stats.median, events / units)
-        request.config.stash[_lines].append(line)
 
-    return time
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtestloop(session):
+    """Measure all workloads before the first verdict, so that the runs of each lie far apart."""
+    config, commit = session.config, session.config.option.against
+    if commit is None or config.option.collectonly or not session.items:
+        return
+    try:
+        gate = config.stash[_GATE] = Gate(build_commit(commit))
+    except BenchError as error:
+        raise pytest.UsageError(f"--against {commit}: {error}") from None
+    names = [item.callspec.params["name"] for item in session.items]
+    gate.measure({name: ALL[name] for name in names})
+    if not gate.old.runs:
+        error = gate.old.errors[names[0]]
+        raise pytest.UsageError(f"{commit} can run none of the workloads; {names[0]}: {error}")
+    config.stash[_ROWS] += map(gate.row, names)
 
 
 @pytest.fixture
-def elections(timed: Callable[..., None]) -> Callable[..., None]:
-    """Time trials of a scenario on one worker, with about EVENTS_PER_ROUND events per round."""
-
-    def time(scenario: Scenario, group: str, engine: str | None = None) -> None:
-        backend = engine or engines.name()
-        worker = Worker(engine_config(scenario), backend)
-        events = worker.run(_SEED, 0, _PROBED)[1] / _PROBED
-        trials = max(1, min(_TRIALS_MAX, round(EVENTS_PER_ROUND[backend] / max(events, 1.0))))
-        events = worker.run(_SEED, 0, trials)[1]
-        timed(worker.run, _SEED, 0, trials, group=group, units=trials, unit="trial", events=events)
-
-    return time
+def gate(pytestconfig):
+    return pytestconfig.stash.get(_GATE, None)
 
 
-def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
-    """Print the medians of all rounds."""
-    lines = config.stash[_lines]
-    groups = dict.fromkeys(line.group for line in lines)
-    for group in groups:
-        terminalreporter.section(group)
-        of_group = [line for line in lines if line.group == group]
-        width = max(len(line.name) for line in of_group)
-        for line in of_group:
-            terminalreporter.write_line(f"{line.name:{width}}  {_text(line)}")
+@pytest.fixture
+def rows(pytestconfig):
+    return pytestconfig.stash[_ROWS]
 
 
-def _text(line: Line) -> str:
-    time = f"{_duration(line.seconds):>10} per {line.unit} +- {100 * line.spread:3.0f} %"
-    rate = f"{1 / line.seconds:14,.0f} {line.unit}s/s" if line.seconds < 0.1 else ""
-    event = f"{1e9 * line.seconds / line.events:9,.0f} ns per event" if line.events else ""
-    return f"{time}{rate}{event}"
-
-
-def _duration(seconds: float) -> str:
-    for scale, unit in ((1.0, "s"), (1e-3, "ms"), (1e-6, "us")):
-        if seconds >= scale:
-            return f"{seconds / scale:.3g} {unit}" if seconds < 1000 * scale else f"{seconds:.0f} s"
-    return f"{seconds / 1e-9:.3g} ns"
+def pytest_terminal_summary(terminalreporter, config):
+    if not config.stash[_ROWS]:
+        return
+    gate = config.stash.get(_GATE, None)
+    headings = (("old", "new"), "runs") if gate else (("", "time"), "per")
+    items = [benchmark_table(config.stash[_ROWS], *headings)]
+    if gate:
+        items.append(f"The tolerance is {100 * TOLERANCE:g} %.")
+        items += (f"The old version cannot run {x}: {y}" for x, y in gate.old.errors.items())
+    terminalreporter.section("best CPU time of a trial, a point or a command")
+    terminalreporter.write(text(Listing(lambda _: items)))

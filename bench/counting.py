@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import subprocess
 import sys
 import tempfile
 from collections.abc import Mapping, Sequence
@@ -14,13 +13,10 @@ from pathlib import Path
 from typing import Any
 
 from bench.baseline import Count
+from bench.processes import BENCH, PYTHON, BenchError, last_line, output_of
 from bench.workloads import WORKLOADS
 
-BENCH = Path(__file__).resolve().parent
 COUNTER = ("valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null")
-
-# -S skips the module site, which imports more in some development installations.
-PYTHON = (sys.executable, "-S")
 
 _WORKLOADS = (*PYTHON, str(BENCH / "workloads.py"))
 _COUNTED = re.compile(r"^==\d+== I\s+refs:\s+([\d,]+)\s*$", re.MULTILINE)
@@ -56,14 +52,10 @@ print(json.dumps({
 """
 
 
-class CountError(Exception):
-    """A workload could not be counted. The message is one line."""
-
-
 def environment(path: Path | None = None) -> dict[str, str]:
     """What the counts depend on: machine, Python, compiler, Cython, and packages.
 
-    `path` is the folder to import raftfast from, by default the installed one. Raises CountError if
+    `path` is the folder to import raftfast from, by default the installed one. Raises BenchError if
     the extension is not built.
     """
     facts = _environment_facts(path)
@@ -72,11 +64,7 @@ def environment(path: Path | None = None) -> dict[str, str]:
 
 
 def _environment_facts(path: Path | None) -> dict[str, Any]:
-    done = _run([sys.executable, "-c", _ASK], _variables(path))
-    if done.returncode != 0:
-        raise CountError(f"the compiled extension cannot be imported: {_last_line(done.stderr)}")
-    facts: dict[str, Any] = json.loads(done.stdout)
-    return facts
+    return json.loads(output_of([sys.executable, "-c", _ASK], _variables(path)))
 
 
 def built_by(extension: bytes) -> dict[str, str]:
@@ -92,14 +80,14 @@ def built_by(extension: bytes) -> dict[str, str]:
 def count(names: Sequence[str], jobs: int, path: Path | None = None) -> dict[str, Count]:
     """Count instructions and events per unit of each workload, `jobs` workloads at a time.
 
-    `path` is as for `environment`. Raises CountError if a workload or valgrind fails.
+    `path` is as for `environment`. Raises BenchError if a workload or valgrind fails.
     """
     variables = _variables(os.pathsep.join(_environment_facts(path)["path"]))
     starts = [name for name in names if WORKLOADS[name].arguments]
     forked = [name for name in names if name not in starts]
     # Run once without counting, which writes missing .pyc files.
     for command in (_WORKLOADS, *map(_command, starts)):
-        _succeed(command, variables)
+        output_of(command, variables)
     with ThreadPoolExecutor(jobs) as pool:
         shares = [forked[job::jobs] for job in range(min(jobs, len(forked)))]
         futures = [pool.submit(_count_forked, share, variables) for share in shares]
@@ -136,44 +124,21 @@ def _under_valgrind(
 ) -> tuple[dict[int, int], str]:
     """Return the instructions by the id of each process, and the output."""
     with tempfile.TemporaryDirectory() as folder:
-        done = _succeed([*COUNTER, f"--log-file={folder}/%p", *command], variables)
+        output = output_of([*COUNTER, f"--log-file={folder}/%p", *command], variables)
         logs = {int(log.name): log.read_text(encoding="utf-8") for log in Path(folder).iterdir()}
     # A process that goes on to run another program is not counted.
     counted = {pid: log for pid, log in logs.items() if _COUNTED.search(log)} or logs
-    return {pid: instructions_of(log) for pid, log in counted.items()}, done.stdout
+    return {pid: instructions_of(log) for pid, log in counted.items()}, output
 
 
 def instructions_of(log: str) -> int:
-    """Read the number of instructions from a cachegrind log. Raises CountError if it has none."""
+    """Read the number of instructions from a cachegrind log. Raises BenchError if it has none."""
     match = _COUNTED.search(log)
     if match is None:
-        raise CountError(f"valgrind did not count: {_last_line(log)}")
+        raise BenchError(f"valgrind did not count: {last_line(log)}")
     return int(match[1].replace(",", ""))
 
 
 def _variables(path: Path | str | None) -> dict[str, str]:
     kept = {key: os.environ[key] for key in _KEPT if key in os.environ}
     return kept | _FIXED | ({} if path is None else {"PYTHONPATH": str(path)})
-
-
-def _succeed(
-    command: Sequence[str], variables: Mapping[str, str]
-) -> subprocess.CompletedProcess[str]:
-    done = _run(command, variables)
-    if done.returncode != 0:
-        ended = f"{' '.join(command[-2:])} ended with {done.returncode}"
-        raise CountError(f"{ended}: {_last_line(done.stderr)}")
-    return done
-
-
-def _run(command: Sequence[str], variables: Mapping[str, str]) -> subprocess.CompletedProcess[str]:
-    # Run in an empty folder, because Python also imports modules from the current one.
-    with tempfile.TemporaryDirectory() as folder:
-        return subprocess.run(
-            command, env=variables, cwd=folder, capture_output=True, text=True, check=False
-        )
-
-
-def _last_line(text: str) -> str:
-    lines = text.strip().splitlines()
-    return lines[-1] if lines else "no output"

@@ -16,15 +16,15 @@ from __future__ import annotations
 import argparse
 import shutil
 import sys
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.baseline import FAILED, FINE, NOT_COMPARABLE, Counts, Row, compare, exit_code
-from bench.commits import CommitError, build_commit, last_commit
-from bench.counting import COUNTER, CountError, count, environment
+from bench.commits import build_commit, last_commit
+from bench.counting import COUNTER, count, environment
+from bench.processes import BenchError
 from bench.workloads import WORKLOADS
 from raftfast._util import cores
 
@@ -41,7 +41,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if options.against is not None:
             return _gate(options.against, options.threshold, options.jobs, options.rebuild)
         now = _counted(list(WORKLOADS), options.jobs)
-    except CountError as error:
+    except BenchError as error:
         return _say(FAILED, str(error))
     _show([Row(name, None, counted) for name, counted in now.workloads.items()])
     if options.save is not None:
@@ -110,9 +110,8 @@ def _rebuilt(
     try:
         commit = last_commit(path)
         _say(FINE, f"comparing {len(again)} workloads with commit {commit[:12]}, built here")
-        with tempfile.TemporaryDirectory() as folder:
-            before = _counted(again, jobs, build_commit(commit, Path(folder)))
-    except (CommitError, CountError) as error:
+        before = _counted(again, jobs, build_commit(commit))
+    except BenchError as error:
         _say(FINE, f"cannot count the commit of the baseline: {error}")
         return list(rows)
     compared = {row.name: row for row in compare(before, now, DEPENDS_ON) if row.name in again}

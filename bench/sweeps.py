@@ -9,48 +9,21 @@ with its report, but without the start of Python and the imports. The table has 
 from __future__ import annotations
 
 import argparse
-import os
 import re
-import subprocess
 import sys
-import tempfile
 from pathlib import Path
 from statistics import median
-from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from bench.calls import SWEEP, program, time_of_sweep
 from bench.commits import build_commit
-from bench.speed import BENCH, DOCUMENT
+from bench.gate import verdict
+from bench.speed import DOCUMENT
+from bench.timing import Version, measure
 from bench.workloads import POINT_TRIALS, sweeps
-from raftfast._util import toml
 
 FIGURES = re.compile(r"(?<=<!-- by bench/sweeps.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
-
-_COMMAND = """
-import multiprocessing, os, sys, time
-import raftfast.cli.sweep, raftfast.output.reports.sweep, raftfast.sweeps.runner
-from raftfast.__main__ import main
-multiprocessing.set_start_method("fork")  # The time of a fork server's children would not count.
-began = time.process_time()
-code = main()
-print(time.process_time() - began, sum(os.times()[2:4]))
-sys.exit(code)
-"""
-
-
-class CpuTime(NamedTuple):
-    main_s: float
-    worker_s: float
-
-
-def measure(spec: Path, package: Path) -> CpuTime:
-    """Run a sweep file with the raftfast in the folder `package`."""
-    variables = {**os.environ, "PYTHONPATH": str(package), "OPENBLAS_NUM_THREADS": "1"}
-    command = [sys.executable, "-c", _COMMAND, "sweep", spec, "-q", "--jobs=1", "--out=results.db"]
-    with tempfile.TemporaryDirectory() as folder:
-        printed = subprocess.check_output(command, cwd=folder, env=variables)
-    return CpuTime(*map(float, printed.split()[-2:]))
 
 
 def main() -> None:
@@ -68,20 +41,19 @@ def main() -> None:
         f"| {options.points:,} points of {POINT_TRIALS} trials | time per point | serial share |",
         "| --- | --: | --: |",
     ]
+    kinds = {name: program(SWEEP, x, time_of_sweep) for name, x in sweeps(options.points).items()}
+    new = Version()
+    old = Version(build_commit(options.against)) if options.against else None
+    measure(kinds, [new, old] if old else [new], options.rounds)
+    for name in kinds:
+        labels = {new: name}
+        if old and name in old.runs:
+            labels[old] = f"the same in {options.against} ({verdict(new, old, name)})"
+        for version, label in labels.items():
+            point_us = 1e6 * version.median_s(name) / options.points
+            percent = 100 * median(run.main_s / run.total_s for run in version.runs[name])
+            lines.append(f"| {label} | {point_us:,.0f} us | {percent:.0f} % |")
     print(*lines, sep="\n")
-    with tempfile.TemporaryDirectory() as folder:
-        spec, packages = Path(folder, "sweep.toml"), [BENCH.parent]
-        if options.against:
-            packages.append(build_commit(options.against, Path(folder)))
-        for name, tables in sweeps(options.points).items():
-            spec.write_text("\n".join(toml.pairs(tables)), encoding="utf-8")
-            rounds = [[measure(spec, x) for x in packages] for _ in range(options.rounds)]
-            labels = name, f"the same in {options.against}"
-            for label, times in zip(labels, zip(*rounds, strict=True), strict=False):
-                point_us = 1e6 * median(map(sum, times)) / options.points
-                percent = 100 * median(time.main_s / sum(time) for time in times)
-                lines.append(f"| {label} | {point_us:,.0f} us | {percent:.0f} % |")
-                print(lines[-1], flush=True)
     if options.save:
         text = "\n".join([*lines, ""])
         DOCUMENT.write_text(FIGURES.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8")

@@ -1,4 +1,4 @@
-"""The fixed workloads of the instruction gate (instructions.py).
+"""The fixed workloads of the instruction gate (instructions.py), to which suite.py adds more.
 
 `python bench/workloads.py NAME...` runs a few units of every workload as a warm-up. For each NAME,
 it then forks one process that does nothing and one that runs all units. The difference between the
@@ -187,27 +187,33 @@ class Workload(NamedTuple):
     depends_on: the parts of the environment that the count depends on.
     prepare: returns a function that runs a number of units and returns the events simulated. None
         if the workload is a separate process of `raftfast` with `arguments`; then `size` is 1.
+    rounds: the number of times that one run repeats the workload, if it is timed.
     """
 
     unit: str
     size: int
-    depends_on: tuple[str, ...]
+    depends_on: tuple[str, ...] = ()
     prepare: Callable[[], Callable[[int], int]] | None = None
     arguments: tuple[str, ...] = ()
+    rounds: int = 5
 
 
-def _trials(tables: Mapping[str, Any], engine: str) -> Callable[[], Callable[[int], int]]:
+def _trials(size: int, tables: Mapping[str, Any]) -> Workload:
+    return Workload("trial", size, ENGINE, partial(_run, tables, "compiled"))
+
+
+def _run(tables: Mapping[str, Any], engine: str) -> Callable[[int], int]:
     """Trials on one worker, in one call: `raftfast.run` would divide them by elapsed time."""
+    worker = _worker(tables, engine)
+    return lambda count: worker.run(_SEED, 0, count)[1]
 
-    def prepare() -> Callable[[int], int]:
-        from raftfast import Scenario
-        from raftfast.runs.engine_config import engine_config
-        from raftfast.runs.worker import Worker
 
-        worker = Worker(engine_config(Scenario.from_dict(tables)), engine)
-        return lambda count: worker.run(_SEED, 0, count)[1]
+def _worker(tables: Mapping[str, Any], engine: str = "compiled") -> Any:
+    from raftfast import Scenario
+    from raftfast.runs.engine_config import engine_config
+    from raftfast.runs.worker import Worker
 
-    return prepare
+    return Worker(engine_config(Scenario.from_dict(tables)), engine)
 
 
 def _points(tables: Mapping[str, Any]) -> Callable[[int], int]:
@@ -228,14 +234,11 @@ def _points(tables: Mapping[str, Any]) -> Callable[[int], int]:
 
 def _summaries() -> Callable[[int], int]:
     """Storing, summarising and digesting trials, which are copies of one block."""
-    from raftfast import Scenario
-    from raftfast.runs.engine_config import engine_config
-    from raftfast.runs.worker import Worker
     from raftfast.statistics.columns import BLOCK, Columns
     from raftfast.statistics.histograms.counted import CountedTrials
     from raftfast.statistics.histograms.exact import ExactSummary
 
-    worker = Worker(engine_config(Scenario.from_dict({})), "compiled")
+    worker = _worker({})
     values, events = worker.run(_SEED, 0, BLOCK)
 
     def run(count: int) -> int:
@@ -253,12 +256,9 @@ def _interpreted_histograms() -> Callable[[int], int]:
     """Counting trials with the interpreted backend, which it does in every run."""
     import numpy as np
 
-    from raftfast import Scenario
-    from raftfast.runs.engine_config import engine_config
-    from raftfast.runs.worker import Worker
     from raftfast.statistics.histograms.histograms import count_block, new_builder
 
-    worker = Worker(engine_config(Scenario.from_dict({})), "compiled")
+    worker = _worker({})
 
     def run(count: int) -> int:
         values, events = worker.run(_SEED, 0, count)
@@ -270,47 +270,25 @@ def _interpreted_histograms() -> Callable[[int], int]:
 
 # The start of a process varies by about 600,000 instructions, so each workload has over 35 million.
 WORKLOADS: Mapping[str, Workload] = {
-    "c0": Workload("trial", 100_000, ENGINE, _trials({}, "compiled")),
+    "c0": _trials(100_000, {}),
     # Valgrind offers AVX2 but not AVX-512. Without vectors, these take about three times as many.
-    **{
-        name: Workload("trial", 100_000, ENGINE, _trials(tables, "compiled"))
-        for name, tables in {**REALISTIC, "consul": {"preset": "consul"}}.items()
-    },
-    "leader crash, 51 servers": Workload(
-        "trial",
-        1_000,
-        ENGINE,
-        _trials({"cluster": {"nodes": 51}, "scenario": {"kind": "leader-crash"}}, "compiled"),
+    **{name: _trials(100_000, tables) for name, tables in REALISTIC.items()},
+    "consul": _trials(100_000, {"preset": "consul"}),
+    "leader crash, 51 servers": _trials(
+        1_000, {"cluster.nodes": 51, "scenario.kind": "leader-crash"}
     ),
-    "many strategies": Workload("trial", 1_000, ENGINE, _trials(_RICH, "compiled")),
-    "a formula": Workload("trial", 100_000, ENGINE, _trials({"strategy": "slots"}, "compiled")),
-    "a formula in the event loop": Workload(
-        "trial", 10_000, ENGINE, _trials({"strategy": "slots", "stop.on": "followed"}, "compiled")
-    ),
-    **{
-        name: Workload("trial", 5_000, ENGINE, _trials(tables, "compiled"))
-        for name, tables in LATER_TERMS.items()
-    },
-    "dynatune": Workload(
-        "trial", 200, ENGINE, _trials({"preset": "etcd-3.5", "strategy": "dynatune"}, "compiled")
-    ),
-    **{
-        name: Workload(
-            "trial", 400 if "stalls" in name else 40, ENGINE, _trials(tables, "compiled")
-        )
-        for name, tables in HOURS.items()
-    },
-    **{
-        name: Workload("trial", 600, ENGINE, _trials(tables, "compiled"))
-        for name, tables in TEN_MINUTES.items()
-    },
-    "flaky link": Workload("trial", 20, ENGINE, _trials(_FLAKY, "compiled")),
-    "steady, with events": Workload("trial", 100, ENGINE, _trials(_STEADY, "compiled")),
-    "a year of etcd": Workload(
-        "trial", 10, ENGINE, _trials({"preset": "etcd-3.5", **YEAR}, "compiled")
-    ),
-    "c0, interpreted": Workload("trial", 100, INTERPRETER, _trials({}, "python")),
-    "c0, interpreted on arrays": Workload("trial", 5_000, ARRAYS, _trials({}, "python")),
+    "many strategies": _trials(1_000, _RICH),
+    "a formula": _trials(100_000, {"strategy": "slots"}),
+    "a formula in the event loop": _trials(10_000, {"strategy": "slots", "stop.on": "followed"}),
+    **{name: _trials(5_000, tables) for name, tables in LATER_TERMS.items()},
+    "dynatune": _trials(200, {"preset": "etcd-3.5", "strategy": "dynatune"}),
+    **{name: _trials(400 if "stalls" in name else 40, tables) for name, tables in HOURS.items()},
+    **{name: _trials(600, tables) for name, tables in TEN_MINUTES.items()},
+    "flaky link": _trials(20, _FLAKY),
+    "steady, with events": _trials(100, _STEADY),
+    "a year of etcd": _trials(10, {"preset": "etcd-3.5", **YEAR}),
+    "c0, interpreted": Workload("trial", 100, INTERPRETER, partial(_run, {}, "python")),
+    "c0, interpreted on arrays": Workload("trial", 5_000, ARRAYS, partial(_run, {}, "python")),
     "histograms, interpreted": Workload("trial", 5_000, ARRAYS, _interpreted_histograms),
     "summary of a run": Workload("trial", _SUMMARISED, STATISTICS, _summaries),
     **{

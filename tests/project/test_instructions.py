@@ -10,6 +10,7 @@ import pytest
 
 from bench import baseline, commits, counting, instructions, workloads
 from bench.baseline import Count, Counts, compare
+from bench.processes import BenchError
 
 HERE = {"machine": "x86_64", "python": "3.12.1", "compiler": "GCC: (x) 12.2.0", "cython": "3.3.1"}
 DEPENDS_ON = {
@@ -38,7 +39,7 @@ def test_the_count_is_read_from_the_log(space):
 
 @pytest.mark.parametrize("log", ["", "==7== Command: python", "valgrind: fatal error: no ld.so"])
 def test_a_log_without_a_count_is_an_error(log):
-    with pytest.raises(counting.CountError, match="did not count"):
+    with pytest.raises(BenchError, match="did not count"):
         counting.instructions_of(log)
 
 
@@ -208,7 +209,7 @@ def test_the_commit_of_the_baseline_is_rebuilt(
     monkeypatch.setattr(instructions, "environment", environment)
     monkeypatch.setattr(instructions, "count", counts)
     monkeypatch.setattr(instructions, "last_commit", lambda path: "c0ffee")
-    monkeypatch.setattr(instructions, "build_commit", lambda commit, folder: site)
+    monkeypatch.setattr(instructions, "build_commit", lambda commit: site)
     assert instructions.main(["--against", str(saved), "--rebuild"]) == code
 
 
@@ -216,7 +217,7 @@ def test_the_gate_is_skipped_if_the_commit_cannot_be_built(saved, counted, monke
     counted["environment"] = {**HERE, "python": "3.13.0"}
 
     def fail(path):
-        raise commits.CommitError("this clone is shallow")
+        raise BenchError("this clone is shallow")
 
     monkeypatch.setattr(instructions, "last_commit", fail)
     assert instructions.main(["--against", str(saved), "--rebuild"]) == 4
@@ -236,7 +237,7 @@ def test_the_commit_that_saved_a_baseline(tmp_path):
     path = tmp_path / "kept.json"
     git("init", "-q")
     path.write_text("1")
-    with pytest.raises(commits.CommitError, match="uncommitted"):
+    with pytest.raises(BenchError, match="uncommitted"):
         commits.last_commit(path)
     git("add", ".")
     git("commit", "-q", "-m", "one")
@@ -246,7 +247,7 @@ def test_the_commit_that_saved_a_baseline(tmp_path):
     git("commit", "-q", "-m", "two")
     assert commits.last_commit(path) == saved
     path.write_text("2")
-    with pytest.raises(commits.CommitError, match="uncommitted"):
+    with pytest.raises(BenchError, match="uncommitted"):
         commits.last_commit(path)
 
 

@@ -1,0 +1,52 @@
+"""Compares the speed of the working tree with a commit, for `pytest bench --against`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from bench.timing import Version, add_run
+from bench.workloads import Workload
+from raftfast._util.wording import counted
+from raftfast.output.reports.benchmark_table import BenchmarkRow
+from raftfast.statistics.benchmark_runs import RUNS, UNDECIDED, RunChange
+
+RUNS_MAX = 12
+SUSPICIOUS = 0.1
+"""A workload gets more runs for as long as it seems this much slower."""
+
+
+def verdict(old: Version, new: Version, name: str) -> str:
+    if len(new.times_ms(name)) < RUNS:
+        return UNDECIDED
+    return RunChange.of(old.times_ms(name), new.times_ms(name)).verdict()
+
+
+class Gate:
+    def __init__(self, old_package: Path) -> None:
+        self.old, self.new = Version(old_package), Version()
+
+    def measure(self, workloads: Mapping[str, Workload]) -> None:
+        for run in range(1, RUNS_MAX + 1):
+            chosen = {x: workloads[x] for x in workloads if run <= RUNS or self._is_suspect(x)}
+            if not chosen:
+                return
+            print(f"run {run}: {counted(len(chosen), 'workload' if run <= RUNS else 'suspect')}")
+            add_run(chosen, [self.new, self.old])
+
+    def _change(self, name: str) -> RunChange | None:
+        old, new = self.old.times_ms(name), self.new.times_ms(name)
+        return RunChange.of(old, new) if old and new else None
+
+    def _is_suspect(self, name: str) -> bool:
+        change = self._change(name)
+        return change is not None and change.new.may_exceed(change.old, SUSPICIOUS)
+
+    def row(self, name: str) -> BenchmarkRow:
+        new_ms = self.new.times_ms(name)
+        if (change := self._change(name)) is None:
+            return BenchmarkRow(
+                name, None, min(new_ms, default=None), "new" if new_ms else "failed"
+            )
+        runs = str(len(new_ms))
+        return BenchmarkRow(name, change.old.best, change.new.best, change.verdict(), runs)

@@ -1,0 +1,117 @@
+"""The benchmarks of `pytest bench`, and the rows of speed.py."""
+
+from __future__ import annotations
+
+import tomllib
+from collections.abc import Iterable
+from functools import partial
+from typing import Any
+
+from bench import calls
+from bench.calls import command, program, trials
+from bench.processes import PYTHON
+from bench.workloads import (
+    HOURS,
+    LATER_TERMS,
+    REALISTIC,
+    TEN_MINUTES,
+    WORKLOADS,
+    YEAR,
+    Workload,
+    sweeps,
+)
+from raftfast.scenarios import builtin, preset, strategy_catalog
+
+ETCD = {"preset": "etcd-3.5"}
+_CRASH = {"scenario.kind": "leader-crash"}
+_ROUGH = {**_CRASH, "network.loss": 0.05, "stop.on": "followed"}
+_STRATEGIES = ("slots", "exponential-backoff", "adaptive", "escape", "priority")
+
+# Short trials need to be many, or the start of the run would dominate.
+_FAULTS = {name: 3000 for name in builtin.names() if name != "leader-crash"}
+_FAULTS |= {"flaky-link": 500, "slow-member": 1000, "slow-disk": 50_000, "site-loss": 20_000}
+
+_FIRST_RESULT = """
+import os, raftfast
+def end(progress):
+    if progress.done:
+        os._exit(0)
+raftfast.sweep("input.toml", jobs=1, executor="threads", progress=end)
+"""
+
+
+def sampled_sweep(points: int) -> dict[str, Any]:
+    """The tables of a sweep for 3 to 7 servers. `points` must be a multiple of ten."""
+    return {
+        "trials": 100,
+        "sweep": {
+            "cluster.nodes": [3, 4, 5, 6, 7],
+            "timeouts.election_ms": [[150, 300], [200, 400]],
+        },
+        "sample": {
+            "method": "latin-hypercube",
+            "points": points // 10,
+            "keys": {
+                "network.loss": {"low": 0.0, "high": 0.05},
+                "network.latency_ms": {"low": 1.0, "high": 10.0},
+            },
+        },
+    }
+
+
+_GRID = sweeps(1000)["grid with latencies"]
+
+DEFAULT: dict[str, Workload] = {
+    **{name: x if x.prepare else command(" ".join(x.arguments)) for name, x in WORKLOADS.items()},
+    "run in Python": trials(100_000, {}, rounds=5),
+    "a strategy class": trials(1000, {"code": calls.Slots}, rounds=5),
+    "statistics of a comparison": Workload("call", 1, prepare=calls.comparison, rounds=3),
+    "storing a sweep": Workload("point", 1000, prepare=partial(calls.storing, _GRID)),
+    "raftfast sweep": program(calls.SWEEP, _GRID),
+    "raftfast compare": command("compare paper --strategy uniform --strategy slots --jobs=1"),
+    "raftfast check": command("check etcd-3.5 --threshold p99<=5s --save baseline.json --jobs=1"),
+}
+"""Short workloads that differ in kind."""
+
+
+def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
+    """The workloads of the table in performance.md, with leader crashes of these presets."""
+    crashes = {**{name: {"preset": name, **_CRASH} for name in presets}, **REALISTIC}
+    return {
+        "first election of five servers": trials(10**6, {}),
+        **{f"strategy {name}": trials(10**6, {"strategy": name}) for name in _STRATEGIES},
+        "strategy slots as a class": trials(20_000, {"code": calls.Slots}),
+        **{name: trials(200_000, x) for name, x in LATER_TERMS.items() if name not in crashes},
+        **{f"leader crash, {name}": trials(10**6, x) for name, x in crashes.items()},
+        "leader crash, etcd with 17 servers": trials(20_000, ETCD | {"cluster.nodes": 17}),
+        "leader crash, etcd with 51 servers": trials(3000, ETCD | {"cluster.nodes": 51}),
+        "leader crash, etcd with 101 servers": trials(1000, ETCD | {"cluster.nodes": 101}),
+        **{f"etcd under {name}": trials(n, ETCD | {"under": name}) for name, n in _FAULTS.items()},
+        **{f"ten minutes, {name}": trials(4000, x) for name, x in TEN_MINUTES.items()},
+        **{name: trials(200, x) for name, x in HOURS.items()},
+        **{
+            f"year with a stall a day, {name}": trials(50, {"preset": name, **YEAR})
+            for name in ("etcd-3.5", "tikv", "consul")
+        },
+        "`raftfast --help`": command("--help"),
+        "`raftfast run`": command("run"),
+        "`raftfast run -n 1e7`, etcd with a disk": command(
+            "run input.toml -n 1e7 -q --jobs=1", REALISTIC["etcd with a disk"]
+        ),
+        "`raftfast sweep`, 10,000 points of 100 trials": program(calls.SWEEP, sampled_sweep(10**4)),
+        "first result of 100,000 points": program(
+            (*PYTHON, "-c", _FIRST_RESULT), sampled_sweep(10**5)
+        ),
+    }
+
+
+SLOW: dict[str, Workload] = {
+    **{
+        f"strategy {entry.name}, 5 % loss": trials(5000, tomllib.loads(entry.toml) | _ROUGH)
+        for entry in strategy_catalog.entries()
+    },
+    **{f"full size: {name}": x for name, x in full_sizes(preset.names()).items()},
+}
+"""The workloads that --slow adds."""
+
+ALL = DEFAULT | SLOW

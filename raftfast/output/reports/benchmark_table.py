@@ -1,0 +1,72 @@
+"""The table with a row for each benchmark, which `check`, `compare` and `history` share."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from ..._util.wording import signed
+from .document import Strong, Table
+
+_BAD = ("failed", "more failures", "breached", "slower")
+_ORDER = (*_BAD, "undecided", "unchecked", "new", "fewer failures", "faster")
+_UNITS_MS = {"s": 1e3, "ms": 1.0, "us": 1e-3, "ns": 1e-6}
+
+
+class BenchmarkRow(NamedTuple):
+    """`detail` is shown in a column of its own, such as the statistic if the rows differ in it."""
+
+    name: str
+    old_ms: float | None
+    new_ms: float | None
+    verdict: str
+    detail: str = ""
+
+    @property
+    def change(self) -> float | None:
+        if not self.old_ms or self.new_ms is None or math.inf in (self.old_ms, self.new_ms):
+            return None
+        return self.new_ms / self.old_ms - 1
+
+
+def benchmark_table(
+    rows: Iterable[BenchmarkRow], sides: Sequence[str] = ("old", "new"), detail: str = ""
+) -> Table:
+    """Return the table, with regressions first. A narrow terminal shortens only its texts."""
+    rows = sorted(rows, key=_position)
+    columns = [
+        ["benchmark", *short_names([row.name for row in rows])],
+        [sides[0], *(time_text(row.old_ms) for row in rows)],
+        [sides[1], *(time_text(row.new_ms) for row in rows)],
+        ["change", *("" if x.change is None else f"{signed(100 * x.change, 1)} %" for x in rows)],
+        ["verdict", *(Strong(x.verdict) if x.verdict in _BAD else x.verdict for x in rows)],
+        [detail, *(row.detail for row in rows)],
+    ]
+    shown = [k for k, column in enumerate(columns) if any(column[1:]) or not k]
+    header, *cells = zip(*(columns[k] for k in shown), strict=True)
+    left = [place for place, k in enumerate(shown) if k not in (1, 2, 3)]
+    return Table(header, cells, left, vital=range(len(shown)))
+
+
+def _position(row: BenchmarkRow) -> tuple[int, float]:
+    if row.verdict in _ORDER:
+        return _ORDER.index(row.verdict), -(row.change or 0.0)
+    return len(_ORDER), 0.0
+
+
+def short_names(names: Sequence[str]) -> list[str]:
+    """Leave out the files of pytest's names, unless two benchmarks differ only in their files."""
+    short = [re.sub(r"^\S+?\.py::", "", name) or "(unnamed)" for name in names]
+    return short if len({*short}) == len({*names}) else [*names]
+
+
+def time_text(time_ms: float | None) -> str:
+    """Format a time with three digits in a unit that suits it, such as "45.0 ns"."""
+    if time_ms is None or time_ms == math.inf:
+        return ""
+    time_ms = float(f"{time_ms:.3g}")
+    unit = next((unit for unit, ms in _UNITS_MS.items() if time_ms >= ms), "ns")
+    value = time_ms / _UNITS_MS[unit]
+    return f"{value:,.0f} {unit}" if value > 99.95 else f"{value:#.3g} {unit}"

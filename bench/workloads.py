@@ -234,19 +234,19 @@ def _points(tables: Mapping[str, Any]) -> Callable[[int], int]:
 
 def _summaries() -> Callable[[int], int]:
     """Storing, summarising and digesting trials, which are copies of one block."""
+    from raftfast import Result, Scenario
+    from raftfast.runs.batch import Batch
     from raftfast.statistics.columns import BLOCK, Columns
     from raftfast.statistics.histograms.counted import CountedTrials
-    from raftfast.statistics.histograms.exact import ExactSummary
 
-    worker = _worker({})
+    scenario, worker = Scenario.from_dict({}), _worker({})
     values, events = worker.run(_SEED, 0, BLOCK)
 
     def run(count: int) -> int:
-        columns = Columns()
-        counted = CountedTrials(kept=columns)
+        counted = CountedTrials(kept=Columns())
         for first in range(0, count, BLOCK):
             counted.add(first, values[:, : count - first])
-        ExactSummary(columns, 1, counted).summary(limit_ms=60_000.0)
+        Result(scenario, worker.config, Batch(counted, 1.0, 0, 1), "compiled").summary()
         return events * count // BLOCK
 
     return run

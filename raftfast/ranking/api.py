@@ -78,7 +78,7 @@ def rank(
 ) -> Leaderboard:
     """Rank timeout strategies by their failover, as `raftfast rank` does.
 
-    Each strategy's timeouts are multiplied by the smallest factor (timeouts.scale) that meets the
+    Each strategy's timeouts are multiplied by the fastest factor (timeouts.scale) that meets the
     limit on needless elections, so no strategy wins merely by being shorter.
 
     Args:
@@ -143,7 +143,8 @@ def rank(
         check_loaded(base.timeouts)
         chosen = [None, "all"]
     chosen = [x for one in chosen or ["all"] for x in (named() if one == "all" else [one])]
-    bounds = {searched_key(key, chosen): ends for key, ends in (bounds or {}).items()}
+    formulas = [*chosen, base.timeouts.formula]
+    bounds = {searched_key(key, formulas): ends for key, ends in (bounds or {}).items()}
     field = entrants(chosen, [*scenarios.values()], bounds, not fixed_parameters)
     for entrant in field:
         warn_if_unrepeatable(entrant.scenarios[0])

@@ -45,13 +45,15 @@ the noise of the figures."""
 
 
 class Fitted(NamedTuple):
-    """A strategy's figures at the factor that just meets the limit.
+    """A strategy's figures at a factor that meets the limit.
 
     Attributes:
         scale: The factor. With ticks, it and the figures lie between two whole steps.
         saved_scale: The next factor that can be configured.
         months: The length of the simulated runs.
         problem: The reason why the strategy is not ranked, as the end of a sentence, or None.
+        detections_ms: The result of `LongTrials.detections_ms`, divided by the factor.
+        smallest_scale: The smallest factor that meets the limit, if `scale` is larger and faster.
     """
 
     scale: float
@@ -59,6 +61,19 @@ class Fitted(NamedTuple):
     expectation: Expectation
     months: float
     problem: str | None = None
+    detections_ms: tuple[float, ...] = ()
+    smallest_scale: float | None = None
+
+    @property
+    def guess(self) -> float:
+        """The factor from which a similar fit should start."""
+        return self.smallest_scale or self.scale
+
+    @classmethod
+    def of(cls, scale: float, trials: LongTrials, size: int) -> Fitted:
+        figures = trials.expectation(size)
+        detections_ms = tuple(ms / scale for ms in trials.detections_ms(size))
+        return cls(scale, scale, figures, trials.months, detections_ms=detections_ms)
 
 
 def fit(scenario: Scenario, limit: float, crashes: float, size: int, guess: float | None) -> Fitted:
@@ -86,6 +101,18 @@ def is_lossy(scenario: Scenario) -> bool:
     return bool(scenario.network.loss or any(link.loss for link in scenario.network.link))
 
 
+def is_allowed(scaled: Scenario, limit: float) -> bool:
+    """Return whether timeouts rarely end between two heartbeats."""
+    return early_timeouts_per_month(scaled) <= _EARLY * limit
+
+
+def highest_scale(scenario: Scenario, start: float, detection_ms: float) -> float:
+    """Return the largest factor to try. `detection_ms` holds for a factor of 1, or is 0."""
+    patient = detection_ms and _HEARTBEATS_MAX * scenario.timeouts.heartbeat_ms / detection_ms
+    highest = min(_GROWTH_MAX * max(start, 1), patient or SCALE_MAX, SCALE_MAX)
+    return float(f"{max(highest, SCALE_MIN):.2g}")
+
+
 class _Fitter:
     """Simulates one scenario at several factors. The result at one factor is a *point*."""
 
@@ -109,7 +136,8 @@ class _Fitter:
 
     def solve(self, guess: float | None) -> Fitted:
         start = Bracket(self._step, SCALE_MAX).rounded(guess or self._first_guess())
-        bracket = Bracket(self._step, self._highest(start, start if guess else self._given))
+        detection_ms = self._detection_ms(start if guess else self._given)
+        bracket = Bracket(self._step, highest_scale(self._scenario, start, detection_ms))
         points: dict[float, Fitted | None] = {}
         for scale in chain(
             bracket.widen(start, is_near_cliff=bool(guess) and is_lossy(self._scenario)),
@@ -131,17 +159,12 @@ class _Fitter:
         """Return the factor at which a follower just outwaits the stalls that must be survived."""
         per_day = np.array(self._limit / MONTH_DAYS)
         survived_ms = max(float(stall.lengths_at(per_day)) for stall in self._stalls)
-        return self._scale_for(survived_ms, self._given) or self._given
+        detection_ms = self._detection_ms(self._given)
+        return (detection_ms and survived_ms / detection_ms) or self._given
 
-    def _highest(self, start: float, piloted: float) -> float:
-        patient = self._scale_for(_HEARTBEATS_MAX * self._scenario.timeouts.heartbeat_ms, piloted)
-        highest = min(_GROWTH_MAX * max(start, 1), patient or SCALE_MAX, SCALE_MAX)
-        return float(f"{max(highest, SCALE_MIN):.2g}")
-
-    def _scale_for(self, detection_ms: float, piloted: float) -> float:
-        """Estimate the factor for a detection time from the pilot at a factor, or return 0."""
-        known_ms = self._trials_at(piloted).detection_ms if self._scaled(piloted) else 0
-        return piloted * detection_ms / known_ms if known_ms else 0
+    def _detection_ms(self, piloted: float) -> float:
+        """Estimate the detection time at a factor of 1 from the pilot at a factor, or return 0."""
+        return self._trials_at(piloted).detection_ms / piloted if self._scaled(piloted) else 0
 
     def _scaled(self, scale: float) -> Scenario | None:
         try:
@@ -151,7 +174,7 @@ class _Fitter:
 
     def _is_allowed(self, scale: float) -> bool:
         scaled = self._scaled(scale)
-        return scaled is not None and early_timeouts_per_month(scaled) <= _EARLY * self._limit
+        return scaled is not None and is_allowed(scaled, self._limit)
 
     def _trials_at(self, scale: float) -> LongTrials:
         if scale not in self._trials:
@@ -170,7 +193,7 @@ class _Fitter:
         trials, rough = self._trials_at(scale), min(size, ROUGH)
         # Frequent elections are slow to simulate, and such a point is not interpolated anyway.
         is_far = not self._step and self._excess(trials.needless_per_month(rough)) > CLIFF
-        return Fitted(scale, scale, trials.expectation(rough if is_far else size), trials.months)
+        return Fitted.of(scale, trials, rough if is_far else size)
 
     def _excess(self, rate: float) -> float:
         return min(math.log(max(rate / self._limit, math.exp(-EXCESS_MAX))), EXCESS_MAX)
@@ -189,7 +212,7 @@ class _Fitter:
     def _extrapolated(self, point: Fitted, excess: float) -> Fitted:
         factor = math.exp(excess / SLOPE)
         moved = _with_failovers(point, point.expectation, factor)
-        return self._at_limit(factor * point.scale, moved.expectation, point.months, SLOPE)
+        return self._at_limit(factor * point.scale, moved.expectation, point, SLOPE)
 
     def _conclude(self, bracket: Bracket, below: Fitted | None, above: Fitted | None) -> Fitted:
         """Return the result, given the points at the ends of the final bracket."""
@@ -212,10 +235,10 @@ class _Fitter:
         # Limit the slope, because noise can make two close rates look equal.
         slope = max(drop / math.log(above.scale / below.scale), SLOPE / 2)
         scale = below.scale + share * (above.scale - below.scale)
-        found = self._at_limit(scale, Expectation(**mixed), above.months, slope)
+        found = self._at_limit(scale, Expectation(**mixed), above, slope)
         return found._replace(saved_scale=above.scale) if is_stepped else found
 
-    def _at_limit(self, scale: float, figures: Expectation, months: float, slope: float) -> Fitted:
+    def _at_limit(self, scale: float, figures: Expectation, near: Fitted, slope: float) -> Fitted:
         """Set the rate to the limit, and add the rate's uncertainty to the failovers' intervals."""
         off = min(1.0, figures.needless_per_month_ci95_high / figures.needless_per_month - 1)
         rates = (self._limit * x for x in (1, 1 - off, 1 + off))
@@ -226,7 +249,7 @@ class _Fitter:
             fields |= with_interval(name, value, value - down, value + up)
         fourth_digit = 10.0 ** (math.floor(math.log10(scale)) - 3)
         saved = round(math.ceil(scale / fourth_digit) * fourth_digit, 9)
-        return Fitted(scale, saved, replace(figures, **fields), months)
+        return near._replace(scale=scale, saved_scale=saved, expectation=replace(figures, **fields))
 
 
 def _is_hopeless(point: Fitted) -> bool:

@@ -33,7 +33,7 @@ def draw_leaderboard(
             marker=_MARKERS[i % len(_MARKERS)], markersize=5, **line_style(i),
         )  # fmt: skip
         texts = [
-            f"{one.strategy}\n{number(ms)} ms at {number(rate)} needless elections a month"
+            f"{one.strategy}\n{number(ms)} ms at up to {number(rate)} needless elections a month"
             for rate, ms in curves[one.strategy]
         ]
         explain(axes, x, y, texts)

@@ -243,6 +243,13 @@ class LeaderboardReport(Report):
                     "Timeouts are whole ticks, so the figures are interpolated between two steps "
                     "of the factor. --save rounds up to the next step."
                 )
+        larger = [x.strategy for x in self.ranked if any(y.smallest_scale for y in x.fits.values())]
+        if larger:
+            where = "" if self.is_single else " in at least one environment"
+            notes.append(
+                f"For {joined(larger)}, the factor is larger than the limit on needless elections "
+                f"requires{where}, because shorter timeouts made failovers slower."
+            )
         if board.stalls is None:
             notes.append(
                 "The lengths of the stalls are an assumption: their median is a quarter of the "

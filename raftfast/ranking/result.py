@@ -295,10 +295,17 @@ def curves(board: Leaderboard, jobs: int | None = None, progress: Progress | Non
 
 
 def _curve(contest: Contest, entrant: int, one: Standing) -> Steps[list[tuple[float, float]]]:
-    setting, size, points = (*one.searched.items(),), 2 * contest.search_size, [one]
+    setting, size = (*one.searched.items(),), 2 * contest.search_size
+    points = [_curve_point([*one.fits.values()], contest.limit, contest.by)]
     for share in _CURVE:
-        guesses = enumerate(x.scale * share ** (-1 / SLOPE) for x in one.fits.values())
+        guesses = enumerate(x.guess * share ** (-1 / SLOPE) for x in one.fits.values())
         fits = yield [Attempt(entrant, i, setting, size, x, True, share) for i, x in guesses]
         if not any(x.problem for x in fits):
-            points.append(replace(one, fits=dict(zip(one.fits, fits, strict=True))))
-    return sorted((x.figure("needless_per_month"), x.figure(contest.by)) for x in points)
+            points.append(_curve_point(fits, share * contest.limit, contest.by))
+    return sorted(points)
+
+
+def _curve_point(fits: Sequence[Fitted], limit: float, by: str) -> tuple[float, float]:
+    """A larger factor is drawn at the limit, because its own rate may be too low to measure."""
+    rates = (limit if x.smallest_scale else x.expectation.needless_per_month for x in fits)
+    return geometric_mean(rates), geometric_mean(getattr(x.expectation, by) for x in fits)

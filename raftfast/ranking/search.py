@@ -17,6 +17,7 @@ from .._util.limits import SEED_MAX
 from ..runs.long_run.precision import ROUGH
 from .entrants import Bounds, Entrant, KeyValues
 from .fit import Fitted, fit, is_lossy
+from .larger_factors import best_factor
 from .scheduler import Found
 
 _REFINEMENTS = 3
@@ -37,6 +38,8 @@ _SEARCH_SHARE = 0.6
 _SEARCH_CRASHES = 2
 """Leaders crash this many times as often during the search. The noise comes from too few crashes,
 whereas most of the time goes into the stalls between them."""
+_RESOLUTION, _SEARCH_RESOLUTION = 1.03, 1.2
+"""Larger factors are tried if they might gain this ratio, for a result and during the search."""
 _LOSSY_COST = 4
 """A fit takes about this many times as long if messages are lost, because it tries more factors."""
 
@@ -76,7 +79,16 @@ class Contest:
         scenario = self.entrants[attempt.entrant].scenario(attempt.environment, attempt.setting)
         limit = self.limit * attempt.share_of_limit
         crashes = self.crashes * (1 if attempt.is_final else _SEARCH_CRASHES)
-        return fit(scenario.replace(seed=seed), limit, crashes, attempt.size, attempt.guess)
+        scenario = scenario.replace(seed=seed)
+        return best_factor(
+            scenario,
+            fit(scenario, limit, crashes, attempt.size, attempt.guess),
+            self.by,
+            limit=limit,
+            crashes=crashes,
+            size=attempt.size,
+            resolution=_RESOLUTION if attempt.is_final else _SEARCH_RESOLUTION,
+        )
 
     @property
     def search_size(self) -> int:
@@ -105,7 +117,7 @@ class SettingSearch:
             best = yield from self._descend()
             if self._deferred:
                 best = yield from self._try_finalists()
-        guesses = {i: x.scale for i, x in self._tried.get(best, {}).items() if not x.problem}
+        guesses = {i: x.guess for i, x in self._tried.get(best, {}).items() if not x.problem}
         fits = yield [
             Attempt(self._entrant, i, best, self._contest.size, guesses.get(i), is_final=True)
             for i in range(len(self._scenarios))
@@ -147,7 +159,7 @@ class SettingSearch:
         size = _REMEASURED * self._contest.search_size
         yield from self._fit(
             [
-                Attempt(self._entrant, i, setting, size, self._tried[best][i].scale)
+                Attempt(self._entrant, i, setting, size, self._tried[best][i].guess)
                 for setting in (first, best)
                 for i in self._deferred
             ]
@@ -160,7 +172,7 @@ class SettingSearch:
 
         def scale(setting: KeyValues, i: int) -> float | None:
             fitted = self._tried.get(setting, {}).get(i)
-            return None if fitted is None or fitted.problem else fitted.scale
+            return None if fitted is None or fitted.problem else fitted.guess
 
         def guess(setting: KeyValues, i: int) -> float | None:
             base, own, there = scale(first, home), scale(setting, home), scale(first, i)
@@ -182,7 +194,7 @@ class SettingSearch:
             for i, fitted in self._tried[setting].items():
                 low, high = fitted.expectation.interval(self._contest.by)
                 if high > _NOISY * low:
-                    attempts.append(Attempt(self._entrant, i, setting, size, fitted.scale))
+                    attempts.append(Attempt(self._entrant, i, setting, size, fitted.guess))
         yield from self._fit(attempts)
 
     def _fit(self, attempts: list[Attempt]) -> Steps[None]:

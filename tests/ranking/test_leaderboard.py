@@ -72,6 +72,7 @@ def test_the_factor_is_where_the_rate_meets_the_limit(
         return SimpleNamespace(
             months=crashes,
             detection_ms=150 * scale,
+            detections_ms=lambda _: [90 * scale] * 3,
             expectation=lambda _: figures,
             needless_per_month=lambda _: figures.needless_per_month,
         )

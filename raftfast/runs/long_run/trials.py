@@ -23,7 +23,7 @@ from ...errors import InputError
 from ...scenarios.scenario import Scenario
 from . import precision as precisions
 from .bursts import Bursts
-from .expectation import Expectation, failover_figures, margin, with_interval
+from .expectation import FAILOVERS, TAIL, Expectation, failover_figures, margin, with_interval
 from .player import Episodes, Player, episodes
 from .precision import Precision, is_rough
 from .schedule import KINDS, MONTH_NS, MONTHS, Schedule, ScreenedStall
@@ -71,6 +71,7 @@ class _Outcome(NamedTuple):
     """The result of a trial. `faults` and `bursts` hold the `_TOTALS` of a month."""
 
     failovers_ms: Floats  # nan if no leader lasted
+    detections_ms: Floats
     faults: Floats
     bursts: Floats
     rest_changes: int
@@ -142,6 +143,15 @@ class LongTrials:
         outcomes = _retried(lambda: self._run_for_rates(size or self._precision.size))
         return float(self._totals(outcomes)[:, _CHANGES].mean())
 
+    def detections_ms(self, size: int) -> list[float]:
+        """Return the `FAILOVERS` of `expectation` as they would be if elections took no time."""
+        outcomes = _retried(lambda: self._run_for_failovers(size))
+        times_ms = np.sort(np.concatenate([outcome.detections_ms for outcome in outcomes]))
+        if not times_ms.size:
+            return [0.0] * len(FAILOVERS)
+        tail_ms = times_ms[int((1 - TAIL) * times_ms.size) :].mean()
+        return [*map(float, (times_ms.mean(), tail_ms, times_ms[int(0.99 * times_ms.size)]))]
+
     def _least_trials(self, size: int) -> int:
         is_exact = not (is_rough(size) or self._is_unstable)
         return _EXACT_TRIALS_MIN if is_exact else self._precision.trials_min
@@ -207,6 +217,7 @@ class LongTrials:
             times_ms = np.append(times_ms, np.nan)
         return _Outcome(
             times_ms,
+            faults[is_crash, c.EPISODE_DETECT].clip(0) / NS_PER_MS,
             faults[:, _TOTALS].sum(axis=0) * (count / max(len(faults), 1) / months),
             self._bursts.weights(bursts) @ bursts[:, _TOTALS],
             rests[:, c.EPISODE_QUIET_CHANGES].sum(),

@@ -1,0 +1,42 @@
+"""A looser limit on needless elections never gives a worse result."""
+
+import pytest
+
+import raftfast
+from raftfast.scenarios.named_strategies import named
+
+TAIL = "failover_tail_ms"
+
+
+def ranked(strategy, latency, limit):
+    options = {"fixed_parameters": True, "verify": False, "trials": 400, "jobs": 1}
+    return raftfast.rank("paper", [strategy], latency=latency, needless_per_month=limit, **options)
+
+
+def only_fit(board):
+    (fit,) = board[0].fits.values()
+    return fit
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("latency", ["20..40", "60..100"])
+@pytest.mark.parametrize("strategy", [x for x in named() if x != "dynatune"])  # It has no factor.
+def test_a_looser_limit_is_never_worse(strategy, latency):
+    tight, loose = (only_fit(ranked(strategy, latency, limit)) for limit in (0.3, 4))
+    if not tight.problem:
+        assert not loose.problem
+        assert loose.expectation.interval(TAIL)[0] <= tight.expectation.interval(TAIL)[1]
+
+
+def test_a_strategy_that_elects_nobody_at_the_smallest_factor_gets_a_larger_one():
+    board = ranked("quick-retry", "20..40", 4)
+    fit = only_fit(board)
+    assert fit.expectation.failover_tail_ms < 1400 and fit.expectation.needless_per_month < 1
+    assert board.scenario().timeouts.scale == fit.scale > 2 * fit.smallest_scale
+    assert "For quick-retry, the factor is larger" in str(board)
+
+
+def test_the_smallest_factor_stays_if_elections_are_quick():
+    board = ranked("uniform", 1, 1)
+    assert only_fit(board).expectation.needless_per_month == 1
+    assert "factor is larger" not in str(board)

@@ -203,7 +203,7 @@ def test_fewer_trials_fit_into_memory(monkeypatch):
 
 @pytest.mark.follows("raise -n")
 def test_trials_can_be_added_beyond_the_limit_of_until_decided(monkeypatch):
-    monkeypatch.setattr("raftfast.output.reports.comparison.MAX_TRIALS", 2)
+    monkeypatch.setattr("raftfast.output.reports.comparison_notes.MAX_TRIALS", 2)
     follow("compare paper -L nodes=3,5 --metrics mean -n 2", "raise (-n)", "+ {} 500")
 
 

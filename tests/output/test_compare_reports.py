@@ -13,9 +13,10 @@ from raftfast.comparisons.misfit import Explanation
 from raftfast.comparisons.prices import Price
 from raftfast.comparisons.result import Compared, PairwiseResult, Side
 from raftfast.output.reports.benchmarks import BenchmarksReport
-from raftfast.output.reports.comparison import ComparisonReport, _price_section
+from raftfast.output.reports.comparison import ComparisonReport
 from raftfast.output.reports.elections import FilesReport
 from raftfast.output.reports.fit import FitReport
+from raftfast.output.reports.prices import price_section
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.statistics.quantiles import Sample
@@ -133,4 +134,4 @@ def test_prices_are_listed_from_the_fastest_failover(beaten_by, finding):
         9 s/month | ... b | 305 ms | ... c | never | | | | beaten / ... accurate to 4 %; rates above
         0.1 a month, to 13 % ... With b, 2 % of crashes"""
     compared = replace(points(row()).compared, prices=prices, crashes_per_month=3)
-    assert_says([_price_section(compared, str)], expected, ["With a,", "With c,"])
+    assert_says([price_section(compared, str)], expected, ["With a,", "With c,"])

@@ -232,9 +232,11 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
             if cell is not None and row["metric"] not in metrics.AGAINST:
                 expected = of_run(*summaries[name], row["metric"])
                 assert float(cell) == pytest.approx(expected), (name, row["metric"])
-    table = report._sides(report.compared.pairs).items(80)[0]
+    table = report.answer.sides(report.compared.pairs).items(80)[0]
     for name, *cells in table.rows:
-        for metric, cell in zip(report._sides(report.compared.pairs).metrics, cells, strict=True):
+        for metric, cell in zip(
+            report.answer.sides(report.compared.pairs).metrics, cells, strict=True
+        ):
             if cell != "-":
                 assert cell.lstrip("*~") == metrics.value(metric, of_run(*summaries[name], metric))
             assert cell[0] not in "*~" or results[name].censored < 40

@@ -1,0 +1,133 @@
+"""The sentences with which a comparison begins."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+from typing import Any
+
+from ..._util.wording import joined
+from ...comparisons.metric_rows import Comparison, too_few_for_same
+from ...comparisons.metrics import OF_LEASES
+from ...comparisons.result import Compared, PairwiseResult
+from ...comparisons.sides import Trials
+from ...comparisons.sweep_points import averages, text_of
+from ...comparisons.winner import ties_of
+from ...scenarios.range_parts import short_name
+from . import metrics
+
+DETAILED_MAX = 4
+"""The maximum number of scenarios whose differences are shown on a terminal. If there are more,
+only their values are shown."""
+
+_ANSWERED = (
+    "election_ms.mean", "election_ms.p99", "unavailable_ms.mean", "leader_changes.mean",
+    "lost_leases.mean", "rate.censored", "election_ms.restricted_mean",
+    "unavailable_ms.restricted_mean",
+)  # fmt: skip
+
+Pairs = Sequence["PairwiseResult"]
+
+
+class ComparisonAnswer:
+    """What a comparison has found. `labels` are shorter names of its sides."""
+
+    def __init__(
+        self, compared: Compared, varied: Sequence[str], labels: Mapping[str, str]
+    ) -> None:
+        self.compared = compared
+        self.results = {x.name: x.result for x in compared.sides if x.result is not None}
+        self.labels = labels
+        self.groups: dict[str, list[PairwiseResult]] = {}
+        for pair in compared.pairs:
+            self.groups.setdefault(group_name(pair.group), []).append(pair)
+        # It is easier to choose among many strategies if the fastest comes first.
+        self.is_ranking = [*varied] == ["strategy"] and len(compared.pairs) > DETAILED_MAX
+
+    @cached_property
+    def averages(self) -> Pairs:
+        return averages(self.compared)
+
+    @cached_property
+    def _ties(self) -> dict[str, list[bool]] | None:
+        if len(self.results) < 3:
+            return None
+        return ties_of(self.compared, self.compared.pairs, [*map(Trials.of, self.results.values())])
+
+    def label(self, name: str) -> str:
+        by = self.compared.by
+        return self.labels.get(name, name) if by is None else f"{short_name(by)}={name}"
+
+    def main_rows(self, pair: PairwiseResult) -> list[Comparison]:
+        """Return the rows that the answer is about. The table has the others."""
+        shown = self.compared.shown_rows(pair)
+        wanted = {*_ANSWERED, *self.compared.asked}
+        main = [row for row in shown if row.metric in wanted]
+        main = main or [row for row in shown if row.metric == "rate.availability"]
+        return main if main and len(shown) > len(self.compared.asked) else shown
+
+    def _finding(self, pair: PairwiseResult) -> str:
+        clauses = metrics.verdicts(self.main_rows(pair), self.compared.band)
+        first, *others = clauses or ["the main metrics do not differ"]
+        name, reference = map(self.label, (pair.name, self.compared.reference))
+        if not any(pair.have_leaders):
+            return f"With {name} and with {reference}, all trials reached the time limit."
+        if not all(pair.have_leaders):
+            stuck = name if pair.have_leaders[0] else reference
+            return f"With {stuck}, all trials reached the time limit."
+        rest = ", and ".join(others)
+        rest = rest and f" {rest[0].upper()}{rest[1:]}."
+        return f"With {name} instead of {reference}, {first}.{rest}"
+
+    def largest(self, means: Pairs) -> str:
+        """Return a sentence with the verdicts on the value that has the largest effect."""
+        pairs = self.compared.pairs
+        verdicts = {(x.name, row.verdict) for x in pairs for row in self.main_rows(x)[:1]}
+        if any({(x.name, "lower"), (x.name, "higher")} <= verdicts for x in means):
+            return f"The direction of the effect of {self.compared.by} depends on the other keys."
+        if len(means) > DETAILED_MAX and any(map(self.main_rows, means)):
+            return self.sides(means, only_main=True).best_sentence()
+        sizes = [[abs(row.difference or 0.0) for row in self.main_rows(x)] for x in means]
+        return self._finding(means[sizes.index(max(sizes))])
+
+    def sides(self, pairs: Pairs, *, only_main: bool = False) -> metrics.SideTable:
+        shown = self.main_rows if only_main else self.compared.shown_rows
+        return metrics.SideTable(
+            self.compared.reference, pairs, shown, self.label, is_ranking=self.is_ranking,
+            ties=self._ties or pairs[0].ties,
+        )  # fmt: skip
+
+    def headline(self) -> str:
+        pairs = self.compared.pairs
+        if any(len(names) == len(self.compared.sides) for names in self.identical):
+            return self.sameness(self.identical[0])
+        if all(side.censored == side.trials for side in self.compared.sides):
+            return "On every side, all trials reached the time limit."
+        if len(pairs) == 1 or not any(map(self.main_rows, pairs)):
+            return self._finding(pairs[0])
+        stuck = [self.label(x.name) for x in self.compared.sides if x.censored == x.trials]
+        best = self.sides(pairs, only_main=True).best_sentence()
+        if not stuck:
+            return best
+        return f"{best} That leaves out {joined(stuck)}, where all trials reached the time limit."
+
+    def sameness(self, names: Sequence[str]) -> str:
+        is_small = too_few_for_same(self.compared.trials, self.compared.band)
+        doubt = ", but more trials may show a rare difference" if is_small else ""
+        sides = joined([*map(self.label, names)])
+        return f"{sides} give identical results, trial for trial{doubt}."
+
+    @cached_property
+    def identical(self) -> list[list[str]]:
+        """Return the groups of scenarios whose trials are all the same."""
+        groups: dict[str, list[str]] = {}
+        for side in self.compared.sides:
+            if side.result is not None:
+                # The digest leaves out the leases.
+                leases = [side.result.histograms().total(x) for x in OF_LEASES]
+                groups.setdefault(f"{side.digest}{leases}", []).append(side.name)
+        return [names for names in groups.values() if len(names) > 1]
+
+
+def group_name(group: Mapping[str, Any]) -> str:
+    return ", ".join(f"{key} = {text_of(value)}" for key, value in group.items())

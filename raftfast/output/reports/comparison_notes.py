@@ -1,0 +1,128 @@
+"""The notes below a comparison: what limits its verdicts, and how to settle them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import numpy as np
+
+from ..._util.wording import counted, joined, time
+from ...comparisons.api import MAX_TRIALS
+from ...comparisons.verdicts import rounded
+from ...runs.result import Result
+from ...runs.timeout_samples import follower_timeouts
+from ...statistics.metric import Metric
+from . import metrics
+from .comparison_answer import DETAILED_MAX, ComparisonAnswer
+from .words import few_trials
+
+_SAME = 1.05
+"""Typical timeouts count as equal up to this ratio."""
+
+
+def notes_on(answer: ComparisonAnswer) -> list[str]:
+    compared = answer.compared
+    seen = {row.metric for pair in compared.pairs for row in compared.shown_rows(pair)}
+    notes = [answer.sameness(x) for x in answer.identical if len(x) < len(compared.sides)]
+    notes += warnings_about({answer.label(name): x for name, x in answer.results.items()})
+    scenarios = [result.scenario for result in answer.results.values()]
+    notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
+    caveats = {answer.label(name): x.scenario.caveats for name, x in answer.results.items()}
+    for text in dict.fromkeys(text for own in caveats.values() for text in own):
+        names = [name for name, own in caveats.items() if text in own]
+        notes.append(text if len(names) == len(caveats) else f"{joined(names)}: {text}")
+    if len({x.strategy for x in scenarios}) > 1 and len({x.network for x in scenarios}) > 1:
+        notes.append(
+            "The scenarios differ in their network as well as in their strategy. For a verdict "
+            "on the strategies alone, compare them on one network at a time, with -p."
+        )
+    if "needless_campaigns.mean" in seen and len({x.protocol.pre_vote for x in scenarios}) != 1:
+        notes.append("Needless campaigns include any pre-votes, which depose no leader.")
+    limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
+    if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
+        notes.append(
+            "The scenarios have different limits (stop.limit_ms). Each is compared with the "
+            "reference up to the shorter limit of the two."
+        )
+    if compared.skipped:
+        notes.append(
+            f"Left out: {counted(compared.skipped, 'group')} without a point with "
+            f"{compared.reference}, or without another point to compare it with."
+        )
+    return [*notes, *few_trials(compared.trials), *filter(None, [_legend(answer), _open(answer)])]
+
+
+def _legend(answer: ComparisonAnswer) -> str:
+    compared, parts = answer.compared, []
+    pairs = answer.averages if len(answer.groups) > 1 else compared.pairs
+    shown = [row for pair in pairs for row in compared.shown_rows(pair)]
+    judged = shown if len(pairs) <= DETAILED_MAX else []
+    if any(row.verdict == "same" for row in judged):
+        parts.append(f'"Same" means within {100 * compared.band:g} %.')
+    if len(answer.groups) > 1 or metrics.need_correction_note(judged):
+        parts.append(metrics.CORRECTED)
+    if any(row.words.endswith("of cases") for row in judged):
+        parts.append("In a share of cases, a tie counts as half.")
+    if compared.only_shown:
+        parts.append("Only the main metrics were compared; for all, add --metrics all.")
+    elif len(shown) < sum(len(pair.rows) for pair in pairs):
+        parts.append("To see more metrics, add --metrics all.")
+    return " ".join(parts)
+
+
+def _open(answer: ComparisonAnswer) -> str:
+    """Return one line of advice if any verdict is undecided."""
+    compared = answer.compared
+    pairs = answer.averages if len(answer.groups) > 1 else compared.pairs
+    rows = [x for pair in pairs for x in compared.shown_rows(pair) if x.verdict == "undecided"]
+    if all(Metric.of(row.metric).statistic == "max" for row in rows):
+        return "A maximum has no interval, so it gets no verdict." if rows else ""
+    more = [row.more_trials for row in rows if row.more_trials is not None]
+    if len(more) == len(rows):
+        return f"About {rounded(max(more)):,} more trials would settle what is undecided."
+    how = "raise -n"
+    if not compared.is_settled and (compared.until or compared.trials < MAX_TRIALS):
+        how = "raise --max-trials" if compared.until else "use --until decided"
+    return f"To add trials, {'repeat the sweep with a larger -n' if compared.by else how}."
+
+
+def warnings_about(results: Mapping[str, Result]) -> list[str]:
+    """Return sentences on timeouts that are too short, or that differ between strategies."""
+    scenarios = {name: result.scenario for name, result in results.items()}
+    if not any(scenario.strategy for scenario in scenarios.values()):
+        return []
+    samples = {name: follower_timeouts(scenario) for name, scenario in scenarios.items()}
+    texts = []
+    for name, x in samples.items():
+        if not (scenarios[name].timeouts.formula or scenarios[name].timeouts.code):
+            continue
+        start = f"With {name}, followers can time out after {time(x.shortest_ms)}"
+        if x.shortest_ms <= x.heartbeat_ms:
+            texts.append(
+                f"{start}, but heartbeats come only every {time(x.heartbeat_ms)}, so no leader "
+                "would last in a running cluster."
+            )
+        elif x.shortest_ms < x.lease_ms:
+            texts.append(
+                f"{start}, but voters refuse them for {time(x.lease_ms)} after the last heartbeat. "
+                "This lease follows timeouts.election_ms and timeouts.scale, not the strategy."
+            )
+    # The first campaign also shows the delay of a strategy that lets timeouts pass.
+    detections = {name: result.samples["detect_ms"] for name, result in results.items()}
+    what = "timeout"
+    typical = {name: x.median_ms for name, x in samples.items()}
+    if all(x.stop.on != "duration" for x in scenarios.values()) and not any(
+        np.isnan(times).all() for times in detections.values()
+    ):
+        what = "time to the first campaign"
+        typical = {name: float(np.nanmedian(times)) for name, times in detections.items()}
+    first, *_, last = sorted(typical, key=typical.__getitem__)
+    if (
+        scenarios[first].strategy != scenarios[last].strategy
+        and typical[last] > _SAME * typical[first]
+    ):
+        texts.append(
+            f"The median {what} is {time(typical[first])} with {first} and {time(typical[last])} "
+            f"with {last}. To compare at an equal rate of needless elections, use raftfast rank."
+        )
+    return texts

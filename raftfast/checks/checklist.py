@@ -20,6 +20,7 @@ from ..runs.meaning import void_of
 from ..scenarios import builtin, preset
 from ..scenarios.description import Description, blaming
 from ..scenarios.given import Layer
+from ..scenarios.keywords import parameters_expanded
 from ..scenarios.layers import from_keys, read_toml
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import EVENTS, KEYS, TABLES, checked
@@ -229,7 +230,7 @@ class _ChecklistReader:
     def _description(self, name: str, table: Mapping[str, Any], at: str) -> Description:
         keys = {key: value for key, value in table.items() if key not in (*_OWN, *BASE_KEYS)}
         with of_preset(table.get("preset")):
-            layer = from_keys(keys, source=at, folder=self.folder)
+            layer = from_keys(parameters_expanded(keys), source=at, folder=self.folder)
         base = Base(BaseSources(None, None, None), layer, (), at, self.folder)
         base.sources = base.sources_of({key: table[key] for key in BASE_KEYS if key in table})
         top = {"name": name, **self.numbers, **_numbers(table, at), **self.fixed}

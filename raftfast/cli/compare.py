@@ -34,6 +34,7 @@ from .scenario_options import (
     ScenarioSource,
     builtin_option,
     complete_preset,
+    formulas_of,
     keys_option,
     parse_axes,
     preset_option,
@@ -175,8 +176,9 @@ def command(
     files = tuple(filter(is_times_file, words))
     strategy = (*filter(is_strategy, words), *strategy)
     words = tuple(word for word in words if word not in files and not is_strategy(word))
-    common = ScenarioSource(file, preset, (*with_parameters(overrides, strategy),), builtin)
-    axes = parse_axes(ranges, lists, preset or next(iter(words), None), strategy)
+    formulas = formulas_of(strategy, [*overrides, *lists], [file, *words])
+    common = ScenarioSource(file, preset, (*with_parameters(overrides, formulas),), builtin)
+    axes = parse_axes(ranges, lists, preset or next(iter(words), None), formulas)
     common, axes = with_strategies(strategy, words, common, axes)
     measured += files
     if not (words or axes) and common == ScenarioSource() and (files or len(measured) > 1):

@@ -19,6 +19,7 @@ from .output import output_option, picture_options, show
 from .scenario_options import (
     ScenarioSource,
     complete_preset,
+    formulas_of,
     keys_option,
     parse_axes,
     preset_option,
@@ -117,7 +118,7 @@ def command(
     """Rank timeout strategies by how fast they replace a crashed leader.
 
     Any strategy looks faster with shorter timeouts, but then mistakes more stalls for crashes. Each
-    strategy's timeouts are therefore multiplied by the smallest factor that meets --needless, in a
+    strategy's timeouts are therefore multiplied by the fastest factor that meets --needless, in a
     cluster that stalls and crashes for years. Each strategy also gets its best parameters.
 
     A formula gives each timeout in ms. It can use low_ms and high_ms (the range of timeouts), u (a
@@ -133,9 +134,10 @@ def command(
     if save is not None:
         check_name(save, (".toml",), "--save")
     divert_prints()
-    bounds, stepped = _bounds(ranges, strategy)
-    common = ScenarioSource(None, preset, (*with_parameters(overrides, strategy),))
-    axes = parse_axes(stepped, lists, preset or word, strategy)
+    formulas = formulas_of(strategy, overrides, [word])
+    bounds, stepped = _bounds(ranges, formulas)
+    common = ScenarioSource(None, preset, (*with_parameters(overrides, formulas),))
+    axes = parse_axes(stepped, lists, preset or word, formulas)
     base, environments = _environments(word, common, axes)
     options |= {"stalls": "own" if stalls == "own" else (stalls or 1.0, stall_ms), "bounds": bounds}
     options |= {"needless_per_month": per_month(needless), "crashes_per_month": per_month(crashes)}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 
 import click
 
@@ -36,5 +37,10 @@ def warnings(command: click.Command, words: Sequence[str]) -> Iterator[str]:
 def _repeated(overrides: Sequence[str]) -> list[str]:
     from ..scenarios.settings import whole_key
 
-    keys = [whole_key(text.partition("=")[0].strip()) for text in overrides]
+    keys = []
+    for text in overrides:
+        key = text.partition("=")[0].strip()
+        with suppress(InputError):  # An ambiguous name may be the parameter of a formula.
+            key = whole_key(key)
+        keys.append(key)
     return [key for key in dict.fromkeys(keys) if keys.count(key) > 1]

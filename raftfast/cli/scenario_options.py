@@ -122,6 +122,16 @@ def split_strategy(overrides: Sequence[str], strategy: str | None) -> tuple[list
     return others, chosen
 
 
+def formulas_of(
+    strategies: Sequence[str | None], options: Sequence[str], words: Sequence[str | None]
+) -> list[str]:
+    """Return the formulas in --strategy, in KEY=VALUE options, and in the files among `words`."""
+    from ..scenarios.keywords import formulas_in_file, formulas_in_options
+
+    in_files = (formula for word in words for formula in formulas_in_file(word))
+    return [*filter(None, strategies), *formulas_in_options(options), *in_files]
+
+
 def parse_axes(
     ranges: Sequence[str], lists: Sequence[str], preset: str | None, formulas: Sequence[object]
 ) -> list[Axis]:

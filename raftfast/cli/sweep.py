@@ -36,6 +36,7 @@ from .options import (
 from .output import axes_options, check_safety, draw, layout, picture_options
 from .scenario_options import (
     builtin_option,
+    formulas_of,
     keys_option,
     parse_axes,
     preset_option,
@@ -176,7 +177,8 @@ def command(
 
     file, preset, builtin = sort_argument(file, preset, builtin)
     how |= {"stalls": given_stalls(stalls, stall_ms), "crashes_per_month": per_month(crashes)}
-    axes, path = parse_axes(ranges, lists, preset, [strategy]), out
+    formulas = formulas_of([strategy], [*overrides, *lists], [file])
+    axes, path = parse_axes(ranges, lists, preset, formulas), out
     keys, chosen = split_strategy(overrides, strategy)
     if any(map(names_code, axes)):
         divert_prints()

@@ -28,7 +28,7 @@ from .._util.plain_data import plain_data
 from ..errors import InputError
 from . import builtin, preset as presets, settings
 from .given import Given, Layer
-from .keywords import KEYWORDS, keyword_keys, with_parameters
+from .keywords import KEYWORDS, formulas_in, keyword_keys, parameters_expanded, with_parameters
 from .layers import (
     OVERRIDE,
     flatten,
@@ -50,7 +50,6 @@ TIMEOUT_KEYS = ("timeouts.election_ms", "timeouts.scale")
 """The keys that determine the longest election timeout."""
 
 OWN_UNIT = "own"
-_FORMULA_KEYS = ("strategy", "formula", STRATEGY, FORMULA)
 
 
 @dataclass(frozen=True)
@@ -91,7 +90,7 @@ class Description:
         folder: str | os.PathLike[str] = ".",
     ) -> Description:
         """Start from the tables of a scenario file. `preset` replaces the preset that they name."""
-        own = dict(Origin(None, source).table(plain_data(tables)))
+        own = parameters_expanded(Origin(None, source).table(plain_data(tables)))
         if preset is not None:
             base = preset_layers(preset)
         elif "preset" in own:
@@ -121,8 +120,9 @@ class Description:
         if isinstance(overrides, str):
             raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
         keys = keys or {}
-        tables = (keys, *(layer.values for layer in (*self.base, *self.keys)))
-        formulas = [strategy, *(table.get(key) for table in tables for key in _FORMULA_KEYS)]
+        layers = [layer.values for layer in (*self.base, *self.keys)]
+        formulas = [strategy, *formulas_in(keys)]
+        formulas += (values.get(key) for values in layers for key in (STRATEGY, FORMULA))
         source = OVERRIDE if overrides or (is_command() and not keys) else KEYWORDS
         with settings.of_preset(preset_of(self.base)):
             options = from_overrides(with_parameters(overrides, formulas))

@@ -1,28 +1,72 @@
-"""Reads the keys that a caller gives as -p options or as keyword arguments."""
+"""Reads the keys that a caller gives as -p options or as keyword arguments.
+
+A name that is no key means a parameter if any formula of the question uses it.
+"""
 
 from __future__ import annotations
 
+import os
 import re
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from .._util.toml import inline
-from ..errors import Notice
+from ..errors import InputError, Notice
 from . import settings
 from .event_fields import shape_of
 from .given import SETTINGS
-from .layers import plain
-from .schema import KEYS, PARAMETERS, TABLES
+from .layers import plain, read_toml
+from .schema import FORMULA, KEYS, PARAMETERS, STRATEGY, TABLES
 from .short_keys import full_key, key_among
 
 KEYWORDS = "replace"
 """The source that error messages name for values from keyword arguments."""
 
+_FORMULA_KEYS = ("strategy", "formula", STRATEGY, FORMULA)
+_RESERVED = (*KEYS, *TABLES, SETTINGS, "preset", "file", "under")
+
+
+def formulas_in(tables: object, *, is_formula: bool = False) -> Iterator[str]:
+    """Yield the strategies and formulas that some nested tables or lists set or vary."""
+    if isinstance(tables, Mapping):
+        for key, value in tables.items():
+            yield from formulas_in(value, is_formula=is_formula or key in _FORMULA_KEYS)
+    elif isinstance(tables, list | tuple):
+        for value in tables:
+            yield from formulas_in(value, is_formula=is_formula)
+    elif is_formula and isinstance(tables, str):
+        yield tables
+
+
+def formulas_in_file(path: object) -> list[str]:
+    """Return the formulas in a scenario file or a sweep file, if `path` names one."""
+    if isinstance(path, str | os.PathLike) and os.path.isfile(path):  # A pipe is read only once.
+        with suppress(InputError):  # Loading the file reports the error.
+            return [*formulas_in(read_toml(path))]
+    return []
+
+
+def formulas_in_options(texts: Iterable[str]) -> list[str]:
+    """Return the values of the KEY=VALUE options that set or vary a strategy or a formula."""
+    parts = (text.partition("=") for text in texts)
+    return [value for key, _, value in parts if key.strip() in _FORMULA_KEYS]
+
+
+def parameters_expanded(table: Any, formulas: Sequence[object] = ()) -> Any:
+    """Apply `as_parameter` to the keys of a table, or of each table in a list."""
+    if isinstance(table, list):
+        return [parameters_expanded(entry, formulas) for entry in table]
+    if not isinstance(table, Mapping):
+        return table
+    formulas = [*formulas, *formulas_in(table)]
+    return {as_parameter(key, formulas): value for key, value in table.items()}
+
 
 def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[str, Any]:
     """Expand the parameters of the formulas, and apply `keyword_value`."""
-    values = {as_parameter(key, formulas): keyword_value(key, x) for key, x in keys.items()}
+    values = {key: keyword_value(key, x) for key, x in parameters_expanded(keys, formulas).items()}
     last = {settings.whole_key(key): key for key in values}
     for key in values:
         if (later := last[settings.whole_key(key)]) != key:
@@ -39,13 +83,17 @@ def keyword_value(key: str, value: object) -> object:
 
 def as_parameter(key: str, formulas: Iterable[object]) -> str:
     """Expand a word of one of the formulas to timeouts.parameters.NAME, unless it is a key."""
-    is_used = any(key in re.findall(r"\w+", x) for x in formulas if isinstance(x, str))
-    is_free = is_used and key_among(key, (*KEYS, *TABLES, SETTINGS, *settings.known())) is None
-    return f"{PARAMETERS}.{key}" if is_free else key
+    if not any(key in re.findall(r"\w+", x) for x in formulas if isinstance(x, str)):
+        return key
+    with suppress(InputError):  # An ambiguous name is no key.
+        if key_among(key, (*_RESERVED, *settings.known())):
+            return key
+    return f"{PARAMETERS}.{key}"
 
 
 def with_parameters(texts: Sequence[str], formulas: Sequence[object]) -> list[str]:
     """Apply `as_parameter` to the key of each KEY=VALUE."""
+    formulas = [*formulas, *formulas_in_options(texts)]
     parts = (text.partition("=") for text in texts)
     return [as_parameter(key, formulas) + sign + value for key, sign, value in parts]
 

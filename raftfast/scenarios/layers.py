@@ -6,6 +6,7 @@ import numbers
 import os
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import lru_cache, reduce
 from pathlib import Path, PurePath
 from typing import Any
@@ -270,7 +271,8 @@ def _unknown(table: str, name: str, value: object) -> str:
     siblings = {key.rpartition(".")[2]: key for key in KEYS if key.rpartition(".")[0] == table}
     others: dict[str, str] = {}
     if not table:
-        siblings |= dict.fromkeys(("preset", "system"), "preset")
+        if type(value) not in (int, float):
+            siblings |= dict.fromkeys(("preset", "system"), "preset")
         others = {key.rpartition(".")[2]: key for key in KEYS}
         others |= {known: known for known in settings.known()}
         others |= dict.fromkeys(_DELAYS, "the one-way latency, as in latency=10..40ms")
@@ -351,7 +353,9 @@ def split_override(text: str) -> tuple[str, str]:
     if not all(parts) or not value.strip():
         problem = f"value {show(text)}: must be KEY=VALUE without spaces, such as nodes=7"
         raise InputError(problem, key=key, source=OVERRIDE)
-    return full_key(key), value.strip()
+    with suppress(InputError):  # An ambiguous name may still turn out to be a parameter.
+        key = full_key(key)
+    return key, value.strip()
 
 
 def _override(text: str) -> Pair:

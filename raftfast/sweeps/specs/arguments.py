@@ -12,7 +12,13 @@ from ..._util.arguments import warn_unused
 from ..._util.plain_data import plain_data
 from ...errors import InputError
 from ...scenarios import builtin, preset as presets
-from ...scenarios.keywords import as_parameter, keyword_keys, keyword_value
+from ...scenarios.keywords import (
+    as_parameter,
+    formulas_in,
+    formulas_in_file,
+    keyword_keys,
+    keyword_value,
+)
 from ...scenarios.named_strategies import CODE_FILE
 from ...scenarios.notation import is_one_value
 from ...scenarios.scenario import Scenario
@@ -71,7 +77,9 @@ def sorted_keywords(
     given: Any, vary: Mapping[str, Any], under: str | None, strategy: object, keys: Any
 ) -> dict[str, Any]:
     """Convert the arguments of `sweep` to the arguments of `spec_of`."""
-    keys = plain_data(keyword_keys(keys, [strategy]))
+    own = [given.timeouts.formula] if isinstance(given, Scenario) else formulas_in_file(given)
+    formulas = [strategy, *own, *formulas_in([given, vary, keys])]
+    keys = plain_data(keyword_keys(keys, formulas))
     lists = {x: keys.pop(x) for x in [*keys] if not is_one_value(x, keys[x])}
     preset = keys.pop("preset", None)
     if under is None and builtin.is_name(given):
@@ -88,7 +96,8 @@ def sorted_keywords(
         axes = [
             replace(axis, source="vary", name=name)
             for name, values in (*plain_data(vary).items(), *lists.items())
-            for axis in read_axes({as_parameter(name, [strategy]): _values(name, values)}, [], None)
+            for key in [as_parameter(name, formulas)]
+            for axis in read_axes({key: _values(key, values)}, [], None)
         ]
     return {"given": given, "axes": axes, "preset": preset, "under": under, "keys": keys}
 

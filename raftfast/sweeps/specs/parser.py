@@ -20,7 +20,7 @@ from ...errors import InputError, Notice
 from ...scenarios.description import Description, Layers, preset_of
 from ...scenarios.event_fields import indexed
 from ...scenarios.given import SETTINGS, Layer
-from ...scenarios.keywords import KEYWORDS
+from ...scenarios.keywords import KEYWORDS, formulas_in, parameters_expanded, with_parameters
 from ...scenarios.layers import merge_layers, read_toml
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
@@ -144,6 +144,14 @@ class SpecParser:
         name = {"name": base.name} if base.is_given("name") else {}
         return cls({**name, **tables, "base": {}}, source, folder, base.description)
 
+    def _expand_parameters(self, formulas: Sequence[object]) -> None:
+        tables = dict(self.tables)
+        for name in tables.keys() & {"base", "sweep", "zip", "exclude", "point"}:
+            tables[name] = parameters_expanded(tables[name], formulas)
+        if isinstance(sample := tables.get("sample"), Mapping) and "keys" in sample:
+            tables["sample"] = {**sample, "keys": parameters_expanded(sample["keys"], formulas)}
+        self.tables = tables
+
     def _base(self) -> Base:
         if self.scenario is not None:
             # The layers of a stored point have folders from which nothing can be read.
@@ -163,8 +171,15 @@ class SpecParser:
     ) -> SpecParts:
         """Read all parts, or raise InputError. `Spec.from_dict` and `sweep` describe the
         arguments."""
+        varied = [dict(zip(axis.keys, axis.columns, strict=True)) for axis in axes]
+        formulas = [strategy, *formulas_in([self.tables, keys, varied])]
+        self._expand_parameters(formulas)
         base = self._base()
         below = (*base.below(base.sources), base.own)
+        self._expand_parameters([*formulas_in([layer.values for layer in below])])
+        if not isinstance(overrides, str):  # `with_keys` reports that mistake.
+            overrides = with_parameters(overrides, formulas)
+        keys = parameters_expanded(keys, formulas)
         codes = self.scenario.codes if self.scenario and strategy is None else {}
         typed = Description(below, codes=codes).with_keys(overrides, keys, strategy)
         base.over = _without_top(typed.keys)

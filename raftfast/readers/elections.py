@@ -98,7 +98,7 @@ def read_elections(
     method, group = _method(contents[0]), wanted.column or ""
     is_group = per not in (None, POOLED) and "=" in group
     if is_group and not _has_headings(contents, group.lower()):
-        wanted = wanted._replace(column=None)
+        wanted = wanted._replace(column=None, group=group)
     has_stalls = wanted.column is None and _has_headings(contents, STALL_MS, LEADER_CHANGED)
     # The other columns of `raftfast measure` are known to be neither outcomes nor settings.
     has_later = _has_headings(contents, "election_ms", "failover_ms", "followed_ms", "settled_s")

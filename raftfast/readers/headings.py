@@ -13,7 +13,7 @@ from .._util.wording import joined
 from .cells import EMPTY, NEVER, ROUND_TRIP, has_unit, is_number, is_unit, unit_words, words_of
 from .method import Method
 from .other_columns import join_halves
-from .outcomes import NONE
+from .outcomes import NONE, column_named
 from .tables import COUNTER, Row, TextTable, counts_up
 
 ELECTIONS = ("failover_ms", "election_ms", "unavailable_ms")
@@ -31,10 +31,12 @@ _NEUTRAL = {
     *_OF_DURATIONS, "total", "wall", "measured", "observed", "latency", "leader", "new", "raft",
     "to", "in", "of", "re",
 }  # fmt: skip
-_OF_SETTINGS = {
+_OF_CONFIGURATIONS = {
     "timeout", "timeouts", "interval", "heartbeat", "tick", "limit", "deadline", "period", "config",
-    "setting", "threshold", "budget", "min", "max", "low", "high", "start", "started", "end", "at",
-    "ts", "timestamp",
+    "setting", "threshold", "budget",
+}  # fmt: skip
+_OF_SETTINGS = _OF_CONFIGURATIONS | {
+    "min", "max", "low", "high", "start", "started", "end", "at", "ts", "timestamp",
 }  # fmt: skip
 """The words that mark a column as a setting or a timestamp rather than a measured duration."""
 _OF_COUNTS = {
@@ -57,6 +59,7 @@ class Wanted(NamedTuple):
         earlier: How the times of a baseline were read. Without `column`, the same column is read.
         failed_if: The user's rules for failed elections, which replace the documented ones.
         per: The value of --per.
+        group: The only group of `per` to read, such as "nodes=3".
     """
 
     names: tuple[str, ...]
@@ -65,6 +68,7 @@ class Wanted(NamedTuple):
     earlier: tuple[Method, ...] = ()
     failed_if: tuple[str, ...] = ()
     per: str | None = None
+    group: str = ""
 
     @property
     def is_latency(self) -> bool:
@@ -108,6 +112,8 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
     heading = _take_heading(table, wanted)
     if not table.rows:
         raise table.file.fail("has a heading but no samples")
+    if wanted.group:
+        _select_group(table, heading, wanted)
     if heading is not None and len(heading.cells) > 1:
         join_halves(table, heading)
     names = heading.cells if heading else [""] * table.width
@@ -120,7 +126,7 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
         return ChosenColumn(0, heading, bool(named))
     line = heading.line or None if heading else table.rows[0].line
     documented, option = " or ".join(wanted.names), wanted.option("column")
-    if len(named) > 1:
+    if len(named) > 1 and (wanted.column or not _repeat_the_first(table, names, named)):
         some = joined([names[i] for i in named], "or")
         problem = f"must have one column {documented}, not {len(named)}"
         raise table.file.fail(f"{problem}; choose {some} with {option}", line)
@@ -133,6 +139,15 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
     if named:
         _check_named(table, wanted, names, named[0])
         return ChosenColumn(named[0], heading, True)
+    return _unnamed_column(table, heading, wanted, line)
+
+
+def _unnamed_column(
+    table: TextTable, heading: Row | None, wanted: Wanted, line: int | None
+) -> ChosenColumn:
+    """Return the only likely column of a table that lacks the documented headings."""
+    names = heading.cells if heading else [""] * table.width
+    documented, option = " or ".join(wanted.names), wanted.option("column")
     candidates = _candidates(table, names)
     if heading is None:
         if not wanted.is_latency and candidates == [1] and _counts_rows(table.rows):
@@ -148,6 +163,49 @@ def find_column(table: TextTable, wanted: Wanted) -> ChosenColumn:
         some = listed(names[i] or str(i + 1) for i in candidates)
         raise table.file.fail(f"{problem}; choose another one with {option}: {some}", line)
     raise table.file.fail(f"{problem}, only {listed(names)}", line)
+
+
+def _select_group(table: TextTable, heading: Row | None, wanted: Wanted) -> None:
+    """Set the rows of other groups aside, so that their units and values need not be valid."""
+    own = [(heading and heading.cell(i)) or str(i + 1) for i in range(table.width)]
+    names = [*own, *dict.fromkeys(key for outer in table.outer for key in outer)]
+    found = [column_named(name.strip(), names) for name in (wanted.per or "").split(",")]
+    if len(columns := [i for i in found if i is not None]) < len(found):
+        return
+
+    def cell(row: Row, i: int) -> str:
+        return row.cell(i) if i < len(own) else table.outer[row.line - 1].get(names[i], "")
+
+    groups = [", ".join(f"{names[i]}={cell(row, i)}" for i in columns) for row in table.rows]
+    if wanted.group not in groups:
+        known = listed(dict.fromkeys(groups), "; ")
+        raise table.file.fail(f"has no group {wanted.group}, only {known}")
+    rows, table.rows = table.rows, []
+    for row, group in zip(rows, groups, strict=True):
+        is_remark = row.filled == 1 < len(own) and " " in row.text
+        (table.rows if group == wanted.group or is_remark else table.unselected).append(row)
+
+
+def _repeat_the_first(table: TextTable, names: Sequence[str], columns: Sequence[int]) -> bool:
+    """Return whether these columns hold the same times, as they do in a file of --samples."""
+    first, *others = ([row.cell(i) for row in table.rows] for i in columns)
+    if {"detect_ms", "censored", "split_first_term"} <= {*names}:
+        # If the trials begin with a leader, election_ms is always 0.
+        return any(cell.strip("0.,") or not cell for cell in first)
+    units = {(*unit_words(names[i]),) for i in columns}
+    return len(units) == 1 and all(cells == first for cells in others)
+
+
+def is_setting(table: TextTable, column: ChosenColumn) -> bool:
+    """Return whether the name of a column or of its table describes a configuration."""
+    words = {*words_of(f"{table.name} {column.name}")}
+    return bool(words & {*_OF_CONFIGURATIONS, "settings", "configuration", "range"})
+
+
+def has_times(table: TextTable) -> bool:
+    """Return whether a table may hold measured times. Its heading must still be in its rows."""
+    names = table.rows[0].cells if table.rows else []
+    return any(map(may_hold_elections, names)) or len(_candidates(table, names)) > 1
 
 
 def _take_heading(table: TextTable, wanted: Wanted) -> Row | None:

@@ -6,13 +6,12 @@ import math
 import re
 import shlex
 from collections.abc import Sequence
-from contextlib import suppress
 from itertools import pairwise
 from pathlib import PurePath
 from statistics import median
 from typing import NamedTuple
 
-from .._util.error_messages import Origin, listed, show
+from .._util.error_messages import Origin, show
 from .._util.units import TIMES_MS
 from .._util.wording import counted, duration, joined
 from ..errors import InputError
@@ -28,14 +27,14 @@ from .cells import (
     named_unit,
     rough_times_ms,
 )
-from .headings import ChosenColumn, Wanted, find_column, may_hold_elections, why_no_time
-from .json_tables import LIST, joined_lists
+from .headings import ChosenColumn, Wanted, why_no_time
 from .method import methods_in
 from .other_columns import check_individual, check_no_clock, with_units
 from .outcomes import Outcomes, as_option
 from .reading import Reading, announce
-from .recognition import readable, tables_in
+from .recognition import tables_in
 from .summary_rows import sample_rows
+from .table_choice import add_outer_cells, choose_table
 from .tables import Row, TextTable
 from .text_files import TextFile, beginning, load, locate
 
@@ -44,10 +43,6 @@ _MS_MIN = 20.0
 _MS_MAX = 120_000.0
 """If most failovers are longer than this, the numbers are probably in a smaller unit."""
 _OF_OUTAGES = re.compile(r"unavail|outage|downtime", re.IGNORECASE)
-_SUMMARY = re.compile(
-    r"(?:^|[._])(?:mean|avg|average|median|std\w*|p\d+)(?![a-z])|^m(?:in|ax)(?:_.?s)?$",
-    re.IGNORECASE,
-)
 _BASELINE = "the baseline"
 _TALLY = re.compile(
     r"\b(?:failed(?: \w+s)?|failures|timeouts|timed out|errors|no leader)(?: count)?"
@@ -110,7 +105,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     Round-trip times are halved, and rows without a latency are left out. The time of an election is
     inf if no leader was elected (a cell such as "timeout"), and nan if its cell is empty.
     """
-    table, column = _table_or_lists(tables, wanted)
+    table, column = choose_table(tables, wanted)
     rows = sample_rows(table, column, wanted)
     if not rows:
         raise table.file.fail("has only statistics, but no individual times")
@@ -127,7 +122,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed and wanted.is_latency:
         raise table.file.fail("the latency is missing", rows[0].line)
-    every = (row.cell(column.at) for row in table.rows)
+    every = (row.cell(column.at) for row in (*table.rows, *table.unselected))
     texts = (cell for _, cell in timed)
     times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=every)
     values_ms = [times.needed(cell, row.line) for row, cell in timed]
@@ -158,105 +153,8 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     reading = Reading(table.file.name, {"time": len(timed)}, name, times.unit, notes, left_out)
     is_given = times.unit_source in (wanted.option("unit"), _BASELINE)
     # Add these columns last, so that a count in a record is never read as a time or an outcome.
-    names += _add_outer_cells(table, rows)
+    names += add_outer_cells(table, rows)
     return Samples(values_ms, rows, names, column.at, table.file, reading, is_given)
-
-
-def _table_or_lists(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
-    """Choose a table. If JSON records have lists of times instead of one time, join the lists."""
-    try:
-        table, column = _choose(tables, wanted)
-    except InputError:
-        if lists := _choose_lists(tables, wanted):
-            return lists
-        raise
-    are_lists = table.rows[0].cell(column.at) == LIST
-    is_doubtful = _SUMMARY.search(column.name) or not may_hold_elections(column.name)
-    if are_lists or (wanted.per and is_doubtful and not column.is_named):
-        return _choose_lists(tables, wanted) or (table, column)
-    return table, column
-
-
-def _choose_lists(
-    tables: Sequence[TextTable], wanted: Wanted
-) -> tuple[TextTable, ChosenColumn] | None:
-    """Return the joined lists of times, if there are any. Raises InputError without --per."""
-    file, found = tables[0].file, []
-    for table in () if wanted.is_latency else joined_lists(file, tables[0].document):
-        with suppress(InputError):
-            _, column = _choose([table], _within(table, wanted) or wanted)
-            column = column._replace(is_named=column.is_named or bool(_within(table, wanted)))
-            # A short list such as rpc_ms, which is no table of its own, may describe one election.
-            is_likely = may_hold_elections(column.name, unit_suffices=len(tables) > 1)
-            is_time = column.is_named or (is_likely and not wanted.column)
-            if is_time and table.rows[0].cell(column.at) != LIST and _separating(table):
-                found.append((table, column))
-    if not found:
-        return None
-    if wanted.per is None:
-        problem = "has a list of times in each record"
-        remedy = f"use --per {_separating(found[0][0])} to separate the lists"
-        if tables[1:]:
-            remedy += f", or choose one with --column: {listed(x.name for x in tables)}"
-        raise file.fail(f"{problem}; {remedy}")
-    return _only(found, wanted)
-
-
-def _add_outer_cells(table: TextTable, rows: Sequence[Row]) -> list[str]:
-    """Append the fields of the enclosing records to each row, and return their keys."""
-    keys = _outer_keys(table)
-    table.file.check_cells(len(keys) * len(rows))
-    for key in keys:
-        for row in rows:
-            row.cells.append(table.outer[row.line - 1].get(key, ""))
-    return keys
-
-
-def _outer_keys(table: TextTable) -> list[str]:
-    keys = dict.fromkeys(key for outer in table.outer for key in outer)
-    return [key for key in keys if not _SUMMARY.search(key)]
-
-
-def _separating(table: TextTable) -> str:
-    """Return a value of --per that separates the joined lists, or "" if their records are alike."""
-    keys: list[str] = []
-    groups = 1
-    for key in _outer_keys(table):
-        if (count := len({(*map(x.get, (*keys, key)),) for x in table.outer})) > groups:
-            keys, groups = [*keys, key], count
-    return shlex.quote(",".join(keys)) if keys else ""
-
-
-def _within(table: TextTable, wanted: Wanted) -> Wanted | None:
-    """Remove the table's name from --column. Return None if the option does not name the table."""
-    if wanted.column and f"{wanted.column}.".lower().startswith(f"{table.name}.".lower()):
-        return wanted._replace(column=wanted.column[len(table.name) + 1 :] or None)
-    return None
-
-
-def _only(
-    columns: Sequence[tuple[TextTable, ChosenColumn]], wanted: Wanted
-) -> tuple[TextTable, ChosenColumn]:
-    columns = [(table, column) for table, column in columns if column.is_named] or columns
-    if len(columns) > 1:
-        some = listed(table.name for table, _ in columns)
-        problem = f"has several tables; choose one with {wanted.option('column')}: {some}"
-        raise columns[0][0].file.fail(problem)
-    return columns[0]
-
-
-def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
-    names = [table.name for table in tables]
-    for table in tables if tables[1:] else ():
-        if within := _within(table, wanted):
-            tables, wanted = [table], within
-            break
-    table, column = _only(readable(tables, lambda table: find_column(table, wanted)), wanted)
-    if table.file.counts != "item":
-        table.left_out["table"] += [name for name in names if name != table.name]
-    if table.name and table.name != column.name:
-        table.notes.insert(0, f"used the table named {table.name}")
-    return table, column
 
 
 def _cells(

@@ -85,6 +85,7 @@ class TextTable:
         doubts: The warnings to give if the table is used.
         is_hidden: Whether the table is a hidden sheet.
         document: The JSON document that contains the table.
+        unselected: The rows of other groups, which still show how the file writes its numbers.
         outer: The fields of the records around each row, if the table joins several JSON lists.
     """
 
@@ -101,6 +102,7 @@ class TextTable:
     is_hidden: bool = False
     document: object = None
     outer: list[dict[str, str]] = field(default_factory=list)
+    unselected: list[Row] = field(default_factory=list)
 
     @property
     def width(self) -> int:

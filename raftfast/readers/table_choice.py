@@ -1,0 +1,167 @@
+"""Chooses the table that holds the samples, among the tables and the lists of a file."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Sequence
+from contextlib import suppress
+
+from .._util.error_messages import listed
+from ..errors import InputError
+from .headings import ChosenColumn, Wanted, find_column, has_times, is_setting, may_hold_elections
+from .json_tables import LIST, joined_lists
+from .recognition import readable
+from .tables import Row, TextTable
+
+_SUMMARY = re.compile(
+    r"(?:^|[._])(?:mean|avg|average|median|std\w*|p\d+)(?![a-z])|^m(?:in|ax)(?:_.?s)?$",
+    re.IGNORECASE,
+)
+
+
+def choose_table(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
+    """Choose a table. If JSON records have lists of times instead of one time, join the lists."""
+    try:
+        table, column = _choose(tables, wanted)
+    except InputError:
+        if lists := _choose_lists(tables, wanted):
+            return lists
+        raise
+    are_lists = table.rows[0].cell(column.at) == LIST
+    is_doubtful = _SUMMARY.search(column.name) or not may_hold_elections(column.name)
+    if are_lists or (wanted.per and is_doubtful and not column.is_named):
+        return _choose_lists(tables, wanted) or (table, column)
+    return table, column
+
+
+def _choose_lists(
+    tables: Sequence[TextTable], wanted: Wanted
+) -> tuple[TextTable, ChosenColumn] | None:
+    """Return the joined lists of times, if there are any. Raises InputError without --per."""
+    file, found = tables[0].file, []
+    for table in () if wanted.is_latency else joined_lists(file, tables[0].document):
+        with suppress(InputError):
+            _, column = _choose([table], _within(table, wanted) or wanted)
+            column = column._replace(is_named=column.is_named or bool(_within(table, wanted)))
+            # A short list such as rpc_ms, which is no table of its own, may describe one election.
+            is_likely = may_hold_elections(column.name, unit_suffices=len(tables) > 1)
+            is_time = column.is_named or (is_likely and not wanted.column)
+            if is_time and table.rows[0].cell(column.at) != LIST and _separating(table):
+                found.append((table, column))
+    if not found:
+        return None
+    if wanted.per is None:
+        problem = "has a list of times in each record"
+        remedy = f"use --per {_separating(found[0][0])} to separate the lists"
+        if tables[1:]:
+            remedy += f", or choose one with --column: {listed(x.name for x in tables)}"
+        raise file.fail(f"{problem}; {remedy}")
+    return _only(found, wanted)
+
+
+def add_outer_cells(table: TextTable, rows: Sequence[Row]) -> list[str]:
+    """Append the fields of the enclosing records to each row, and return their keys."""
+    keys = _outer_keys(table)
+    table.file.check_cells(len(keys) * len(rows))
+    for key in keys:
+        for row in rows:
+            row.cells.append(table.outer[row.line - 1].get(key, ""))
+    return keys
+
+
+def _outer_keys(table: TextTable) -> list[str]:
+    keys = dict.fromkeys(key for outer in table.outer for key in outer)
+    return [key for key in keys if not _SUMMARY.search(key)]
+
+
+def _separating(table: TextTable) -> str:
+    """Return a value of --per that separates the joined lists, or "" if their records are alike."""
+    keys: list[str] = []
+    groups = 1
+    for key in _outer_keys(table):
+        if (count := len({(*map(x.get, (*keys, key)),) for x in table.outer})) > groups:
+            keys, groups = [*keys, key], count
+    return shlex.quote(",".join(keys)) if keys else ""
+
+
+def _within(table: TextTable, wanted: Wanted) -> Wanted | None:
+    """Remove the table's name from --column. Return None if the option does not name the table."""
+    if wanted.column and f"{wanted.column}.".lower().startswith(f"{table.name}.".lower()):
+        return wanted._replace(column=wanted.column[len(table.name) + 1 :] or None)
+    return None
+
+
+def _only(
+    columns: Sequence[tuple[TextTable, ChosenColumn]], wanted: Wanted
+) -> tuple[TextTable, ChosenColumn]:
+    columns = [(table, column) for table, column in columns if column.is_named] or columns
+    if len(columns) > 1:
+        some = listed(table.name for table, _ in columns)
+        problem = f"has several tables; choose one with {wanted.option('column')}: {some}"
+        raise columns[0][0].file.fail(problem)
+    return columns[0]
+
+
+def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
+    names = [table.name for table in tables]
+    for table in tables if tables[1:] else ():
+        if within := _within(table, wanted):
+            tables, wanted = [table], within
+            break
+    is_selected = len(tables) < len(names)
+    table, column = _only(_candidates(tables, wanted, is_selected=is_selected), wanted)
+    if table.file.counts != "item":
+        table.left_out["table"] += [name for name in names if name != table.name]
+    if table.name and table.name != column.name:
+        table.notes.insert(0, f"used the table named {table.name}")
+    return table, column
+
+
+def _candidates(
+    tables: Sequence[TextTable], wanted: Wanted, *, is_selected: bool
+) -> list[tuple[TextTable, ChosenColumn]]:
+    """Return each table that may hold the samples, with its column.
+
+    A table does not win merely because the column of a likelier table is ambiguous.
+    """
+    timed = [table for table in tables if tables[1:] and has_times(table)]
+    rivals: list[tuple[int, InputError]] = []
+
+    def column_of(table: TextTable) -> ChosenColumn:
+        try:
+            column = find_column(table, wanted)
+        except InputError as error:
+            if any(table is other for other in timed):
+                rivals.append((len(table.rows), error))
+            raise
+        if not (is_selected or (wanted.column and column.is_named)) and _is_range(
+            table, column, timed
+        ):
+            remedy = f"confirm it with {wanted.option('column')} {shlex.quote(column.name)}"
+            raise table.file.fail(
+                f"{column.name} seems to be a setting; add the times, or {remedy}"
+            )
+        return column
+
+    found = readable(tables, column_of)
+    if rivals:
+        size, error = max(rivals, key=lambda pair: pair[0])
+        if all(_is_less_likely(table, column, size) for table, column in found):
+            raise error
+    return found
+
+
+def _is_range(table: TextTable, column: ChosenColumn, timed: Sequence[TextTable]) -> bool:
+    """Return whether a short JSON list is a setting, such as election_timeout_ms = [150, 300]."""
+    if table.file.counts != "item" or not table.name or len(table.rows) > 2:
+        return False
+    is_beside_times = any(len(other.rows) > 3 for other in timed)
+    return is_setting(table, column) or (is_beside_times and table.name.endswith("election_ms"))
+
+
+def _is_less_likely(table: TextTable, column: ChosenColumn, rival_rows: int) -> bool:
+    if column.is_named:
+        return False
+    is_likely = len(table.rows) > 2 and may_hold_elections(column.name, unit_suffices=False)
+    return is_setting(table, column) or (len(table.rows) <= rival_rows and not is_likely)

@@ -49,8 +49,8 @@ from .scenarios.settings import Setting as Setting
 from .scenarios.simulated import Simulated as Simulated
 from .scenarios.strategy_code import Code as Code
 from .statistics.columns import Columns as Columns
+from .statistics.estimate import Estimate as Estimate
 from .statistics.histograms.histograms import Histograms as Histograms
-from .statistics.histograms.on_request import Estimate as Estimate
 from .sweeps.analysis.importance import Importance as Importance
 from .sweeps.conditions import Condition as Condition
 from .sweeps.part import Part as Part

@@ -166,6 +166,11 @@ def number_text(value: float | None) -> str:
     return f"{value:,.0f}" if abs(value) >= 1e4 else f"{value:.5g}"
 
 
+def at_least(text: str, *, is_time: bool = True) -> str:
+    """Mark a formatted number as a lower bound. A censored time exceeds its bound."""
+    return f"{'>' if is_time and text.strip('0.') else '>='} {text}"
+
+
 def signed(value: float | None, places: int) -> str:
     """Format a number with a plus or minus sign. Zero gets no sign, and None becomes "?"."""
     if value is None:

@@ -30,7 +30,7 @@ from .._util.files import read_text, whole_file
 from .._util.units import MS_MAX
 from ..comparisons.elections import Elections, elections
 from ..comparisons.metrics import OF_LEASES
-from ..comparisons.sides import Trials
+from ..comparisons.sides import HistogramColumns, Trials
 from ..errors import BaselineError, InputError, Notice
 from ..readers.elections import default_name
 from ..readers.method import Method
@@ -41,8 +41,10 @@ from ..scenarios.layers import flatten
 from ..scenarios.preset import is_before
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import FORMULA, STRATEGY, TIME_UNIT, Stop
+from ..statistics.estimate import Estimate
 from ..statistics.histograms.format_2 import to_format_3
 from ..statistics.histograms.histograms import Histograms
+from ..statistics.metric import RATE, Metric
 from ..statistics.quantiles import Sample
 from ..sweeps.specs import contents
 from ..sweeps.specs.identity import Identity, KeyChange, differences, fingerprint
@@ -120,13 +122,32 @@ class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         """Return the histograms of all measurements. Raises ValueError if they are damaged."""
         return Histograms.from_bytes(base64.b64decode(self.distribution, validate=True))
 
+    def stored(self, metric: Metric) -> Estimate:
+        """Return a metric as far as the summary holds it. The summary may be unverified.
+
+        Releases before 0.7.0 took some censored values as exact, so those figures are left out.
+        """
+        if metric.column == RATE:
+            entry = self.rates.get(metric.statistic, {})
+            value, ends = entry.get("value"), entry.get("ci95")
+        elif self.censored and "at_least" not in self.metrics.get("election_ms", {}):
+            return Estimate(None)
+        else:
+            entry = self.metrics.get(metric.column, {})
+            value, ends = (
+                entry.get(metric.statistic),
+                (entry.get("ci95") or {}).get(metric.statistic),
+            )
+        figures = value, *(ends[:2] if isinstance(ends, list) else ())
+        return Estimate(*(x if isinstance(x, int | float) else None for x in figures))
+
     def side(self) -> Trials:
         """Return the trials, reconstructed from the histograms, for use in a comparison.
 
         The histograms do not preserve the order of the trials, so the result has no seed and cannot
         be paired with other trials.
         """
-        return Trials(self.histograms().samples(), self.stop)
+        return Trials(HistogramColumns(self.histograms()), self.stop)
 
     @property
     def stop(self) -> Stop:
@@ -139,10 +160,15 @@ class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
         The lease metrics are compared separately, because the digest does not cover them.
         """
-        return self.digest == before.digest and all(
+        if self.digest != before.digest:
+            return False
+        names = before.metrics.keys() & OF_LEASES & self.metrics.keys()
+        if self.censored:  # The summaries then have neither a mean nor a maximum.
+            return all(self.histograms().total(x) == before.histograms().total(x) for x in names)
+        return all(
             self.metrics[name].get(key) == before.metrics[name].get(key)
-            for name in before.metrics.keys() & OF_LEASES & self.metrics.keys()
-            for key in ("mean", "restricted_mean", "max")
+            for name in names
+            for key in ("mean", "max")
         )
 
 

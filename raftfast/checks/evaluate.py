@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._util.units import MS_MAX
 from ..comparisons.elections import (
     CENSORED,
     CHANGES,
@@ -27,22 +26,37 @@ from ..comparisons.elections import (
     election_difference,
     election_estimate,
     further_column,
+    hits_of,
     is_known,
+    without_limit,
 )
-from ..comparisons.metric_rows import Comparison, compare
+from ..comparisons.metric_rows import find, judge
 from ..comparisons.metrics import AGAINST, is_rate, plain
 from ..comparisons.sides import Trials, TwoSides
-from ..statistics.differences import UNKNOWN, Difference, Ends
-from ..statistics.histograms.on_request import Estimate
-from ..statistics.intervals import quantile_ranks, trials_for
+from ..scenarios.schema import Stop
+from ..statistics import breaches
+from ..statistics.breaches import Hits, Limit
+from ..statistics.censoring import is_event, limit_ms
+from ..statistics.columns import COLUMNS, event_size
+from ..statistics.differences import (
+    ALPHA,
+    UNKNOWN,
+    Difference,
+    Ends,
+    burst_factor,
+    without_interval,
+)
+from ..statistics.estimate import Estimate
+from ..statistics.histograms.histograms import Histograms
+from ..statistics.intervals import trials_for
 from ..statistics.metric import Metric
-from ..statistics.quantiles import Sample
-from ..statistics.ranks import chance_of_ranks
+from ..statistics.observed import Observed
 from ..statistics.summary import wilson
 from .baseline import Record
 from .checklist import ChecklistEntry
 from .power import is_blind, limits_by_column
 from .result import CHANGED, NO_EVIDENCE, CheckResult, as_changes
+from .significance import GateSamples, limits_of, p_of_breach, rank_tests
 from .thresholds import (
     ALL,
     ALONE,
@@ -57,26 +71,19 @@ from .thresholds import (
     ThresholdEvidence,
     chosen,
     for_measured,
+    status_of,
     why_idle,
 )
 
 if TYPE_CHECKING:
     from ..runs.result import Result
 
-_Change = Difference | Comparison
 
 _BIN = 1e-3
 """The largest relative error of a quantile that is read from a histogram."""
 
 _FAILURES = {CENSORED, CHANGES, *OF_INCIDENTS} - {"rate.reclaims"}
 """The rates that are never 100 % in a healthy system. Reclaims can be a mere habit of the log."""
-
-_FEW = 20
-"""A sample of fewer times also gets the rank test, because one outlier ruins its intervals."""
-
-_FAR, _FAR_LEVEL = 1.499, 0.005
-"""A slowdown by half is tested at this level however many tests a check has, because unchanged
-times hardly ever show one. Five rounds on each side cannot reach a level below 1/252."""
 
 
 @dataclass
@@ -104,8 +111,16 @@ class _Evaluation(ABC):
     counted = "trials"
 
     @abstractmethod
-    def _samples(self, metric: str) -> list[Sample]:
-        """Return the values behind a metric, in the baseline and in this run."""
+    def _samples(self, metric: Metric, *, is_relative: bool) -> GateSamples:
+        """Return the values behind a statistic of a measurement."""
+
+    @abstractmethod
+    def _p_of_rate(self, metric: str, limit: Limit, change: Difference | None) -> float:
+        """Return the p-value for a rate, or for its `change`, being beyond a limit."""
+
+    @abstractmethod
+    def _censored(self, metric: str) -> str:
+        """Say how many values of a metric are censored in this run."""
 
     @abstractmethod
     def _find(self, metric: str) -> Difference | None:
@@ -122,7 +137,7 @@ class _Evaluation(ABC):
         """Yield the results for the metrics that no threshold names."""
         yield from ()
 
-    def _values(self, metric: str, difference: _Change) -> tuple[float | None, float | None]:
+    def _values(self, metric: str, difference: Difference) -> tuple[float | None, float | None]:
         """Return the baseline's value and the new value, as precisely as they are known."""
         return difference.reference, difference.value
 
@@ -137,9 +152,7 @@ class _Evaluation(ABC):
             added = [
                 x for group in limits_by_column(results).values() for x in self._stand_ins(group)
             ]
-            added += self._behind_deadlines(results)
-            names = {x.metric for x in added}
-            results = [x for x in results if x.threshold or plain(x.metric) not in names] + added
+            results += [*added, *self._behind_deadlines(results)]
         yield from results
 
     def _stand_ins(self, limited: Sequence[CheckResult]) -> Iterator[CheckResult]:
@@ -175,7 +188,7 @@ class _Evaluation(ABC):
             if metric not in map(plain, taken) and (difference := self._find(metric)):
                 text = f"{limit.text} (for {named.statistic})"
                 threshold = replace(limit, metric=metric, text=text, low=None)
-                yield self._change(threshold, metric, difference)
+                yield replace(self._change(threshold, metric, difference), is_stand_in=True)
 
     def _of_thresholds(self) -> Iterator[CheckResult]:
         for threshold in self.thresholds:
@@ -207,76 +220,96 @@ class _Evaluation(ABC):
         known |= {"trials": self.trials, "counted": self.counted}
         return CheckResult(self.name, threshold=threshold, evidence=evidence, **known)
 
+    def _p(self, threshold: Threshold, metric: str, change: Difference | None = None) -> float:
+        """Return the p-value for a metric, or for its `change`, being beyond a threshold."""
+        named, limits = Metric.of(metric), limits_of(threshold)
+        if named.column == "rate":
+            return min(self._p_of_rate(metric, limit, change) for limit in limits)
+        samples = self._samples(named, is_relative=change is not None)
+        return min(p_of_breach(named.like_election, limit, samples) for limit in limits)
+
+    def _shown(self, metric: str) -> tuple[Estimate, float | None]:
+        """Return the figures that a result holds, and the bound of the metric if it is unknown."""
+        estimate, named = self._estimate(metric), Metric.of(metric)
+        if named.statistic == "mean" and estimate.at_least is not None:
+            return self._estimate(f"{named.column}.restricted_mean"), estimate.at_least
+        if named.statistic in ALONE:
+            value, least = estimate.value, estimate.at_least
+            return Estimate(value, least if value is None else value, value), least
+        return estimate, estimate.at_least
+
     def _value(self, threshold: Threshold) -> CheckResult:
         """Evaluate an absolute threshold, which needs no baseline."""
-        estimate = self._estimate(threshold.metric)
-        value, ends = estimate.value, estimate.ends
-        exact = value is not None and Metric.of(threshold.metric).statistic in ALONE
-        if value and threshold.high == 0 and is_rate(threshold.metric):
-            # One such event proves that the rate is not 0.
-            return self._pending(threshold, status=BREACHED, value=value, ends=ends)
+        metric, statistic = threshold.metric, Metric.of(threshold.metric).statistic
+        (value, low, high), least = self._shown(metric)
+        exact = statistic in ALONE and least is None
+        ends = low, (high if least is None else self._estimate(metric).high)
         evidence = ThresholdEvidence(value, ends, threshold.low, threshold.high, exact)
-        reason = _why_undecided(threshold, evidence, self.trials, self.counted)
-        return self._pending(threshold, evidence, value=value, ends=ends, words=reason)
+        if not exact and status_of(evidence, 1.0) != OK:
+            evidence = replace(evidence, p=self._p(threshold, metric))
+        words = _why_undecided(threshold, evidence, self.trials, self.counted)
+        words = words if least is None else self._censored(metric)
+        figures: dict[str, Any] = {"value": value, "ends": (low, high), "at_least": (None, least)}
+        return self._pending(threshold, evidence, words=words, **figures)
 
     def _unchanged(self, threshold: Threshold) -> CheckResult:
         """Evaluate a relative threshold for results that equal the baseline.
 
         The threshold holds unless it demands a change.
         """
-        metric = threshold.metric
-        value = AGAINST.get(metric, self._estimate(metric).value)
+        estimate, least = self._shown(threshold.metric)
+        value = AGAINST.get(threshold.metric, estimate.value)
         at = value if threshold.of == "value" else 0.0
         evidence = ThresholdEvidence(at, (at, at), threshold.low, threshold.high, exact=True)
-        return self._pending(threshold, evidence, reference=value, value=value, ends=(0.0, 0.0))
+        figures: dict[str, Any] = {"reference": value, "value": value, "at_least": (least, least)}
+        return self._pending(threshold, evidence, ends=(0.0, 0.0), **figures)
 
-    def _change(self, threshold: Threshold, metric: str, difference: _Change) -> CheckResult:
-        low, high = threshold.bounds(difference.reference)
-        if threshold.of == "value":
-            # Shift the bounds, because a metric in AGAINST is measured from its neutral value.
-            offset = AGAINST[metric]
-            low, high = (None if end is None else end - offset for end in (low, high))
-        unmoved = difference.p == 1 and difference.difference == 0
-        ends = threshold.of == "ratio" and as_changes(difference.reference, difference.ratio_ci95)
-        if ends is None and is_rate(metric) and metric != "rate.availability":
-            ends = _with_noisy_limit(difference, threshold.high, self.earlier_trials)
-        evidence = ThresholdEvidence(
-            difference.difference, ends or difference.ci95, low, high, unmoved
-        )
-        includes_zero = (threshold.low or 0) <= 0 <= (threshold.high or 0)
-        allows_no_change = threshold.of != "value" and includes_zero
-        holds = unmoved and allows_no_change
-        if holds and Metric.of(metric).quantile:  # Different samples can tie at a quantile.
-            before, after = self._samples(metric)
-            holds = np.array_equal(before.ascending, after.ascending)
+    def _change(self, threshold: Threshold, metric: str, difference: Difference) -> CheckResult:
+        """Evaluate a relative threshold for results that differ from the baseline."""
+        named, evidence = Metric.of(metric), self._evidence(threshold, metric, difference)
         reference, value = self._values(metric, difference)
+        includes_zero = (threshold.low or 0) <= 0 <= (threshold.high or 0)
+        holds = evidence.exact and threshold.of != "value" and includes_zero
+        bounds, ranks = difference.at_least, {}
+        if named.column != "rate" and metric not in AGAINST:
+            new, old, _ = samples = self._samples(named, is_relative=True)
+            assert old is not None
+            ranks = rank_tests(metric, threshold, samples)
+            if holds and named.quantile:  # Different samples can tie at a quantile.
+                holds = all(
+                    map(np.array_equal, old.lowest.value_counts(), new.lowest.value_counts())
+                )
+            if named.statistic == "mean" and value is not None and samples.hides_more:
+                # The restricted means can agree while most elections begin to fail.
+                holds, bounds = False, (reference if old.bounds.size else None, value)
+                evidence = replace(evidence, ends=(evidence.ends[0], None), exact=False)
+        words = "" if reference is not None else "the baseline has no value"
         return self._pending(
-            threshold, evidence, metric=metric, status=OK if holds else "",
-            reference=reference, value=value,
+            threshold,
+            evidence,
+            metric=metric,
+            status=OK if holds else "",
+            reference=reference,
+            value=value,
+            at_least=bounds,
             ends=UNKNOWN if reference is None else difference.ci95,
             ratio_ends=difference.ratio_ci95,
-            words="" if difference.reference is not None else "the baseline has no value",
-            **self._rank_tests(threshold, metric, difference),
-        )  # fmt: skip
+            words=words if bounds[1] is None else self._censored(metric),
+            **ranks,
+        )
 
-    def _rank_tests(self, threshold: Threshold, metric: str, change: _Change) -> dict[str, Any]:
-        """Return the results of the rank tests for a limit on the middle of a small sample."""
-        is_middle = plain(metric).endswith(("_ms.mean", "_ms.p50"))
-        reference, value, margin = change.reference, change.value, threshold.high
-        if not is_middle or margin is None or reference is None or not value:
-            return {}
-        before, after = (sample.ascending for sample in self._samples(metric))
-        if min(before.size, after.size) >= _FEW:
-            return {}
-        factor, offset = (1 + margin, 0.0) if threshold.of == "ratio" else (1.0, margin)
-        allowed, most = factor * before + offset, factor * reference + offset
-        doubled = after * 2 * reference / value
-        return {
-            "rank_p": chance_of_ranks(allowed, after) if value > most else 1.0,
-            "is_far": value > most
-            and chance_of_ranks(np.maximum(allowed, _FAR * before), after) < _FAR_LEVEL,
-            "doubled_p": chance_of_ranks(allowed if most < 2 * reference else before, doubled),
-        }
+    def _evidence(self, threshold: Threshold, metric: str, change: Difference) -> ThresholdEvidence:
+        # A percentage of the baseline's bound is the strictest that an upper limit can be.
+        low, high = threshold.bounds(change.at_least[0] or change.reference)
+        if threshold.of == "value":
+            # Shift the bounds, because a metric in AGAINST is measured from its neutral value.
+            low, high = (None if end is None else end - AGAINST[metric] for end in (low, high))
+        ends = threshold.of == "ratio" and as_changes(change.reference, change.ratio_ci95)
+        if ends is None and is_rate(metric) and metric != "rate.availability":
+            ends = _with_noisy_limit(change, threshold.high, self.earlier_trials)
+        p = None if metric in AGAINST else self._p(threshold, metric, change)
+        unmoved = change.p == 1 and change.difference == 0 and (p is None or p > ALPHA)
+        return ThresholdEvidence(change.difference, ends or change.ci95, low, high, unmoved, p)
 
 
 class Evaluation(_Evaluation):
@@ -305,15 +338,52 @@ class Evaluation(_Evaluation):
         if named.winner is not None and not self.record.repeats(self.reference):
             difference = self._find(metric)
             return difference.reference if difference else math.nan
-        if named.column == "rate":
-            return self.reference.rates.get(named.statistic, {}).get("value")
-        return self.reference.metrics.get(named.column, {}).get(named.statistic)
+        return self.reference.stored(named).value
 
-    def _samples(self, metric: str) -> list[Sample]:
-        return [self._sides.column(i, Metric.of(metric).column).sample for i in range(2)]
+    def _samples(self, metric: Metric, *, is_relative: bool) -> GateSamples:
+        name = metric.column
+        if not is_relative:
+            event = event_size(name, self.result.scenario.outage_ms)
+            return GateSamples(replace(Trials.of(self.result).column(name).observed, event=event))
+        old, new = (_binned(name, *side) for side in self._histograms)
+        stops = [stop for _, stop in self._histograms]
+        if not metric.statistic.endswith("mean"):
+            return GateSamples(new, old)
+        if metric.is_time and (is_event(name, stops[0]) or old.bounds.size or new.bounds.size):
+            most_ms = min(limit_ms(name, stop) for stop in stops)
+            if most_ms < max(limit_ms(name, stop) for stop in stops):
+                return GateSamples(new.capped(most_ms), old.capped(most_ms))
+        return GateSamples(new, old)
+
+    def _p_of_rate(self, metric: str, limit: Limit, change: Difference | None) -> float:
+        if metric == "rate.availability":
+            return self._p_of_availability(limit, is_relative=change is not None)
+        value = change.value if change else self._estimate(metric).value
+        old = _hits(change.reference, self.earlier_trials) if change else None
+        return breaches.of_rate(_hits(value, self.trials), old, limit)
+
+    def _p_of_availability(self, limit: Limit, *, is_relative: bool) -> float:
+        """Test the opposite limit on the mean unavailable time."""
+        now_ms = self.record.stop.duration_ms
+        before_ms = self.reference.stop.duration_ms if self.reference else now_ms
+        offset, factor, is_upper = limit
+        opposite = Limit((1 - factor - offset) * now_ms, factor * now_ms / before_ms, not is_upper)
+        outage = Metric.of("unavailable_ms.mean")
+        return p_of_breach(outage, opposite, self._samples(outage, is_relative=is_relative))
+
+    def _censored(self, metric: str) -> str:
+        count = self.record.censored
+        return f"{count:,} of {self.trials:,} trials reached their limit (stop.limit_ms)"
 
     def _find(self, metric: str) -> Difference | None:
-        return self._sides.find(metric)
+        named, difference = Metric.of(metric), self._sides.find(metric)
+        if difference or named.column not in COLUMNS or metric in AGAINST:
+            return difference
+        # Counts under two time limits have no interval, but a bound can still pass a known value.
+        old, new = (x.observed(named.column, stop) for x, stop in self._histograms)
+        if not old.size or not new.size or old.estimate(Metric.of(plain(metric))).value is None:
+            return None
+        return without_interval(old.estimate(named), new.estimate(named))
 
     def _of_thresholds(self) -> Iterator[CheckResult]:
         for result in super()._of_thresholds():
@@ -337,20 +407,22 @@ class Evaluation(_Evaluation):
         named = {plain(threshold.metric) for threshold in self.thresholds}
         off = {plain(metric) for metric in self.entry.off}
         for_all = [threshold for threshold in self.thresholds if threshold.metric == ALL]
-        for row in compare(*self._sides.both, paired=False):
+        found = find(*self._sides.both, paired=False)
+        for row, (_, difference) in zip(judge([found])[0], found.metrics, strict=True):
             if plain(row.metric) in named:
                 continue
             covering = [] if plain(row.metric) in off else for_all
             for threshold in covering:
-                yield self._change(threshold, row.metric, row)
+                yield self._change(threshold, row.metric, difference)
             if not covering and row.verdict in ("lower", "higher"):
-                reference, value = self._values(row.metric, row)
+                reference, value = self._values(row.metric, difference)
                 yield self._pending(
                     None, metric=row.metric, status=CHANGED, reference=reference, value=value,
                     ends=row.ci95, ratio_ends=row.ratio_ci95, words=row.words,
+                    at_least=difference.at_least,
                 )  # fmt: skip
 
-    def _values(self, metric: str, difference: _Change) -> tuple[float | None, float | None]:
+    def _values(self, metric: str, difference: Difference) -> tuple[float | None, float | None]:
         # Prefer the values in the summaries, which are more precise than the histograms.
         assert self.reference is not None
         return (
@@ -359,21 +431,12 @@ class Evaluation(_Evaluation):
         )
 
     def _estimate(self, metric: str) -> Estimate:
-        named = Metric.of(metric)
-        if metric in AGAINST:
-            return Estimate(None)
-        if named.statistic in ALONE:
-            value = self.record.metrics[named.column][named.statistic]
-            return Estimate(value, value, value)
-        entry = self.record.metrics.get(named.column, {})
-        is_complete = entry.get("mean") is not None and entry["count"] == self.trials
-        if named.is_share or (is_complete and not named.quantile):
-            return self.result.estimate(plain(metric))
-        estimate = Trials.of(self.result).estimate(named)
-        limit_ms = self.result.scenario.stop.horizon_ms
-        if estimate == (None, limit_ms, None):  # A censored trial takes longer than its limit.
-            return Estimate(None, math.nextafter(limit_ms, math.inf))
-        return estimate
+        return Estimate(None) if metric in AGAINST else self.result.estimate(metric)
+
+    @cached_property
+    def _histograms(self) -> list[tuple[Histograms, Stop]]:
+        assert self.reference is not None
+        return [(record.histograms(), record.stop) for record in (self.reference, self.record)]
 
     @cached_property
     def _sides(self) -> TwoSides:
@@ -418,11 +481,6 @@ class MeasuredEvaluation(_Evaluation):
                 words = f"one side lacks {column}, or defines it differently; measure both again"
             yield self._pending(threshold, status=UNCHECKED, words=words)
 
-    def _rank_tests(self, threshold: Threshold, metric: str, change: _Change) -> dict[str, Any]:
-        if any(side.method.is_summary for side in self._sides):
-            return {}
-        return super()._rank_tests(threshold, metric, change)
-
     def _unless_saturated(self, result: CheckResult) -> CheckResult:
         """Mark a limit on the rise of a rate as unchecked if the baseline's rate is 100 %."""
         limit = result.threshold
@@ -432,36 +490,53 @@ class MeasuredEvaluation(_Evaluation):
             return self._pending(limit, status=UNCHECKED, words=words)
         return result
 
-    def _samples(self, metric: str) -> list[Sample]:
-        return [side.sample_of(metric) for side in self._sides]
+    def _samples(self, metric: Metric, *, is_relative: bool) -> GateSamples:
+        sides = self._sides[::-1] if is_relative else self._sides[-1:]
+        new, *old = (without_limit(side.sample_of(metric.name)) for side in sides)
+        return GateSamples(
+            new, old[0] if old else None, not any(x.method.is_summary for x in sides)
+        )
+
+    def _p(self, threshold: Threshold, metric: str, change: Difference | None = None) -> float:
+        allows_no_change = (threshold.low or 0) <= 0 <= (threshold.high or 0)
+        if change and is_rate(metric) and allows_no_change and change.p >= ALPHA:
+            return 1.0  # Fisher's exact test has not confirmed any difference.
+        return super()._p(threshold, metric, change)
+
+    def _p_of_rate(self, metric: str, limit: Limit, change: Difference | None) -> float:
+        rows = [hits_of(metric, side.sample_of(metric)) for side in self._sides]
+        hits = [Hits(int(x.sum()), 0, x.size) for x in rows]
+        widening = burst_factor(*rows) if change and metric in OF_INCIDENTS else 1.0
+        return breaches.of_rate(hits[-1], hits[0] if change else None, limit, widening)
+
+    def _censored(self, metric: str) -> str:
+        sample = self._sides[-1].sample_of(metric)
+        return f"{sample.size - sample.seen:,} of {sample.size:,} found no leader"
 
     def _find(self, metric: str) -> Difference | None:
-        before, after = self._samples(metric)
-        is_possible = is_known(metric, *self._sides)
-        return election_difference(metric, before, after) if is_possible else None
+        if not is_known(metric, *self._sides):
+            return None
+        before, after = (side.sample_of(metric) for side in self._sides)
+        if difference := election_difference(metric, before, after):
+            return difference
+        after = replace(after, limit=max(before.limit, after.limit))
+        return without_interval(election_estimate(metric, before), election_estimate(metric, after))
 
     def _estimate(self, metric: str) -> Estimate:
-        sample, named = self._sides[-1].sample_of(metric), Metric.of(metric).like_election
-        estimate = election_estimate(metric, sample)
-        if sample.seen == sample.size or not named.is_time:
-            return estimate
-        # An election without a leader exceeds any limit, and leaves the mean without an upper end.
-        if named.quantile is None:
-            return estimate._replace(high=None)
-        is_failure = (quantile_ranks(sample.size, named.quantile)[0] or 0) > sample.seen
-        return Estimate(None, MS_MAX) if is_failure else estimate
-
-    def _value(self, threshold: Threshold) -> CheckResult:
-        result, sample = super()._value(threshold), self._sides[-1].sample_of(threshold.metric)
-        if result.ends[1] is None and (failed := sample.size - sample.seen):
-            ends = UNKNOWN if result.ends[0] == MS_MAX else result.ends
-            return replace(
-                result, ends=ends, words=f"{failed:,} of {sample.size:,} found no leader"
-            )
-        return result
+        return election_estimate(metric, self._sides[-1].sample_of(metric))
 
 
-def _with_noisy_limit(change: _Change, margin: float | None, trials: int) -> Ends:
+def _binned(name: str, histograms: Histograms, stop: Stop) -> Observed:
+    """Return a measurement at the centres of its bins, so that equal values of two runs tie."""
+    most = limit_ms(name, stop) if is_event(name, stop) else math.inf
+    return histograms.observed(name, stop, values_of=lambda _, series, __: series.centered(most))
+
+
+def _hits(share: float | None, trials: int) -> Hits:
+    return Hits(0, trials, trials) if share is None else Hits(round(share * trials), 0, trials)
+
+
+def _with_noisy_limit(change: Difference, margin: float | None, trials: int) -> Ends:
     """Lower the interval of a change in a rate by the noise of its limit, a multiple of the
     baseline's rate. This is Newcombe's method for the new rate minus that multiple."""
     (low, high), rate = change.ci95, change.reference
@@ -482,12 +557,8 @@ def _why_undecided(
     column, statistic = named.column, named.statistic
     if evidence.estimate is None and evidence.ends == UNKNOWN:
         return "there is no value"
-    if named.quantile and evidence.estimate is None:
-        return "too many trials reached their limit (stop.limit_ms)"
     if statistic == "mean" and evidence.estimate == threshold.high == 0:
         return f"no number of trials shows that a mean is 0; use {column}.max"
-    if named.over_ms is not None and evidence.estimate is None:
-        return "trials ended before that deadline; raise stop.limit_ms"
     if named.quantile and None in evidence.ends:
         needed = trials_for(named.quantile)
         return f"{statistic} needs at least {needed:,} {counted}" if trials < needed else ""
@@ -500,8 +571,7 @@ def _exact(record: Record, metric: str, value: float | None) -> float | None:
     `value` was read from a histogram. It is returned unchanged if the two numbers differ by more
     than the histogram's error.
     """
-    column, statistic = Metric.of(metric).column, Metric.of(metric).statistic
-    exact = record.metrics.get(column, {}).get(statistic)
+    exact = record.stored(Metric.of(metric)).value
     if value is None or exact is None or abs(exact - value) > _BIN * abs(exact):
         return value
     return float(exact)

@@ -7,7 +7,6 @@ from typing import Any
 
 from .._util.wording import number_text
 from ..comparisons.elections import CENSORED, CHANGES, election_estimate
-from ..comparisons.metrics import COUNTS
 from ..readers.reading import readings
 from ..statistics.metric import Metric
 from ..statistics.summary import RATES
@@ -55,7 +54,7 @@ def _of_elections(checked: CheckedElections) -> _Values:
     wanted += [CENSORED] if checked.sample.seen < checked.sample.size else []
     share = "of stalls" if elections.are_stalls else "of elections"
     for metric in wanted:
-        estimate = election_estimate(metric, checked.sample)
+        estimate = election_estimate(metric.replace(".mean", ".restricted_mean"), checked.sample)
         yield metric, unit_of(metric).strip() or share, estimate.value, estimate.ends
     gated = {x.metric: x.value for x in checked.results if x.value is not None}
     for metric, value in gated.items():
@@ -80,10 +79,7 @@ def _of_scenario(checked: CheckedScenario) -> _Values:
         if entry.get(name) is None and name == "mean":
             name = "restricted_mean"
         unit = unit_of(metric).strip() or "per trial"
-        value = entry.get(name)
-        if name == "restricted_mean" and column in COUNTS:  # The check averages up to the limit.
-            value = float(record.side().samples[column].mean())
-        yield f"{column}.{name}", unit, value, entry["ci95"].get(name)
+        yield f"{column}.{name}", unit, entry.get(name), entry["ci95"].get(name)
     for name in RATES:
         rate = record.rates[name]
         yield f"rate.{name}", "of trials", rate["value"], rate["ci95"]

@@ -26,11 +26,14 @@ from ..comparisons.elections import (
     is_known,
     is_measured,
 )
-from ..comparisons.metrics import AGAINST
+from ..comparisons.metrics import AGAINST, plain
 from ..comparisons.sides import TwoSides
 from ..comparisons.verdicts import excludes_zero
 from ..errors import InputError, Notice
+from ..statistics.censoring import limit_ms
+from ..statistics.columns import COLUMNS
 from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
+from ..statistics.estimate import Estimate
 from ..statistics.histograms.on_request import estimate
 from ..statistics.intervals import Z, trials_for
 from ..statistics.metric import Metric, full_metric
@@ -39,7 +42,7 @@ from . import git
 from .baseline import Baseline, Record
 from .checklist import Checklist
 from .measured_steps import steps_of_metric, steps_of_times
-from .thresholds import ALL, DIGEST, THROUGHPUT, for_measured, part_name
+from .thresholds import ALL, ALONE, DIGEST, THROUGHPUT, for_measured, part_name
 
 _ALPHA = 0.05
 _OF_ELECTIONS = ("election_ms.p50", "election_ms.mean", "election_ms.p99")
@@ -103,6 +106,7 @@ class Trend:
         total: The last value minus the first value, or None if the difference is unknown.
         steps: The changes that were found.
         is_drift: Whether the value moved gradually, so that no single version explains the change.
+        bounds: The metric's lower bound in each version whose censored trials leave it unknown.
     """
 
     name: str
@@ -111,6 +115,16 @@ class Trend:
     total: Difference | None
     steps: Sequence[HistoryStep]
     is_drift: bool
+    bounds: Sequence[HistoryPoint] = ()
+
+    @property
+    def course(self) -> list[HistoryPoint]:
+        """The `points` and the `bounds`, in the order of the versions."""
+        return sorted([*self.points, *self.bounds], key=lambda point: point.version)
+
+    def figures(self, point: HistoryPoint) -> Ends:
+        """Return the value and the lower bound of a point of `course`, of which one is None."""
+        return (None, point.value) if point in self.bounds else (point.value, None)
 
     @property
     def has_changed(self) -> bool:
@@ -135,16 +149,22 @@ class History(Displayed):
 
     def rows(self) -> list[dict[str, Any]]:
         """Return a dict for each metric in each version, as in `raftfast history --format csv`."""
-        return [
-            {
-                "scenario": trend.name, "metric": trend.metric, "version": self.versions[i].name,
-                "date": self.versions[i].date, "subject": self.versions[i].subject, "value": value,
-                "ci95_low": low, "ci95_high": high,
-                "is_step": any(step.version == i for step in trend.steps),
-            }
-            for trend in self.trends
-            for i, value, (low, high) in trend.points
-        ]  # fmt: skip
+        return [self._row(trend, point) for trend in self.trends for point in trend.course]
+
+    def _row(self, trend: Trend, point: HistoryPoint) -> dict[str, Any]:
+        version, (value, least) = self.versions[point.version], trend.figures(point)
+        return {
+            "scenario": trend.name,
+            "metric": trend.metric,
+            "version": version.name,
+            "date": version.date,
+            "subject": version.subject,
+            "value": value,
+            "ci95_low": point.ends[0],
+            "ci95_high": point.ends[1],
+            "is_step": any(step.version == point.version for step in trend.steps),
+            "at_least": least,
+        }
 
 
 def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
@@ -216,7 +236,7 @@ def trends(
         own = [x.metric for x in gated.get(name, ()) if x.metric not in _UNTRACKED]
         named = [full_metric(x, "unavailable_ms" if is_lasting else "election_ms") for x in metrics]
         chosen = [*dict.fromkeys(named or own or (_OF_MONTHS if is_lasting else _OF_ELECTIONS))]
-        all_trends += _of_scenario(name, versions, records, chosen)
+        all_trends += _with_failures(partial(_of_scenario, name, versions, records), chosen)
 
     measured = [version.measured for version in versions]
     are_stalls = {run.are_stalls for series in measured for run in series.values()}
@@ -235,8 +255,22 @@ def trends(
         for column in dict.fromkeys(map(further_column, known)):
             group = [x for x in known if further_column(x) == column]
             samples = {i: run._replace(sample=run.sample_of(group[0])) for i, run in runs.items()}
-            all_trends += _of_measured(part_name(name), samples, group)
+            find = partial(_of_measured, part_name(name), samples)
+            all_trends += (
+                (x for x in find(group) if x.points) if column else _with_failures(find, group)
+            )
     return all_trends
+
+
+def _with_failures(
+    find: Callable[[Sequence[str]], Iterator[Trend]], metrics: Sequence[str]
+) -> list[Trend]:
+    """Return the trends that have a value, and the share of censored trials if those hide one."""
+    found = [*find(metrics)]
+    is_hidden = any(x.bounds and not (x.points and x.has_changed) for x in found)
+    if is_hidden and CENSORED not in metrics:
+        found += find([CENSORED])
+    return [trend for trend in found if trend.points]
 
 
 _UNTRACKED = {ALL, DIGEST, THROUGHPUT, *AGAINST}
@@ -257,20 +291,29 @@ def _like_latest(runs: dict[int, Elections], versions: Sequence[Version]) -> dic
 def _of_scenario(
     name: str, versions: Sequence[Version], records: Mapping[int, Record], metrics: Sequence[str]
 ) -> Iterator[Trend]:
+    def whole(i: int) -> Record:
+        load = versions[i].whole
+        assert load is not None
+        return load().scenarios[name]
+
+    records = {i: whole(i) if record.censored else record for i, record in records.items()}
+    is_censored = any(record.censored for record in records.values())
     for metric in metrics:
-        points = [
-            x
-            for i, record in records.items()
-            if (x := _point(i, record, metric) or _computed(i, versions[i], name, metric))
-        ]
+        named = Metric.of(metric)
+        # Restricted means can stand in for the means only if they have the same limit.
+        if is_censored and named.statistic == "mean":
+            limits_ms = {limit_ms(named.column, whole(i).stop) for i in records}
+            named = Metric.of(f"{named.column}.restricted_mean") if len(limits_ms) == 1 else named
+        estimates = {
+            i: _estimate(named, record, partial(whole, i)) for i, record in records.items()
+        }
+        points, known, bounds = _points(estimates)
         if not points:
             continue
         first, last = points[0].version, points[-1].version
-        total: Difference | None = unchanged(points[0].value)
+        total: Difference | None = unchanged(estimates[first].value)
         if not records[last].repeats(records[first]):
-            wholes = (versions[i].whole for i in (first, last))
-            sides = [whole().scenarios[name].side() for whole in wholes if whole is not None]
-            total = TwoSides(sides[0], sides[1], paired=False).find(metric)
+            total = TwoSides(whole(first).side(), whole(last).side(), paired=False).find(metric)
         # Skip versions that repeat the previous result, because they add no evidence.
         new = [points[0], *(b for a, b in pairwise(points) if a[1:] != b[1:])]
         values = np.array([point.value for point in new])
@@ -280,36 +323,49 @@ def _of_scenario(
         # The trend is a drift if the small changes between steps add up to a significant change.
         rest = values[-1] - values[0] - sum(step.after - step.before for step in own)
         is_drift = bool(own) and abs(float(rest)) > Z * math.sqrt(2 * _variances(new).mean())
-        yield Trend(name, metric, points, total, jumps if is_drift else own, is_drift)
+        steps = _proven(jumps if is_drift else own, points, bounds)
+        yield Trend(name, metric, known, total, steps, is_drift and bool(steps), bounds)
 
 
-def _point(version: int, record: Record, metric: str) -> HistoryPoint | None:
-    column, statistic = Metric.of(metric).column, Metric.of(metric).statistic
-    if column == "rate":
-        entry = record.rates.get(statistic) or {}
-        value, ends = entry.get("value"), entry.get("ci95")
-    else:
-        entry = record.metrics.get(column) or {}
-        if statistic == "mean" and entry.get("mean") is None:
-            statistic = "restricted_mean"
-        value, ends = entry.get(statistic), (entry.get("ci95") or {}).get(statistic)
-    if not isinstance(value, int | float):
-        return None
-    pair = ends if isinstance(ends, list) and len(ends) == 2 else UNKNOWN
-    low, high = (end if isinstance(end, int | float) else None for end in pair)
-    return HistoryPoint(version, value, (low, high))
+def _estimate(metric: Metric, record: Record, whole: Callable[[], Record]) -> Estimate:
+    """Return a metric from the summary, or from the histograms if the summary has no interval."""
+    stored = record.stored(metric)
+    is_whole = stored.value is not None and (stored.ends != UNKNOWN or metric.statistic in ALONE)
+    if is_whole or metric.name in AGAINST or not (metric.column in COLUMNS or metric.is_computable):
+        return stored
+    mean = record.stored(Metric.of(plain(metric.name)))
+    if metric.statistic == "restricted_mean" and mean.value is not None:
+        return mean
+    computed = estimate(metric, whole().histograms(), whole().stop)
+    if stored.value is None:
+        return computed
+    # The value in the summary is exact, and the centre of its bin may lie on either side of it.
+    low, high = computed.ends
+    return Estimate(stored.value, low and min(low, stored.value), high and max(high, stored.value))
 
 
-def _computed(index: int, version: Version, name: str, metric: str) -> HistoryPoint | None:
-    """Return a metric that no summary holds, from the histograms."""
-    if version.whole is None or not Metric.of(metric).is_computable:
-        return None
-    record = version.whole().scenarios[name]
-    is_lasting = record.stop.lasting_ms is not None
-    value, *ends = estimate(
-        Metric.of(metric), record.histograms(), record.stop.horizon_ms, is_lasting=is_lasting
-    )
-    return None if value is None else HistoryPoint(index, value, (ends[0], ends[1]))
+def _points(
+    estimates: Mapping[int, Estimate],
+) -> tuple[list[HistoryPoint], list[HistoryPoint], list[HistoryPoint]]:
+    """Return all points, then those with a value, and then those with only a lower bound."""
+    known = [HistoryPoint(i, x.value, x.ends) for i, x in estimates.items() if x.value is not None]
+    bounds = [
+        HistoryPoint(i, x.at_least, x.ends) for i, x in estimates.items() if x.at_least is not None
+    ]
+    return sorted(known + bounds), known, bounds
+
+
+def _proven(
+    steps: Sequence[HistoryStep], points: Sequence[HistoryPoint], bounds: Sequence[HistoryPoint]
+) -> list[HistoryStep]:
+    """Leave out the steps whose lower level is only a bound, and so may be the higher level."""
+    around = {after.version: (before, after) for before, after in pairwise(points)}
+
+    def is_proven(step: HistoryStep) -> bool:
+        lower, higher = sorted(around[step.version], key=lambda point: point.value)
+        return lower not in bounds or (lower.ends[1] or math.inf) < higher.value
+
+    return [*filter(is_proven, steps)]
 
 
 def _variances(points: Sequence[HistoryPoint]) -> Floats:
@@ -348,25 +404,34 @@ def _of_measured(
     for metric in metrics:
         if metric == CENSORED and not has_failures:
             continue
-        samples = {i: run.sample for i, run in runs.items()}
-        if metric.endswith(".mean"):  # A failure must cost the same in every version.
-            longest_ms = max(sample.limit for sample in samples.values())
-            samples = {i: replace(sample, limit=longest_ms) for i, sample in samples.items()}
-        estimates = {i: election_estimate(metric, sample) for i, sample in samples.items()}
-        points = [
-            HistoryPoint(i, x.value, x.ends) for i, x in estimates.items() if x.value is not None
-        ]
+        # A failure must cost the same in every version.
+        longest_ms = max(run.sample.limit for run in runs.values())
+        samples = {i: replace(run.sample, limit=longest_ms) for i, run in runs.items()}
+        restricted = metric.replace(".mean", ".restricted_mean")
+        points, values, bounds = _points(
+            {i: election_estimate(restricted if x.seen else metric, x) for i, x in samples.items()}
+        )
         if not points:
             continue
         known = [] if Metric.of(metric).is_share else shared
         own = steps_of_metric(metric, distinct, known)
+        own = sorted({*own, *_collapses(points, bounds)})
         # The shared verdict is more precise, so only a clear jump of this metric overrules a drift.
         is_drift = (have_drifted and _drifts(points, own, 0)) if known else _drifts(points, own, 1)
         first, last = (samples[points[i].version] for i in (0, -1))
         total: Difference | None = unchanged(points[0].value)
         if len(versions) > 1:
             total = election_difference(metric, first, last)
-        yield Trend(name, metric, points, total, _steps(points, own), is_drift)
+        steps = _proven(_steps(points, own), points, bounds)
+        yield Trend(name, metric, values, total, steps, is_drift, bounds)
+
+
+def _collapses(points: Sequence[HistoryPoint], bounds: Sequence[HistoryPoint]) -> Iterator[int]:
+    """Yield the versions at which a metric's whole interval moves into the failures, or back."""
+    for before, after in pairwise(points):
+        for known, lost in (before, after), (after, before):
+            if known.ends[1] is not None and lost in bounds and lost.ends[0] == lost.value:
+                yield after.version
 
 
 def _drifts(points: Sequence[HistoryPoint], steps: Sequence[int], free_steps: int) -> bool:

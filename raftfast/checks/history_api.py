@@ -14,7 +14,7 @@ from .._util.units import unit_length_ms
 from .._util.wording import joined
 from ..comparisons.elections import joined_elections, read_files
 from ..errors import InputError
-from ..statistics.metric import full_metric
+from ..statistics.metric import Metric, full_metric
 from . import git, thresholds
 from .checklist import Checklist
 from .history import History, Trend, Version, of_file, trends, versions_in_git
@@ -97,6 +97,9 @@ def history(
     if not found:
         raise InputError("no version has values for these metrics; choose others with --metrics")
     notes += _limits(versions, found)
+    shown = {Metric.of(trend.metric).statistic for trend in found}
+    if lacking := [x for x in metrics if Metric.of(full_metric(x)).statistic not in shown]:
+        notes.append(f"No version has a value for {joined(lacking)}.")
     return History(names[0] if len(names) == 1 else "Files", versions, found, notes)
 
 
@@ -104,7 +107,7 @@ def _limits(versions: Sequence[Version], found: Sequence[Trend]) -> Iterator[str
     """Yield notes on the trends that cover fewer versions, and on elections without a leader."""
     by_span: dict[tuple[str, int, int], list[str]] = {}
     for trend in found:
-        span = trend.name, trend.points[0].version, trend.points[-1].version
+        span = trend.name, trend.course[0].version, trend.course[-1].version
         by_span.setdefault(span, []).append(trend.metric)
     for (name, first, last), metrics in by_span.items():
         if last - first + 1 < len(versions):
@@ -116,6 +119,8 @@ def _limits(versions: Sequence[Version], found: Sequence[Trend]) -> Iterator[str
     if failing := [(x.size - x.seen, x.size, name) for x, name in runs if x.seen < x.size]:
         failed, size, name = max(failing, key=lambda x: x[0] / x[1])
         yield f"At worst, {failed:,} of {size:,} elections found no leader, in {name}."
+    if any(trend.bounds for trend in found):
+        yield 'A value with ">" is a lower bound, because too many trials did not finish.'
     if any(trend.metric.endswith("_ms.mean") for trend in found):
         if failing:
             yield "A mean counts an election without a leader as the longest time of any version."

@@ -3,26 +3,89 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from ..comparisons.elections import CHANGES
-from ..comparisons.metrics import AGAINST, is_rate
+from ..comparisons.metrics import AGAINST, is_rate, plain
 from ..statistics.metric import Metric
 from .result import CheckResult
-from .thresholds import ALL, OK, THROUGHPUT, UNCHECKED, UNDECIDED, limits_slowdown, status_of
+from .thresholds import (
+    ALL,
+    ALONE,
+    BREACHED,
+    DIGEST,
+    THROUGHPUT,
+    UNCHECKED,
+    UNDECIDED,
+    interval_factor,
+    limits_slowdown,
+)
 
 _BLIND = 0.2
-"""The half-width of an interval, relative to the baseline, that hides even large regressions."""
+"""An interval that passes its limit by this share of the baseline can hide a large regression."""
 
 
-def comparisons(pending: Sequence[CheckResult]) -> int:
-    """Return the number of results whose status depends on a confidence interval."""
-    return sum(not comparison.evidence.exact for comparison in pending)
+class AlarmBudget(NamedTuple):
+    """The numbers of tests among which a check shares its false alarms.
+
+    A threshold's level must not depend on the new results, or a worse result could tighten the
+    level and so lift a breach.
+
+    Attributes:
+        named: The number of tests for thresholds that name their metric.
+        covered: The number of tests for the threshold "*".
+        ranked: The number of measurements with rank tests.
+        looks: How often a growing sample may be tested.
+    """
+
+    named: int
+    covered: int
+    ranked: int
+    looks: int
+
+    @classmethod
+    def of(cls, pending: Sequence[CheckResult], speeds: int, looks: int) -> AlarmBudget:
+        covered = sum(not x.has_own_threshold and not x.evidence.exact for x in pending)
+        ranked = {(x.scenario, Metric.of(x.metric).column) for x in pending if x.rank_p is not None}
+        return cls(speeds + sum(map(_is_counted, pending)), covered, len(ranked), looks)
+
+    @property
+    def of_ranks(self) -> float:
+        """The level of each rank test. They share the 2.5 % that upper limits leave unused."""
+        return 0.025 / max(1, self.ranked) / self.looks
+
+    def factor(self, result: CheckResult | None = None) -> float:
+        """Return the `interval_factor` of a result, or of a threshold that names its metric."""
+        more = 0
+        if result and not _is_counted(result):
+            more = 1 if result.has_own_threshold else self.covered
+        return interval_factor(self.looks * max(1, self.named + more))
+
+    def settled(self, pending: Sequence[CheckResult]) -> list[CheckResult]:
+        """Give each result of one part its status, and keep the stand-ins that add something."""
+        results = [x.settled(self.factor(x), self.of_ranks) for x in pending]
+        breached = limits_by_column(
+            [x for x in results if x.status == BREACHED and not x.is_stand_in]
+        )
+        results = [
+            x for x in results if not (x.is_stand_in and Metric.of(x.metric).column in breached)
+        ]
+        added = {x.metric for x in results if x.is_stand_in}
+        return [x for x in results if x.threshold or plain(x.metric) not in added]
 
 
-def rank_level(pending: Sequence[CheckResult]) -> float:
-    """Return the level of each rank test. They share the 2.5 % that upper limits leave unused."""
-    tested = {(x.scenario, Metric.of(x.metric).column) for x in pending if x.rank_p is not None}
-    return 0.025 / max(1, len(tested))
+def _is_counted(result: CheckResult) -> bool:
+    """Return whether a result takes a share of the false alarms.
+
+    A stand-in uses the share of its blind limit. An event that the baseline never had is so rare
+    that its test raises hardly any false alarm.
+    """
+    limit = result.threshold
+    if not limit or not result.has_own_threshold or result.status == UNCHECKED:
+        return False
+    is_exact = result.metric in (ALL, DIGEST) or Metric.of(result.metric).statistic in ALONE
+    is_rare = result.reference == 0 if limit.is_relative else limit.high == 0
+    return not (is_exact or is_rare or result.is_stand_in)
 
 
 def limits_by_column(results: Sequence[CheckResult]) -> dict[str, list[CheckResult]]:
@@ -39,17 +102,22 @@ def limits_by_column(results: Sequence[CheckResult]) -> dict[str, list[CheckResu
     }
 
 
-def is_too_small(results: Sequence[CheckResult], factor: float, level: float) -> bool:
+def is_too_small(results: Sequence[CheckResult], budget: AlarmBudget) -> bool:
     """Return whether some measurement with a relative limit could have doubled unnoticed."""
     groups = [*limits_by_column(results).values()]
     groups += ([x] for x in results if x.metric == CHANGES and x.reference is not None)
-    return not all(any(x.could_show_doubling(factor, level) for x in group) for group in groups)
+    return not all(
+        any(x.could_show_doubling(budget.factor(x), budget.of_ranks) for x in group)
+        for group in groups
+    )
 
 
 def hides_twice_the_limit(result: CheckResult) -> bool:
     """Return whether the sample leaves open that a metric misses its absolute limit twofold."""
     threshold, (low, high) = result.threshold, result.ends
     if result.status != UNDECIDED or threshold is None or threshold.is_relative:
+        return False
+    if is_censored(result):  # More trials would not help.
         return False
     if threshold.high:  # A limit of 0 is breached by a single event.
         return high is None or high > 2 * threshold.high
@@ -60,9 +128,15 @@ def hides_twice_the_limit(result: CheckResult) -> bool:
     return low is None or low < least
 
 
+def is_censored(result: CheckResult) -> bool:
+    """Return whether a threshold is undecided because censored trials hide its metric."""
+    is_open = result.at_least[1] is not None and result.evidence.ends[1] is None
+    return result.status == UNDECIDED and result.has_own_threshold and is_open
+
+
 def is_blind(result: CheckResult) -> bool:
-    """Return whether a threshold is undecided because its interval is very wide, or unknown."""
-    estimate, low = result.evidence.estimate, result.evidence.ends[0]
-    if estimate is None or low is None or result.reference is None:
+    """Return whether the interval of a change is unknown, or reaches far beyond its limit."""
+    (low, high), most = result.evidence.ends, result.evidence.high
+    if low is None or high is None or most is None or result.reference is None:
         return True
-    return status_of(result.evidence, 1.0) != OK and estimate - low > _BLIND * result.reference
+    return high > most + _BLIND * result.reference

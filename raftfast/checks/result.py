@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from .._util.wording import number, number_text, signed
+from .._util.pickles import with_defaults
+from .._util.wording import at_least, number, number_text, signed
 from ..comparisons.metrics import AGAINST, is_rate
 from ..comparisons.verdicts import detectable, rounded
 from ..statistics.differences import UNKNOWN, Ends
@@ -33,6 +34,7 @@ _TRIALS_MAX = 10**10
 """The largest number of additional trials that a result may suggest."""
 
 
+@with_defaults
 @dataclass(frozen=True, slots=True)
 class CheckResult:
     """The result of checking one metric of one scenario against a threshold.
@@ -58,6 +60,9 @@ class CheckResult:
         rank_p: For a small sample, the p-value of the exact rank test against the upper bound.
         doubled_p: The value of `rank_p` if the metric had doubled.
         is_far: Whether the rank test also shows a slowdown by half.
+        at_least: The lower bounds of `reference` and `value`, where censored trials leave them
+            unknown. For a mean, these two fields and `ends` then describe the restricted mean.
+        is_stand_in: Whether the check added this limit, because the user's limit shows too little.
     """
 
     scenario: str
@@ -76,6 +81,8 @@ class CheckResult:
     rank_p: float | None = None
     doubled_p: float = 1.0
     is_far: bool = False
+    at_least: Ends = UNKNOWN
+    is_stand_in: bool = False
 
     def settled(self, factor: float, level: float = 0.0) -> CheckResult:
         """Return the result with its status, given the `interval_factor` and the `rank_level`."""
@@ -85,10 +92,12 @@ class CheckResult:
         if status == UNDECIDED and self.rank_p is not None and (self.is_far or self.rank_p < level):
             words = f"p = {self.rank_p:.2g} in an exact rank test"
             return replace(self, status=BREACHED, words=words)
-        if status != UNDECIDED or self.words:
-            is_unexplained = status == UNDECIDED or (status == BREACHED and self.value is None)
-            words = self.words if is_unexplained else ""
+        if status == BREACHED and self.at_least[1] is None:
+            is_hidden = self.metric.endswith("mean") and self.evidence.p_of_interval() == 1
+            words = "which is clear once the outliers are capped" if is_hidden else ""
             return replace(self, status=status, words=words)
+        if status != UNDECIDED or self.words:
+            return replace(self, status=status, words="" if status == OK else self.words)
         more = more_trials(self.evidence, self.trials, factor)
         if more is None or more > _TRIALS_MAX:
             return replace(self, status=status, words=self._sensitivity(factor))
@@ -143,8 +152,10 @@ class CheckResult:
     @property
     def change(self) -> str:
         """The change and its interval, in per cent if possible, such as "+5.2 % (+4 to +6 %)"."""
-        if self.reference is None:
+        if self.reference is None or self.at_least[0] is not None:
             return ""
+        if self.at_least[1] is not None:
+            return least_change_text(self.metric, self.reference, self.at_least[1])
         ends = as_changes(self.reference, self.ratio_ends) or self.ends
         return change_text(self.metric, self.reference, self.value, ends)
 
@@ -155,11 +166,16 @@ class CheckResult:
         Without a baseline, the string shows the new value and its interval. If neither value is
         known, the string is empty.
         """
-        if self.value is self.reference is None:
+        if self.value is self.reference is None and not any(self.at_least):
             return ""
-        unit = unit_of(self.metric)
-        if self.reference is not None:
-            return f"{number_text(self.reference)} -> {number_text(self.value)}{unit}"
+        unit, now = unit_of(self.metric), figure_text(self.metric, self.value, self.at_least[1])
+        if self.reference is not None or self.at_least[0] is not None:
+            before = figure_text(self.metric, self.reference, self.at_least[0])
+            if self.at_least == UNKNOWN:
+                return f"{before} -> {now}{unit}"
+            return f"was {before}, now {now}{unit}"
+        if self.at_least[1] is not None:
+            return now + unit
         low, high = self.ends
         interval = "" if low == high else f" ({number_text(low)} to {number_text(high)})"
         return f"{number_text(self.value)}{unit}{interval}"
@@ -173,6 +189,18 @@ class CheckResult:
         standing = "has no threshold" if self.threshold is None else f"{verb} {self.threshold.text}"
         change, why = self.change and f"[{self.change}]", self.words and f"({self.words})"
         return " ".join(filter(None, [f"{self.metric}:", self.values, change, standing, why]))
+
+
+def figure_text(metric: str, value: float | None, least: float | None) -> str:
+    """Format a value, or its lower bound if it has one."""
+    if least is None:
+        return number_text(value)
+    return at_least(number_text(least), is_time=Metric.of(metric).is_time)
+
+
+def least_change_text(metric: str, reference: float, least: float) -> str:
+    """Format the rise that the lower bound of a value shows, if it shows any."""
+    return f"at least {change_text(metric, reference, least, UNKNOWN)}" if least > reference else ""
 
 
 def as_changes(reference: float | None, ratio_ends: Ends) -> Ends | None:

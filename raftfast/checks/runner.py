@@ -34,7 +34,6 @@ from .thresholds import (
     THROUGHPUT,
     UNCHECKED,
     Threshold,
-    interval_factor,
     part_name,
 )
 from .throughput import Meter, throughput_result
@@ -208,6 +207,17 @@ class CheckRun:
         return [*dict.fromkeys(f"{x.metric} {x.threshold.text}" for x in hidden if x.threshold)]
 
     @property
+    def unknown_metrics(self) -> list[str]:
+        """The metrics with a limit that censored trials hide.
+
+        Relative limits on measured elections are left out, as their failures have their own limit.
+        """
+        results = [x for part in self.checked for x in part.results if not x.is_stand_in]
+        measured = (x for part in self.measured for x in part.results)
+        results += (x for x in measured if x.threshold and not x.threshold.is_relative)
+        return [*dict.fromkeys(x.metric for x in results if power.is_censored(x))]
+
+    @property
     def gaps(self) -> list[str]:
         """A clause for each reason why a regression could have passed."""
         gaps = []
@@ -218,7 +228,9 @@ class CheckRun:
         if unchecked:
             reason = "" if self.baseline else " (there is no baseline)"
             gaps.append(f"{counted(unchecked, 'threshold')} could not be checked{reason}")
-        if self.too_small and not self.breaches:
+        if self.unknown_metrics and not self.breaches:
+            gaps.append(f"unfinished trials leave {joined(self.unknown_metrics)} unknown")
+        elif self.too_small and not self.breaches:
             first, *others = self.too_small
             more = f" (and {len(others)} more)" if others else ""
             gaps.append(f"the sample of {first}{more} could not have shown a doubling")
@@ -357,14 +369,13 @@ def check(
     report = CheckRun(checklist, baseline, engines.name(), runs, measured, missing, allow_missing)
     speeds = sum(len(checked.limits) for checked in runs)
     looks = max((part.method.looks for part in elections.values()), default=1)
-    factor = interval_factor(looks * (power.comparisons(report.results) + speeds))
-    level = power.rank_level(report.results) / looks
+    budget = power.AlarmBudget.of(report.results, speeds, looks)
     for part in report.parts:
-        part.results = [result.settled(factor, level) for result in part.results]
+        part.results = budget.settled(part.results)
     for checked in runs:
-        checked.check_throughput(factor)
+        checked.check_throughput(budget.factor())
     changed: list[CheckedPart] = [*(x for x in runs if not x.same), *measured]
-    too_small = [x.name for x in changed if power.is_too_small(x.results, factor, level)]
+    too_small = [x.name for x in changed if power.is_too_small(x.results, budget)]
     return replace(report, is_strict=strict, too_small=too_small)
 
 

@@ -1,9 +1,8 @@
 """Parses thresholds such as "<= +5%" or "<= 800", and decides whether they are breached.
 
-A threshold is *breached* if the metric's confidence interval lies entirely beyond it. For this
-decision the intervals are widened (Bonferroni), so that the intervals in a check have a joint
-confidence level of 95 %. A threshold *holds* if the original 95 % interval lies entirely within it.
-Otherwise the threshold is *undecided*, which does not fail the check.
+A threshold is *breached* if a one-sided test shows the metric to be beyond it, at a level that
+allows for all tests of the check (Bonferroni). A threshold *holds* if the 95 % interval lies within
+it. Otherwise the threshold is *undecided*, which does not fail the check.
 """
 
 from __future__ import annotations
@@ -16,6 +15,7 @@ from itertools import chain
 from statistics import NormalDist
 
 from .._util.error_messages import Origin, hint
+from .._util.pickles import with_defaults
 from .._util.units import COUNTS as COUNT_UNITS, SHARES, TIMES_MS, parse
 from ..comparisons.elections import (
     CENSORED,
@@ -179,7 +179,9 @@ def for_measured(own: ByMetric, *sides: Elections) -> list[Threshold]:
     # If the baseline lacks an incident's column, mention that only if the incident occurred.
     rates = [x for x in rates if is_known(x.metric, *sides) or sides[-1].hits(x.metric)]
     times = [x for x in defaults if not is_rate(x.metric) and own.get(x.metric) != ()]
-    has_tail = all(x.sample.size >= trials_for(0.95) and x.sample.quantile(0.95) for x in sides)
+    has_tail = all(x.sample.size >= trials_for(0.95) for x in sides) and sides[0].sample.quantile(
+        0.95
+    )
     tail = _DEFAULT_TAIL.metric
     if times and has_tail and is_known(tail, *sides) and own.get(tail) != ():
         times.append(_DEFAULT_TAIL)
@@ -371,13 +373,14 @@ def why_idle(threshold: Threshold, scenario: Simulated, before: BaselineValues |
     return ""
 
 
+@with_defaults
 @dataclass(frozen=True, slots=True)
 class ThresholdEvidence:
     """An estimate, its 95 % interval and the bounds of its threshold, all in the same unit.
 
     The estimate is either a metric's value or its change from the baseline. Unknown numbers are
     None. If `exact` is True, the estimate has no uncertainty, and both ends of the interval equal
-    it.
+    it. `p` is the one-sided p-value of a breach, or None if it follows from a normal interval.
     """
 
     estimate: float | None
@@ -385,30 +388,35 @@ class ThresholdEvidence:
     low: float | None
     high: float | None
     exact: bool = False
+    p: float | None = None
+
+    def p_of_interval(self) -> float:
+        """Return the p-value of a breach, if the interval spans Z standard errors on each side."""
+        for sign, bound, end in (1, self.high, self.ends[0]), (-1, self.low, self.ends[1]):
+            if bound is not None and end is not None and sign * (end - bound) > 0:
+                if self.exact or self.estimate is None or self.estimate == end:
+                    return 0.0
+                return NormalDist().cdf(-Z * abs((self.estimate - bound) / (self.estimate - end)))
+        return 1.0
 
 
 def interval_factor(comparisons: int) -> float:
-    """Return the widening factor that gives this many intervals a joint confidence of 95 %."""
+    """Return the corrected level for this many tests, as a normal score in multiples of Z."""
     return NormalDist().inv_cdf(1 - 0.025 / max(1, comparisons)) / Z
 
 
 def status_of(evidence: ThresholdEvidence, factor: float) -> str:
     """Return OK, BREACHED or UNDECIDED for a threshold. `factor` comes from `interval_factor`."""
     (low, high), (least, most) = evidence.ends, (evidence.low, evidence.high)
+    p = evidence.p_of_interval() if evidence.p is None else evidence.p
+    level = NormalDist().cdf(-Z * factor)
+    if p < level or math.isclose(p, level):
+        return BREACHED
     if least is most is None:
         return UNDECIDED
     is_below_most = most is None or (high is not None and high <= most)
     is_above_least = least is None or (low is not None and low >= least)
-    if is_below_most and is_above_least:
-        return OK
-    if evidence.estimate is not None and not evidence.exact:
-        low, high = (
-            None if end is None else evidence.estimate + factor * (end - evidence.estimate)
-            for end in evidence.ends
-        )
-    above = most is not None and low is not None and low > most
-    below = least is not None and high is not None and high < least
-    return BREACHED if above or below else UNDECIDED
+    return OK if is_below_most and is_above_least else UNDECIDED
 
 
 def more_trials(evidence: ThresholdEvidence, trials: int, factor: float) -> int | None:

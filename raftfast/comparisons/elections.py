@@ -13,7 +13,6 @@ import numpy as np
 
 from .._util.array_types import Bools, Floats
 from .._util.error_messages import Origin
-from .._util.units import MS_MAX
 from ..errors import InputError
 from ..readers.elections import ElectionTimes, read_elections
 from ..readers.headings import ELECTIONS, Wanted
@@ -23,12 +22,13 @@ from ..statistics.differences import (
     ALPHA,
     Difference,
     bursty_rate_difference,
-    maximum_difference,
     rate_difference,
+    without_interval,
 )
-from ..statistics.histograms.on_request import Estimate, of_sample
+from ..statistics.estimate import Estimate, share
 from ..statistics.means import mean_difference
 from ..statistics.metric import Metric, full_metric
+from ..statistics.observed import Observed
 from ..statistics.quantiles import Sample, quantile_difference
 from ..statistics.summary import wilson
 from .metric_rows import Comparison, Differences, judge
@@ -83,7 +83,7 @@ class Elections(NamedTuple):
 
     def hits(self, rate: str) -> int:
         """Return the number of rows that count towards a rate."""
-        return int(_hits(rate, self.sample_of(rate)).sum())
+        return int(hits_of(rate, self.sample_of(rate)).sum())
 
     def has_own(self, column: str) -> bool:
         """Return whether one of LATER_TIMES was measured, and differs from election_ms."""
@@ -215,7 +215,7 @@ def changes_by_length(stalls: Elections) -> list[tuple[float, float, int, int]]:
         inner = step_ms * np.arange(math.floor(low_ms / step_ms) + 1, math.ceil(high_ms / step_ms))
         edges[1:1] = inner.tolist()
     places = np.searchsorted(edges[1:-1], stalls.stalls_ms, side="right")
-    changed = _hits(CHANGES, stalls.sample)
+    changed = hits_of(CHANGES, stalls.sample)
     return [
         (low, high, int((places == i).sum()), int(changed[places == i].sum()))
         for i, (low, high) in enumerate(pairwise(edges))
@@ -323,7 +323,9 @@ def _compare_pairs(
             samples = before.sample_of(metric), after.sample_of(metric)
             if difference := election_difference(metric, *samples, ALPHA / looks):
                 size = min(sample.size for sample in samples)
-                differences[i] = Differences(size, paired=False, metrics=((metric, difference),))
+                differences[i] = Differences(
+                    size, False, ((metric, difference),), are_measured=True
+                )
         judged = judge([*differences.values()], band=band, correction=correction, looks=looks)
         for i, row in zip(differences, judged, strict=True):
             rows[i] += (_with_cut_off(one, pairs[i]) for one in row)
@@ -371,28 +373,27 @@ def election_difference(
 ) -> Difference | None:
     """Return the difference in a metric between two samples of measured elections.
 
-    The metric is a quantile of election_ms, the mean of election_ms, or a rate. For the mean, a
-    failed election is assigned the longest time in either sample. Return None if neither sample has
-    a value.
+    A failed election takes at least the longest time in either sample, and a mean counts it as that
+    time. Return None for the mean if all elections of a sample have failed.
     """
-    statistic = Metric.of(metric).statistic
-    if quantile := Metric.of(metric).like_election.quantile:
-        return quantile_difference(before, after, quantile, paired=False, alpha=alpha)
-    if statistic == "max":
-        return maximum_difference(*(election_estimate(metric, x).value for x in (before, after)))
-    if statistic == "mean":
+    named, longest = Metric.of(metric).like_election, max(before.limit, after.limit)
+    before, after = (replace(sample, limit=longest) for sample in (before, after))
+    if named.quantile:
+        return quantile_difference(before, after, named.quantile, paired=False, alpha=alpha)
+    if named.statistic == "max":
+        return without_interval(*(election_estimate(metric, x) for x in (before, after)))
+    if named.statistic == "mean":
         if not before.seen or not after.seen:
             return None
-        longest = max(before.limit, after.limit)
         both = (np.minimum(sample.by_trial, longest) for sample in (before, after))
         return mean_difference(*both, paired=False, alpha=alpha, also_pooled=True)
-    hits = _hits(metric, before), _hits(metric, after)
+    hits = hits_of(metric, before), hits_of(metric, after)
     if metric in OF_INCIDENTS:
         return _confirmed(bursty_rate_difference(*hits, alpha), *hits, alpha)
     return _confirmed(rate_difference(*hits, paired=False, alpha=alpha), *hits, alpha)
 
 
-def _hits(metric: str, sample: Sample) -> Bools:
+def hits_of(metric: str, sample: Sample) -> Bools:
     if metric == CENSORED:
         return np.isinf(sample.by_trial)
     return sample.by_trial > (Metric.of(metric).like_election.over_ms or 0.0)
@@ -418,10 +419,18 @@ def _confirmed(difference: Difference, before: Bools, after: Bools, alpha: float
 def election_estimate(metric: str, sample: Sample) -> Estimate:
     """Return a metric's value and 95 % interval for a sample of measured elections."""
     named = Metric.of(metric).like_election
-    if named.quantile or named.statistic == "mean":
-        return of_sample(named, sample)
-    if named.statistic != "max":
-        return Estimate(*map(float, wilson(int(_hits(metric, sample).sum()), sample.size)))
-    if sample.seen < sample.size:  # A failed election is longer than any limit.
-        return Estimate(None, MS_MAX)
-    return Estimate(sample.limit, sample.limit, sample.limit)
+    if named.is_time:
+        return sample.observed.estimate(named)
+    hits = int(hits_of(metric, sample).sum())
+    if named.over_ms is None:
+        return Estimate(*map(float, wilson(hits, sample.size)))
+    return share(hits, sample.size)
+
+
+def without_limit(sample: Sample) -> Observed:
+    """Return measured times for a gate, at which a failed election exceeds every time.
+
+    A file records no time limit. Its longest time cannot stand in for one, because that time falls
+    when the slowest elections fail.
+    """
+    return replace(sample, limit=math.inf).observed

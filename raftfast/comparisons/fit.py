@@ -192,6 +192,6 @@ def _side_by_side(name: str, measured: Sample, simulated: Sample) -> MeasuredQua
         measured.interval(share),
         simulated.quantile(share),
         simulated.interval(share),
-        None if difference is None else difference.difference,
-        (None, None) if difference is None else difference.ci95,
+        difference.difference,
+        difference.ci95,
     )

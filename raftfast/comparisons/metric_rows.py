@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from .._util.pickles import with_defaults
 from ..statistics.corrections import CORRECTIONS
 from ..statistics.differences import ALPHA, Difference, Ends
 from ..statistics.metric import Metric
@@ -21,6 +22,7 @@ BAND = 0.01
 """The default band: the largest negligible difference, as a fraction of the reference's value."""
 
 
+@with_defaults
 @dataclass(frozen=True, slots=True)
 class Comparison:
     """The comparison of one metric between the reference and another side.
@@ -42,6 +44,8 @@ class Comparison:
         more_trials: The number of additional trials per side that would settle an undecided
             verdict, or None if the trials so far cannot predict that number.
         words: The verdict as a phrase, such as "7.3 % faster".
+        reference_at_least: The lower bound of `reference`, if censored trials leave it unknown.
+        value_at_least: The lower bound of `value`, if censored trials leave it unknown.
     """
 
     metric: str
@@ -56,6 +60,8 @@ class Comparison:
     verdict: str
     more_trials: int | None
     words: str
+    reference_at_least: float | None = None
+    value_at_least: float | None = None
 
     def to_dict(self) -> dict[str, Any]:
         """Return the attributes, in a form that can be serialised as strict JSON."""
@@ -82,7 +88,8 @@ class Differences:
         paired: Whether trial k used the same random numbers on both sides.
         metrics: The name and the difference of each metric.
         have_leaders: For each side, whether at least one trial was not censored.
-        are_identical: Whether paired trials agree in every measurement, compared or not.
+        are_identical: Whether the sides agree in every measurement, compared or not.
+        are_measured: Whether the sides are measured times, of which there are rarely hundreds.
     """
 
     trials: int
@@ -90,6 +97,7 @@ class Differences:
     metrics: tuple[tuple[str, Difference], ...]
     have_leaders: tuple[bool, bool] = (True, True)
     are_identical: bool = False
+    are_measured: bool = False
 
     @property
     def tests(self) -> int:
@@ -127,7 +135,7 @@ def find(
     Sides with equal seeds are paired by default, and extra trials are then ignored. The metric
     election_ms.faster is the probability that the other side is faster, with a tie as one half.
 
-    Censored trials are never dropped. If either side has one, quantiles are Kaplan-Meier estimates,
+    Censored trials are never dropped. If either side has one, a quantile may have only a bound,
     each mean becomes a "restricted_mean" up to the time limit, and "hazard_ratio" (the log-rank
     test) is added. Of two limits, the smaller applies. Counts cannot be truncated afterwards, so if
     a trial ran past it, the counts, unavailable_ms and all rates but rate.censored are omitted.
@@ -135,15 +143,15 @@ def find(
     if paired is None:
         paired = reference.seed is not None and reference.seed == other.seed
     sides = TwoSides(reference, other, paired=paired, alpha=alpha)
-    metrics, are_identical = tuple(sides.metrics(chosen)), paired and sides.are_identical
-    return Differences(sides.trials, paired, metrics, sides.have_leaders, are_identical)
+    metrics = tuple(sides.metrics(chosen))
+    return Differences(sides.trials, paired, metrics, sides.have_leaders, sides.are_identical)
 
 
 def too_few_for_same(trials: int, band: float) -> bool:
-    """Return whether a narrow interval from this many pairs fails to show sameness.
+    """Return whether a narrow interval from this many trials fails to show sameness.
 
-    A sample of n pairs can miss large differences that occur in up to 3 / n of all pairs (the rule
-    of three). That share must lie within the band.
+    A sample of n trials can miss large differences that occur in up to 3 / n of all trials (the
+    rule of three). That share must lie within the band.
     """
     return 0 < trials * band < 3
 
@@ -165,7 +173,8 @@ def judge(
     place = iter(corrected)
 
     def comparison(metric: str, d: Difference, pair: Differences) -> Comparison:
-        trials, can_differ = pair.trials, pair.paired and not pair.are_identical
+        trials = pair.trials
+        can_differ = not pair.are_identical and not (pair.are_measured and d.testable)
         p = next(place) if d.testable else 1.0
         own_band = band
         if metric == "rate.availability" and d.reference:  # The band applies to the downtime.
@@ -179,7 +188,7 @@ def judge(
             more = more_trials(d, trials, own_band, needed, SIGNIFICANT / looks)
         return Comparison(
             metric, d.reference, d.value, d.difference, d.ci95, d.ratio, d.ratio_ci95, d.p, p,
-            name, more, words(metric, d, name, band, more),
+            name, more, words(metric, d, name, band, more), *d.at_least,
         )  # fmt: skip
 
     return [[comparison(metric, d, x) for metric, d in x.metrics] for x in unjudged]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
@@ -11,17 +11,35 @@ import numpy as np
 
 from .._util.array_types import Bools, Floats
 from ..scenarios.schema import Stop
-from ..statistics.columns import TIMES
-from ..statistics.differences import ALPHA, Difference, maximum_difference, rate_difference
-from ..statistics.histograms.on_request import Estimate, of_sample
+from ..statistics.censoring import censoring, is_event, limit_ms
+from ..statistics.columns import COLUMNS, TIMES
+from ..statistics.differences import ALPHA, Difference, rate_difference, without_interval
+from ..statistics.histograms.histograms import Histograms
 from ..statistics.means import log_rank, mean_difference, restricted_mean_difference, superiority
 from ..statistics.metric import Metric
+from ..statistics.observed import Observed
 from ..statistics.quantiles import Sample, quantile_difference
-from ..statistics.summary import RATES
-from .metrics import AGAINST, COUNTS, OF_LEASES, ON_REQUEST, Chosen, Named, names, plain
+from ..statistics.summary import RATES, order
+from .metrics import COUNTS, OF_LEASES, ON_REQUEST, Chosen, Named, names, plain
 
 if TYPE_CHECKING:
     from ..runs.result import Result
+
+
+class HistogramColumns(Mapping[str, Floats]):
+    """The measurements in histograms, each rebuilt on every use by `Histograms.column`."""
+
+    def __init__(self, stored: Histograms) -> None:
+        self._column = stored.column
+
+    def __getitem__(self, name: str) -> Floats:
+        return self._column(name)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(COLUMNS)
+
+    def __len__(self) -> int:
+        return len(COLUMNS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,26 +63,22 @@ class Trials:
         scenario = result.scenario
         return cls(result.samples, scenario.stop, result.seed, scenario.clients.lease != "none")
 
-    def estimate(self, metric: Metric) -> Estimate:
-        """Return a quantile or a mean, with censored trials treated as in a comparison.
-
-        A missing time counts as longer than the limit. The mean is then the restricted mean, and a
-        quantile may have only a lower bound.
-        """
-        if metric.column not in TIMES:
-            values = self.samples[metric.column]
-            column = SideColumn(values, limited=bool(np.isnan(values).any()))
-        else:
-            column = TwoSides(self, self, paired=False).column(0, metric.column)
-        limit_ms = self.stop.horizon_ms if column.limited and column.watched else np.inf
-        if metric.quantile or not column.limited:
-            return of_sample(metric, Sample.of(column.values, limit_ms))
-        if not column.watched or column.values.size < 2:
-            return Estimate(None)
-        # Get the interval of the mean by comparing the values with a sample of zeros.
-        zeros = np.zeros(column.values.size)
-        difference = restricted_mean_difference(zeros, column.values, limit_ms, paired=False)
-        return Estimate(difference.value, *difference.ci95)
+    def column(self, name: str, censored: Bools | None = None) -> SideColumn:
+        """Return a measurement of all trials, or of the first trials if their flags are given."""
+        censored = self.samples["censored"] != 0 if censored is None else censored
+        values, is_bound = self.samples[name][: censored.size], censored
+        most_ms = limit_ms(name, self.stop) if name in TIMES else np.inf
+        if censored.any():
+            source, is_exact, missing_ms = censoring(name, self.stop)
+            if source != name:
+                values = np.where(censored, self.samples[source][: censored.size], values)
+            if missing_ms is None:
+                is_bound = censored & ~np.isnan(values) & (not is_exact)
+            else:
+                is_bound = censored & np.isnan(values)
+                # The centre of a histogram's last bin can lie beyond the limit.
+                values = np.where(is_bound, missing_ms, np.minimum(values, missing_ms))
+        return SideColumn(values, is_bound, most_ms)
 
 
 @dataclass(frozen=True)
@@ -72,25 +86,56 @@ class SideColumn:
     """One measurement for all trials on one side of a comparison.
 
     Attributes:
-        values: The value of each trial. A time is nan if its event did not occur within `limit`.
-        limited: Whether the time limit cut off any count, or any trial's time is missing.
-        limit: The time limit of the comparison, in ms.
-        watched: Whether every trial without a time was observed all the way to `limit`.
+        values: The value or the lower bound of each trial, or nan if the value is absent.
+        is_bound: Whether each value is a lower bound.
+        limit: The time up to which the values were observed, in ms.
     """
 
     values: Floats
-    limited: bool
+    is_bound: Bools
     limit: float = np.inf
-    watched: bool = True
+
+    @cached_property
+    def is_censored(self) -> bool:
+        return bool(self.is_bound.any())
+
+    @cached_property
+    def has_absent(self) -> bool:
+        return bool(np.isnan(self.values.max(initial=0)))
+
+    def present(self) -> SideColumn:
+        """Return the trials that have a value or a bound."""
+        if not self.has_absent:
+            return self
+        has_value = ~np.isnan(self.values)
+        return SideColumn(self.values[has_value], self.is_bound[has_value], self.limit)
+
+    def up_to(self, limit: float) -> SideColumn:
+        """Return the times as a shorter time limit would have left them."""
+        if limit >= self.limit:
+            return self
+        is_bound = self.is_bound | (self.values > limit)
+        return SideColumn(np.minimum(self.values, limit), is_bound, limit)
+
+    @property
+    def highest(self) -> Floats:
+        """The values, with inf for each lower bound."""
+        return np.where(self.is_bound, np.inf, self.values) if self.is_censored else self.values
 
     @cached_property
     def sample(self) -> Sample:
-        """The values as a `Sample`, which also holds them in ascending order."""
-        return Sample.of(self.values, self.limit)
+        """The values that are present, both in trial order and sorted."""
+        own = self.present()
+        by_trial = own.highest
+        return Sample(by_trial, np.sort(by_trial), self.limit, order(own.values[own.is_bound]))
+
+    @property
+    def observed(self) -> Observed:
+        return replace(self.sample.observed, absent=self.values.size - self.sample.size)
 
 
 class TwoSides:
-    """Two sets of trials, both cut off at the *horizon* (the smaller of their time limits).
+    """Two sets of trials. Their means are compared up to the smaller of their time limits.
 
     If the sides are paired, the extra trials of the larger side are ignored. Raises ValueError if a
     side has no trials.
@@ -100,15 +145,16 @@ class TwoSides:
         self, reference: Trials, other: Trials, *, paired: bool, alpha: float = ALPHA
     ) -> None:
         self.both = reference, other
-        self._prepared: dict[str, list[SideColumn]] = {}
+        self._latest: dict[str, list[SideColumn]] = {}
         self._how: dict[str, Any] = {"paired": paired, "alpha": alpha}
-        sizes = [side.samples["censored"].size for side in self.both]
+        flags: list[Bools] = [side.samples["censored"] != 0 for side in self.both]
+        sizes = [x.size for x in flags]
         self.trials = min(sizes)
         if not self.trials:
             raise ValueError("no trials to compare")
         self._sizes = [self.trials] * 2 if paired else sizes
         self.horizon_ms = min(side.stop.horizon_ms for side in self.both)
-        self._cut = [self._is_cut(i) for i in range(2)]
+        self._censored = [x[:size] for x, size in zip(flags, self._sizes, strict=True)]
         # If a trial ran past the smaller horizon, its counts include events after that horizon.
         self._outlasted = (
             all(side.stop.lasting_ms is None for side in self.both)
@@ -118,10 +164,10 @@ class TwoSides:
 
     @property
     def are_identical(self) -> bool:
-        """Whether the trials that both sides have agree in every measurement."""
+        """Whether the compared trials agree in every measurement."""
         first, second = (side.samples for side in self.both)
         return all(
-            np.array_equal(first[name][: self.trials], second[name][: self.trials], equal_nan=True)
+            np.array_equal(self._values(0, name), self._values(1, name), equal_nan=True)
             for name in first
             if name in second
         )
@@ -129,7 +175,7 @@ class TwoSides:
     @property
     def have_leaders(self) -> tuple[bool, bool]:
         """For each side, whether at least one trial was not censored."""
-        first, second = (not self._values(i, "censored").all() for i in range(2))
+        first, second = (not flags.all() for flags in self._censored)
         return first, second
 
     def metrics(self, chosen: Chosen | None = None) -> Iterator[tuple[str, Difference]]:
@@ -147,7 +193,7 @@ class TwoSides:
             elif column in OF_LEASES and isinstance(chosen, Named) and column not in chosen.columns:
                 is_chosen = is_chosen and {x.has_leases for x in self.both} != {True, False}
             if is_chosen and metric == "election_ms.hazard_ratio":
-                is_chosen = any(x.limited for x in self._columns(column))
+                is_chosen = any(x.is_censored for x in self._restricted(column))
             is_named = metric in extra or (
                 isinstance(chosen, Named) and self.both[0].stop.lasting_ms
             )
@@ -155,7 +201,9 @@ class TwoSides:
                 column == "unavailable_ms" and not is_named and self._repeats_elections
             ):
                 continue
-            if (difference := self._difference(metric)) is not None:
+            if (difference := self._difference(metric)) is None:
+                continue
+            if None in difference.at_least or difference.testable or isinstance(chosen, Named):
                 yield metric, difference
 
     def find(self, metric: str) -> Difference | None:
@@ -163,58 +211,42 @@ class TwoSides:
 
         This also works for metrics that `metrics` omits, such as other quantiles. The names "mean"
         and "restricted_mean" both select whichever of the two the sides have. Return None if the
-        sides lack the metric or neither side has a value.
+        metric is absent on a side.
         """
         difference = self._difference(plain(metric))
         if difference is None and metric.endswith("mean"):
             return self._difference(f"{Metric.of(metric).column}.restricted_mean")
         return difference
 
-    def column(self, i: int, name: str) -> SideColumn:
-        """Return a measurement for side `i`. Times beyond the horizon are replaced by nan."""
-        values = self._values(i, name)
-        if name not in TIMES:
-            return SideColumn(values, limited=bool(self._cut[i].any()))
-        if name in ("unavailable_ms", "longest_outage_ms"):
-            # A trial that was censored without a leader is unavailable for at least the horizon.
-            beyond, watched = self._cut[i] & (values >= self.horizon_ms), True
-        else:
-            beyond, lost = values > self.horizon_ms, np.isnan(values) & ~self._cut[i]
-            watched = self.both[i].stop.lasting_ms is not None or not lost.any()
-        values = np.where(beyond, np.nan, values)
-        return SideColumn(values, bool(np.isnan(values).any()), self.horizon_ms, watched)
-
     def _columns(self, name: str) -> list[SideColumn]:
-        """Return a cached measurement for both sides, or an empty list if it is missing."""
-        if name not in self._prepared:
-            self._prepared[name] = [self.column(i, name) for i in (0, 1)] if self._has(name) else []
-        return self._prepared[name]
+        """Return a measurement for both sides, or an empty list if it cannot be compared."""
+        if name not in self._latest:
+            self._latest.clear()  # Large runs have no memory for more than one measurement.
+            pairs = zip(self.both, self._censored, strict=True) if self._has(name) else ()
+            self._latest[name] = [side.column(name, flags) for side, flags in pairs]
+        return self._latest[name]
+
+    def _restricted(self, name: str) -> list[SideColumn]:
+        """Return the values that are present. The time of an event ends at the smaller limit."""
+        both = [x.present() for x in self._columns(name)]
+        if not is_event(name, self.both[0].stop):
+            return both
+        return [x.up_to(min(y.limit for y in both)) for x in both]
 
     def _has(self, name: str) -> bool:
-        """Return whether both sides have a measurement. Older results lack newer measurements."""
         if name == "followed_ms":
             return all(side.stop.on == "followed" for side in self.both)
         if self._outlasted:
             return name in ("election_ms", "detect_ms")
-        if name == "leaseless_ms" and any(cut.any() for cut in self._cut):
-            return False  # A censored trial does not show how long the lease stayed unavailable.
-        if name in ON_REQUEST:
-            return not any(np.isnan(self._values(i, name)).all() for i in range(2))
         return name in (*TIMES, *COUNTS)
 
     def _values(self, i: int, name: str) -> Floats:
         return self.both[i].samples[name][: self._sizes[i]]
 
-    def _is_cut(self, i: int) -> Bools:
-        """Return a mask of the censored trials. Trials with a fixed duration are never censored."""
-        if self.both[i].stop.lasting_ms is not None:
-            return np.zeros(self._sizes[i], dtype=bool)
-        return np.not_equal(self._values(i, "censored"), 0)
-
     def _goes_on(self, i: int) -> Bools:
         """Return a mask of the trials that had not ended by the horizon."""
         name = "followed_ms" if self.both[i].stop.on == "followed" else "election_ms"
-        return self._cut[i] | ~(self._values(i, name) <= self.horizon_ms)
+        return self._censored[i] | ~(self._values(i, name) <= self.horizon_ms)
 
     @cached_property
     def _have_leases(self) -> bool:
@@ -232,8 +264,11 @@ class TwoSides:
         """
         if not any(self._values(i, "election_ms").any() for i in range(2)):
             return False
-        times = zip(self._columns("election_ms"), self._columns("unavailable_ms"), strict=False)
-        return all(np.array_equal(x.values, y.values, equal_nan=True) for x, y in times)
+        for side, flags in zip(self.both, self._censored, strict=True):
+            first, second = (side.column(x, flags) for x in ("election_ms", "unavailable_ms"))
+            if not np.array_equal(first.highest, second.highest):
+                return False
+        return True
 
     def _difference(self, metric: str) -> Difference | None:
         """Like `find`, but never replace a mean by the restricted mean, or vice versa."""
@@ -258,40 +293,24 @@ class TwoSides:
         return np.equal(winners, server)
 
     def _statistic(self, named: Metric, both: list[SideColumn]) -> Difference | None:
-        name, statistic = named.column, named.statistic
+        is_empty = [x.has_absent and np.isnan(x.values).all() for x in both]
+        # A trial without an event is not beyond its deadline, but older results lack some columns.
+        if named.over_ms is not None and not (any(is_empty) and named.column in ON_REQUEST):
+            if any((x.values[x.is_bound] < named.over_ms).any() for x in both):
+                return without_interval(*(x.observed.estimate(named) for x in both))
+            return rate_difference(*(x.highest > named.over_ms for x in both), **self._how)
+        if any(is_empty):
+            return None
+        how = self._how
+        if any(x.has_absent for x in both) and not np.array_equal(
+            np.isnan(both[0].values), np.isnan(both[1].values)
+        ):
+            how = {**how, "paired": False}
         if named.quantile is not None:
-            return quantile_difference(both[0].sample, both[1].sample, named.quantile, **self._how)
-        if named.over_ms is not None:
-            # A trial that is missing for another reason than the limit had no such event.
-            cut = [np.isnan(x.values) & self._goes_on(i) for i, x in enumerate(both)]
-            if named.over_ms > self.horizon_ms and any(x.any() for x in cut):
-                return None
-            late = ((x.values > named.over_ms) | own for x, own in zip(both, cut, strict=True))
-            return rate_difference(*late, **self._how)
-        if statistic == "max":
-            return maximum_difference(*(None if x.limited else x.values.max() for x in both))
-        if named.name in AGAINST:
-            return self._faster(both, statistic)
-        kind = "restricted_mean" if any(x.limited for x in both) else "mean"
-        return self._mean(both, name) if statistic == kind else None
-
-    def _mean(self, both: list[SideColumn], name: str) -> Difference | None:
-        values = both[0].values, both[1].values
-        if name in COUNTS or not any(x.limited for x in both):
-            return mean_difference(*values, **self._how)
-        if all(x.watched for x in both):
-            return restricted_mean_difference(*values, self.horizon_ms, **self._how)
-        return None
-
-    def _faster(self, both: list[SideColumn], statistic: str) -> Difference | None:
-        """Test which side elects faster, by comparing trials or by the hazard ratio."""
-        last = (np.where(np.isnan(x.values), np.inf, x.values) for x in both)
-        if statistic == "faster":
-            return superiority(*last, **self._how)
-        if all(x.watched for x in both):
-            first, second = ((np.minimum(x, self.horizon_ms), np.isfinite(x)) for x in last)
-            return log_rank(*first, *second, **self._how)
-        return None
+            return quantile_difference(both[0].sample, both[1].sample, named.quantile, **how)
+        if named.statistic == "max":
+            return without_interval(*(x.observed.estimate(named) for x in both))
+        return _of_all_values(named.statistic, *self._restricted(named.column), **how)
 
     def _rate(self, name: str) -> Difference | None:
         if name in RATES and not self._outlasted:
@@ -307,3 +326,20 @@ class TwoSides:
             for i, duration_ms in enumerate((first, second))
         ]
         return mean_difference(*shares, **self._how)
+
+
+def _of_all_values(
+    statistic: str, first: SideColumn, second: SideColumn, **how: Any
+) -> Difference | None:
+    """Return the difference in a mean or a restricted mean, or test which side is faster."""
+    if statistic == "faster":
+        return superiority(first.highest, second.highest, **how)
+    if statistic == "hazard_ratio":
+        return log_rank(first.values, ~first.is_bound, second.values, ~second.is_bound, **how)
+    is_censored = first.is_censored or second.is_censored
+    if statistic != ("restricted_mean" if is_censored else "mean"):
+        return None
+    if not is_censored or not any((x.values == first.limit).any() for x in (first, second)):
+        return mean_difference(first.values, second.values, **how)
+    one, other = (np.where(x.values == first.limit, np.nan, x.values) for x in (first, second))
+    return restricted_mean_difference(one, other, first.limit, **how)

@@ -12,7 +12,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
-from functools import cache, partial
+from functools import partial
 from itertools import accumulate, chain, groupby, islice
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -27,15 +27,15 @@ from ..runs.meaning import warn_of_voids
 from ..scenarios.layers import parse_value
 from ..scenarios.preset import full_name
 from ..scenarios.short_keys import key_among
-from ..statistics.columns import COLUMNS, digest_of
-from ..statistics.differences import Difference, quotient
-from ..statistics.histograms.histograms import Histograms
+from ..statistics.columns import digest_of
+from ..statistics.differences import UNKNOWN, Difference, Ends, quotient
 from ..statistics.intervals import Z
 from ..statistics.metric import full_metric
 from ..sweeps.specs.axes import canonical
 from . import metrics as known
 from .metric_rows import BAND, Comparison, Differences, Trials, find
 from .result import Compared, PairwiseResult, Side, Unjudged, check_options, check_stops, judged
+from .sides import HistogramColumns
 from .verdicts import excludes_zero
 from .winner import GROUPS_MAX, ties_of
 
@@ -60,22 +60,6 @@ _TRIALS_MAX = 5_000_000
 The limit keeps memory use in check. Each trial needs about 90 bytes, and even a small file can
 claim any number of trials.
 """
-
-
-class HistogramColumns(Mapping[str, Floats]):
-    """The measurements of a point, each rebuilt on first use by `Histograms.column`."""
-
-    def __init__(self, stored: Histograms) -> None:
-        self._column = cache(stored.column)
-
-    def __getitem__(self, name: str) -> Floats:
-        return self._column(name)
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(COLUMNS)
-
-    def __len__(self) -> int:
-        return len(COLUMNS)
 
 
 @dataclass(frozen=True)
@@ -354,4 +338,17 @@ def _mean(rows: Sequence[Comparison]) -> Difference:
         p = max(row.p for row in rows)
     testable = any(row.ci95 != (0.0, 0.0) for row in rows)
     ratio = quotient(value, reference)
-    return Difference(reference, value, difference, (low, high), p, ratio, testable=testable)
+    bounds = (
+        _mean_bound([(x.reference, x.reference_at_least) for x in rows]),
+        _mean_bound([(x.value, x.value_at_least) for x in rows]),
+    )
+    return Difference(
+        reference, value, difference, (low, high), p, ratio, UNKNOWN, testable, bounds
+    )
+
+
+def _mean_bound(figures: Sequence[Ends]) -> float | None:
+    """Return the bound of a mean of figures, each a value and a bound, if any has only a bound."""
+    if all(least is None for _, least in figures):
+        return None
+    return fmean(value or least or 0.0 for value, least in figures)

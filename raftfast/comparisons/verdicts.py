@@ -8,7 +8,7 @@ from statistics import NormalDist
 
 from .._util.wording import number
 from ..statistics.columns import TIMES
-from ..statistics.differences import ALPHA, Difference, Ends, z_of
+from ..statistics.differences import ALPHA, UNKNOWN, Difference, Ends, z_of
 from ..statistics.metric import Metric
 from .metrics import is_rate
 
@@ -183,7 +183,7 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
         return "undecided: no trial ends before the limit"
     if None in difference.ci95:
         which = " for this quantile" if Metric.of(metric).quantile else ""
-        is_cut = which and None in (difference.reference, difference.value)
+        is_cut = difference.at_least != UNKNOWN
         return f"undecided: too {'many censored' if is_cut else 'few'} trials{which}"
     return "undecided"
 

@@ -129,6 +129,8 @@ class FaultResult:
         for result in self.results:
             if result.status == UNCHECKED:
                 yield f"{result.metric} was not checked: {result.words}"
+        for metric in self._check.unknown_metrics if self._check else ():
+            yield f"failed elections leave {metric} unknown"
         if self.is_small:
             yield "the sample could not have shown a doubling; raise -n"
 

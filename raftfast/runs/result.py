@@ -25,12 +25,12 @@ from ..errors import InputError
 from ..scenarios.scenario import Scenario
 from ..statistics import summary
 from ..statistics.columns import COLUMNS, TIMES, Columns
+from ..statistics.estimate import Estimate
 from ..statistics.histograms.counted import SLOWEST, UNSAFE_MAX, CountedTrials
 from ..statistics.histograms.exact import ExactSummary
-from ..statistics.histograms.on_request import Estimate, estimate
+from ..statistics.histograms.on_request import estimate
 from ..statistics.histograms.rows import statistics
-from ..statistics.intervals import INTERVALS
-from ..statistics.metric import Metric, full_metric
+from ..statistics.metric import RATE, Metric, full_metric
 from ..version import VERSION
 from . import sample_files
 from .batch import Batch, run_batch
@@ -116,8 +116,8 @@ class Result(Displayed):
     def _main_metric(self) -> str:
         if self.scenario.stop.on == "duration":
             return f"unavailable_ms mean {self['unavailable_ms.mean']:.1f}"
-        median_ms = self.estimate("election_ms.p50").value
-        shown = "beyond the limit" if median_ms is None else f"{median_ms:.1f}"
+        median = self.estimate("election_ms.p50")
+        shown = f"> {median.at_least:.1f}" if median.value is None else f"{median.value:.1f}"
         return f"election_ms p50 {shown}"
 
     def __getitem__(self, name: str) -> Any:
@@ -147,27 +147,20 @@ class Result(Displayed):
                 "rate.won_by_0".
 
         Returns:
-            The estimate. The share beyond a deadline has only an interval if trials were censored
-                before that deadline.
+            The estimate. If censored trials leave the value unknown, it is None, and `at_least` is
+                its lower bound.
 
         Raises:
             InputError: The metric is unknown.
         """
         (metric,) = checked_metrics([metric], self.scenario.stop.main_time, "metric")
         named, stop = Metric.of(metric), self.scenario.stop
-        if named.is_computable and named.statistic not in (*INTERVALS, "max"):
-            refine = self._exact.ordered if isinstance(self._exact, ExactSummary) else None
-            is_lasting = stop.lasting_ms is not None
-            return estimate(
-                named, self.histograms(), stop.horizon_ms, is_lasting=is_lasting, refine=refine
-            )
-        whole = self.summary()
-        if named.is_share:
-            rate = whole["rates"].get(named.statistic, {})
+        if named.winner is not None:
+            return estimate(named, self.histograms(), stop)
+        if named.column == RATE:
+            rate = self.summary()["rates"].get(named.statistic, {})
             return Estimate(rate.get("value"), *rate.get("ci95", ()))
-        entry = whole["metrics"][named.column]
-        value = entry.get(named.statistic, entry["mean"] if "mean" in named.statistic else None)
-        return Estimate(value, *entry["ci95"].get(named.statistic) or ())
+        return self._exact.observed(named, stop, self.scenario.outage_ms).estimate(named)
 
     @property
     def has_samples(self) -> bool:
@@ -348,11 +341,13 @@ class Result(Displayed):
             rates["availability"] = summary.availability(outages, stop.lasting_ms)
         named = (Metric.of(full_metric(name, stop.main_time)) for name in metrics)
         for metric in (x for x in named if x.is_computable):
-            value, *ends = self.estimate(metric.name)
+            value, *ends = estimated = self.estimate(metric.name)
             if metric.winner is not None:
                 rates[metric.statistic] = {"value": value, "ci95": ends}
                 continue
             entries[metric.column][metric.statistic] = value
+            if estimated.at_least is not None:
+                entries[metric.column]["at_least"][metric.statistic] = estimated.at_least
             if metric.statistic != "max":
                 entries[metric.column]["ci95"][metric.statistic] = (
                     None if ends == [None, None] else ends
@@ -382,7 +377,7 @@ class Result(Displayed):
     @cached_property
     def _statistics(self) -> tuple[dict[str, Any], dict[str, Any]]:
         scenario = self.scenario
-        return self._exact.summary(limit_ms=scenario.stop.horizon_ms, outage_ms=scenario.outage_ms)
+        return self._exact.summary(scenario.stop, scenario.outage_ms)
 
     def _frame(self, pandas: Any) -> Any:
         columns = {name: self.samples[name] for name in COLUMNS}

@@ -30,13 +30,6 @@ values, and -1 for a missing value. See "Measurements" in docs/reference/metrics
 TIMES = tuple(name for name in COLUMNS if name.endswith("_ms"))
 """The columns that hold times. Users see milliseconds, but the engine writes nanoseconds."""
 
-FINAL = ("detect_ms",)
-"""The columns whose value is exact even in a censored trial, rather than a lower bound."""
-
-FINAL_IF_LASTING = tuple(name for name in COLUMNS if name != "election_ms")
-"""The columns whose values are exact if trials run for a fixed duration. In such a trial, only the
-time of the first election can be missing."""
-
 _LAST_DIGESTED = "needless_campaigns"
 """The last column that digests include. Later columns are left out, so that adding a measurement
 does not change all digests."""

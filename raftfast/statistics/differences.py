@@ -16,6 +16,8 @@ from statistics import NormalDist
 import numpy as np
 from numpy.typing import NDArray
 
+from .._util.pickles import with_defaults
+from .estimate import Estimate
 from .intervals import Z
 from .summary import wilson
 
@@ -33,6 +35,7 @@ def z_of(alpha: float) -> float:
     return Z if alpha == ALPHA else -NormalDist().inv_cdf(alpha / 2)
 
 
+@with_defaults
 @dataclass(frozen=True, slots=True)
 class Difference:
     """The value of a statistic in each of two samples, and the difference between them.
@@ -48,6 +51,7 @@ class Difference:
         ratio: `value` divided by `reference`, or None if `reference` is 0.
         ratio_ci95: The confidence interval of the ratio, at the same level.
         testable: False if no trial differs, in which case no test could have found a difference.
+        at_least: The lower bounds of `reference` and `value`, where censoring leaves them unknown.
     """
 
     reference: float | None
@@ -58,6 +62,7 @@ class Difference:
     ratio: float | None = None
     ratio_ci95: Ends = UNKNOWN
     testable: bool = True
+    at_least: Ends = UNKNOWN
 
     def scaled(self, factor: float, offset: float) -> Difference:
         """Return the difference after mapping both values to `factor * x + offset`.
@@ -86,13 +91,12 @@ def unchanged(number: float | None) -> Difference:
     return Difference(number, number, 0.0, (0.0, 0.0), 1.0, ratio, (ratio, ratio), testable=False)
 
 
-def maximum_difference(reference: float | None, value: float | None) -> Difference | None:
-    """Return the difference of two maxima. It has no interval, because more trials raise both."""
-    if reference is None or value is None:
-        return None
-    reference, value = float(reference), float(value)
-    ratio = quotient(value, reference)
-    return Difference(reference, value, value - reference, UNKNOWN, 1.0, ratio, testable=False)
+def without_interval(reference: Estimate, other: Estimate) -> Difference:
+    """Return the difference of two statistics that no test can compare, such as maxima."""
+    first, second = reference.value, other.value
+    difference = None if first is None or second is None else second - first
+    bounds, ratio = (reference.at_least, other.at_least), quotient(second, first)
+    return Difference(first, second, difference, UNKNOWN, 1.0, ratio, UNKNOWN, False, bounds)
 
 
 _STEPS = 42
@@ -133,25 +137,32 @@ _LAGS_MAX, _CARRY_OVER_MAX = 8, 2 / 3
 def bursty_rate_difference(
     reference: NDArray[np.bool_], other: NDArray[np.bool_], alpha: float = ALPHA
 ) -> Difference:
-    """Return the unpaired `rate_difference` of two series whose events may come in bursts.
+    """Return the unpaired `rate_difference` of two series whose events may come in bursts."""
+    difference = rate_difference(reference, other, paired=False, alpha=alpha)
+    hits, sizes = (int(reference.sum()), int(other.sum())), (reference.size, other.size)
+    if (widening := burst_factor(reference, other)) == 1:
+        return difference
+
+    def interval(z: float) -> tuple[float, float]:
+        return newcombe(hits, sizes, z * widening)
+
+    return replace(difference, ci95=interval(z_of(alpha)), p=p_of_interval(interval))
+
+
+def burst_factor(reference: NDArray[np.bool_], other: NDArray[np.bool_]) -> float:
+    """Return the factor by which bursts of events raise the standard error of their rate.
 
     In a Markov chain whose successive rows have the correlation r, the variance of a rate is
     (1 + r) / (1 - r) times the variance for independent rows. The rows of several chains may
     alternate, so r is the largest autocorrelation at a short lag.
     """
-    difference = rate_difference(reference, other, paired=False, alpha=alpha)
-    hits, sizes = (int(reference.sum()), int(other.sum())), (reference.size, other.size)
+    size = min(reference.size, other.size)
     centred = [side - side.mean() for side in (reference, other)]
-    lags = range(1, min(_LAGS_MAX, math.isqrt(min(sizes))) + 1)
+    lags = range(1, min(_LAGS_MAX, math.isqrt(size)) + 1)
     covariance = max(sum(x[lag:] @ x[:-lag] for x in centred) for lag in lags)
     r = min(_CARRY_OVER_MAX, covariance / (sum(x @ x for x in centred) or 1))
-    if r < Z / math.sqrt(min(sizes)):  # Independent rows show this much by chance.
-        return difference
-
-    def interval(z: float) -> tuple[float, float]:
-        return newcombe(hits, sizes, z * math.sqrt((1 + r) / (1 - r)))
-
-    return replace(difference, ci95=interval(z_of(alpha)), p=p_of_interval(interval))
+    # Independent rows show some correlation by chance.
+    return 1.0 if r < Z / math.sqrt(size) else math.sqrt((1 + r) / (1 - r))
 
 
 @lru_cache(maxsize=4096)  # Many points of a sweep have the same counts.
@@ -197,9 +208,12 @@ def tango(ups: int, downs: int, trials: int, z: float) -> tuple[float, float]:
     return low, high
 
 
-def newcombe(hits: tuple[int, int], sizes: tuple[int, int], z: float) -> tuple[float, float]:
-    """Return Newcombe's interval for the difference of two proportions, second - first."""
-    (p, low, high), (q, floor, top) = (wilson(h, n, z) for h, n in zip(hits, sizes, strict=True))
+def newcombe(
+    hits: tuple[int, int], sizes: tuple[int, int], z: float, factor: float = 1.0
+) -> tuple[float, float]:
+    """Return Newcombe's interval for a difference of two proportions, second - factor * first."""
+    p, low, high = (factor * x for x in wilson(hits[0], sizes[0], z))
+    q, floor, top = wilson(hits[1], sizes[1], z)
     below, above = math.hypot(q - floor, high - p), math.hypot(top - q, p - low)
     return float(q - p - below), float(q - p + above)
 

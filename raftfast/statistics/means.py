@@ -50,7 +50,7 @@ def mean_difference(
     Welch's t alone trusts the variance of a small sample, although it may not have seen the tail.
 
     If the difference is the same in every trial, Student's t would report certainty even for two
-    trials. In that case p comes from `_same_sign_chance` instead. The interval then contains only
+    trials. In that case p comes from `same_sign_chance` instead. The interval then contains only
     the difference itself if p < alpha, and is unknown otherwise.
     """
     if paired and np.array_equal(reference, other):
@@ -81,7 +81,7 @@ def mean_difference(
         difference, error = means[1] - means[0], math.sqrt(sum(errors))
     p, reach = _student(difference, error, df, alpha)
     if error <= _ROUNDING * (abs(means[0]) + abs(means[1])):
-        p = _same_sign_chance(reference.size, other.size, paired=paired)
+        p = same_sign_chance(reference.size, other.size, paired=paired)
         if p >= alpha:
             return Difference(*means, difference, UNKNOWN, p, ratio)
     half = reach * error
@@ -89,8 +89,10 @@ def mean_difference(
     return Difference(*means, difference, ends, p, ratio, _fieller(means, spreads, reach))
 
 
-def _same_sign_chance(size: int, other_size: int, *, paired: bool) -> float:
+def same_sign_chance(size: int, other_size: int, *, paired: bool) -> float:
     """Return the probability that one side always wins, if both sides have the same distribution.
+
+    Samples without any variance get this p-value in every test, instead of certainty.
 
     For paired samples, this means that all differences have the same sign. For unpaired samples, it
     means that every value of one side exceeds every value of the other side.
@@ -240,8 +242,12 @@ def superiority(
     errors, df = _welch(over, under)
     error = math.sqrt(sum(errors))
     p, reach = _student(chance - 0.5, error, df, alpha)
-    low = max(-0.5, chance - 0.5 - reach * error)
-    high = min(0.5, chance - 0.5 + reach * error)
+    # The variance vanishes if the samples do not overlap. But each value of the smaller sample is
+    # only one toss of a coin, which limits both the p-value and the interval.
+    fewer = min(reference.size, other.size)
+    p, edge = max(p, same_sign_chance(fewer, fewer, paired=True)), (alpha / 2) ** (1 / fewer) - 0.5
+    low = max(-0.5, min(edge, chance - 0.5 - reach * error))
+    high = min(0.5, max(-edge, chance - 0.5 + reach * error))
     ratios = (1 + 2 * low, 1 + 2 * high)
     return Difference(0.5, chance, chance - 0.5, (low, high), p, 2 * chance, ratios)
 
@@ -305,6 +311,10 @@ def log_rank(
         parts -= _parts(first, ended, share, hazard)
         scale = math.sqrt(parts.size * parts.var() / score(ratio)[1])
     p = 2 * float(special.ndtr(-abs(deviation(1.0)) / scale)) if scale else float(ratio == 1)
+    if scale < _ROUNDING and ratio and ratio != 1:
+        p = same_sign_chance(reference.size, other.size, paired=True)
+        if p >= alpha:
+            return Difference(1.0, ratio, ratio - 1, UNKNOWN, p, ratio)
     low, high = (_ratio_at(deviation, side * scale * z_of(alpha)) for side in (1, -1))
     change, least, most = (None if x is None else x - 1 for x in (ratio, low, high))
     return Difference(1.0, ratio, change, (least, most), p, ratio, (low, high))

@@ -13,15 +13,16 @@ ties and censored trials. validation/intervals.py measures its coverage.
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 
 import numpy as np
 
 from .._util.array_types import Floats
-from .censored import SURVIVAL_SLACK
-from .differences import ALPHA, UNKNOWN, Difference, Ends, quotient, unchanged
-from .intervals import quantile_ranks
+from .._util.pickles import with_defaults
+from .differences import ALPHA, UNKNOWN, Difference, Ends, unchanged, without_interval
+from .observed import Observed
+from .summary import Ordered, repeated
 
 _POINTS, _STEP = 4181, 2584
 """Two consecutive Fibonacci numbers, which define a lattice that fills the unit square evenly."""
@@ -50,14 +51,18 @@ discordant pairs does not prove that the samples always agree."""
 _CORRELATION_MAX = 1 - 1e-12
 
 
+@with_defaults
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """A sample's values, both in trial order and sorted, with inf for trials censored at
-    `limit`."""
+    """A sample's values, both in trial order and sorted, with inf for each censored value.
+
+    The censored values are at least `limit`, unless they have their own `bounds`.
+    """
 
     by_trial: Floats
     ascending: Floats
     limit: float
+    bounds: Ordered | None = None
 
     @classmethod
     def of(cls, values: Floats, limit: float = math.inf) -> Sample:
@@ -74,72 +79,67 @@ class Sample:
         """The number of trials that were not censored."""
         return int(self.ascending.searchsorted(np.inf))
 
-    def quantile(self, share: float) -> float | None:
-        """Estimate a quantile as `summarise` does, or return None if it is beyond the limit.
+    @property
+    def observed(self) -> Observed:
+        bounds = self.bounds or repeated(self.limit, self.size - self.seen)
+        return Observed(Ordered(self.ascending[: self.seen]), bounds)
 
-        Without censored trials, this is numpy's default quantile. Censored trials are beyond all
-        others here, so the Kaplan-Meier estimate is a plain order statistic.
-        """
-        if (seen := self.seen) == self.size:
-            # This is `uncensored.quantiles` for one number, for which numpy would be much slower.
-            place = (self.size - 1) * share
-            low, high = (float(self.ascending[to(place)]) for to in (math.floor, math.ceil))
-            part, step = place - math.floor(place), high - low
-            return high - step * (1 - part) if part >= 0.5 else low + step * part
-        rank = max(1, math.ceil(self.size * (share - SURVIVAL_SLACK)))
-        return float(self.ascending[rank - 1]) if rank <= seen else None
+    def quantile(self, share: float) -> float | None:
+        """Return a quantile, or None if censored values leave it unknown."""
+        least, most = self.observed.quantile_range(share)
+        return least if least == most < math.inf else None
 
     def interval(self, share: float) -> Ends:
-        """Return the two order statistics that enclose the quantile with 95 % confidence.
-
-        An end is None if the sample is too small to determine it. A lower end beyond the limit is
-        replaced by the limit, and an upper end beyond the limit is None.
-        """
-        low, high = (
-            None if rank is None else float(self.ascending[rank - 1])
-            for rank in quantile_ranks(self.size, share)
-        )
-        low = None if low is None else min(low, self.limit)
-        return None if low == math.inf else low, None if high == math.inf else high
+        """Return the 95 % interval of a quantile. An unknown or infinite end is None."""
+        low, high = self.observed.quantile(share).ends
+        return None if low == math.inf else low, high
 
 
 def quantile_difference(
     reference: Sample, other: Sample, share: float, *, paired: bool, alpha: float = ALPHA
-) -> Difference | None:
+) -> Difference:
     """Return the difference of the quantiles at `share`, other - reference, and their ratio.
 
-    Values must not be negative. The result is None if both quantiles are beyond the limit. If only
-    one quantile is beyond the limit, the difference is None, but the p-value and one end of the
-    interval may still be known. An end is also None if the samples are too small to determine it.
+    Values must not be negative. If a quantile is unknown, the difference is None, but the p-value
+    and the interval use its bound. An end is None if the samples are too small to determine it.
     """
-    estimates = reference.quantile(share), other.quantile(share)
-    if estimates == (None, None):
-        return None
-    if paired and np.array_equal(reference.by_trial, other.by_trial):
-        return unchanged(estimates[0])
+    first, second = reference.observed, other.observed
+    plain = without_interval(first.quantile(share), second.quantile(share))
+    if first.quantile_range(share)[1] == second.quantile_range(share)[1] == math.inf:
+        return plain
+    if paired and plain.difference == 0 and np.array_equal(reference.by_trial, other.by_trial):
+        return unchanged(plain.value)
     scores = _OTHER_SCORES
     if paired:
         together = _correlation(reference, other, share)
         scores = together * _SCORES + math.sqrt(1 - together**2) * _OTHER_SCORES
-    least, most = _confidence_bounds(reference, share, _SCORES)
-    other_least, other_most = _confidence_bounds(other, share, scores)
-    lows, highs = other_least - most, other_most - least
+    least, most = _confidence_bounds(first, share, _SCORES)
+    other_least, other_most = _confidence_bounds(second, share, scores)
+    with np.errstate(invalid="ignore"):  # Two infinite values can differ by any amount.
+        lows, highs = np.fmax(other_least - most, -np.inf), np.fmin(other_most - least, np.inf)
     p = min(1.0, 2 * float(min(_WEIGHTS.compress(x).sum() for x in (lows <= 0, highs >= 0))))
     # With small samples, both ends are often unbounded. Check that first, because it is much faster
     # than computing the ends.
     is_open = min(_WEIGHTS @ np.isinf(lows), _WEIGHTS @ np.isinf(highs)) > alpha
-    difference, ratios = None, UNKNOWN
-    if estimates[0] is not None and estimates[1] is not None:
-        difference = estimates[1] - estimates[0]
-        if not is_open and min(most.min(), other_most.min()) > 0:
-            with np.errstate(divide="ignore"):
-                lows_of_ratio = np.maximum(other_least, 0) / most
-                highs_of_ratio = other_most / np.maximum(least, 0)
-            low, high = _middle(lows_of_ratio, highs_of_ratio, alpha)
-            ratios = low or None, high
-    ratio = quotient(estimates[1], estimates[0])
+    ratios = UNKNOWN
+    if plain.difference is not None and not is_open and min(most.min(), other_most.min()) > 0:
+        with np.errstate(divide="ignore"):
+            lows_of_ratio = np.maximum(other_least, 0) / most
+            highs_of_ratio = other_most / np.maximum(least, 0)
+        low, high = _middle(lows_of_ratio, highs_of_ratio, alpha)
+        ratios = low or None, high
     ends = UNKNOWN if is_open else _middle(lows, highs, alpha)
-    return Difference(*estimates, difference, ends, p, ratio, ratios)
+    return replace(plain, ci95=ends, p=p, ratio_ci95=ratios, testable=True)
+
+
+def chance_within(
+    reference: Observed, other: Observed, share: float, factor: float, offset: float
+) -> float:
+    """Return the confidence that other's quantile is at most factor * the reference's + offset."""
+    most = factor * _confidence_bounds(reference, share, _SCORES)[1] + offset
+    return float(
+        _WEIGHTS.compress(_confidence_bounds(other, share, _OTHER_SCORES)[0] <= most).sum()
+    )
 
 
 def _middle(lows: Floats, highs: Floats, alpha: float) -> Ends:
@@ -160,19 +160,23 @@ def _middle(lows: Floats, highs: Floats, alpha: float) -> Ends:
     return ends[0], ends[1]
 
 
-def _confidence_bounds(sample: Sample, share: float, scores: Floats) -> tuple[Floats, Floats]:
+def _confidence_bounds(sample: Observed, share: float, scores: Floats) -> tuple[Floats, Floats]:
     """Return the lower and upper bounds of the quantile at each normal score.
 
-    The two differ only where the quantile may lie beyond all values of the sample.
+    The two differ only where the quantile may lie beyond the sample, or beyond a censored value.
     """
-    values = sample.ascending[: sample.seen]
-    if values.size < sample.size and math.isfinite(sample.limit):
-        values = np.append(values, sample.limit)  # a censored trial takes at least this long
     first, at = _rank_scores(sample.size, share)
-    values = values[min(first, values.size - 1) : first + at.size]
-    at = at[: values.size]
-    inner = np.interp(scores, at, values)
-    return np.where(scores < at[0], -np.inf, inner), np.where(scores > at[-1], np.inf, inner)
+    ranks = np.arange(first + 1, first + 1 + at.size)
+
+    def interpolated(values: Floats) -> Floats:
+        finite = int(values.searchsorted(np.inf))
+        if not finite:
+            return np.full(scores.size, np.inf)
+        return np.asarray(np.interp(scores, at[:finite], values[:finite], right=values[-1]))
+
+    least = interpolated(sample.lowest.pick(ranks))
+    most = interpolated(sample.highest(ranks)) if sample.bounds.size else least
+    return np.where(scores < at[0], -np.inf, least), np.where(scores > at[-1], np.inf, most)
 
 
 @lru_cache(maxsize=64)

@@ -5,13 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
-from numpy.typing import NDArray
 
 from .._util.array_types import Floats, Ints
-from . import censored, uncensored
+from . import uncensored
 from .columns import COLUMNS
 from .intervals import PERCENTILES, Z
 
@@ -38,8 +37,8 @@ LEVELS_MAX = 1 << 16
 class Ordered:
     """A sample in ascending order.
 
-    If `cumulative` is None, `values` holds the whole sample. Otherwise it holds the distinct
-    values, and cumulative[i] is the number of observations at or below values[i].
+    If `cumulative` is None, `values` holds the whole sample. Otherwise a value stands for several
+    observations, and cumulative[i] is the number of observations up to and including values[i].
     """
 
     values: Floats
@@ -69,12 +68,30 @@ class Ordered:
         counts[1:] -= cumulative[:-1]
         return values, counts
 
-    def below(self, marks: Floats) -> Ints:
-        """Return how many values are below each mark."""
-        entries = self.values.searchsorted(marks)
+    def joined(self, other: Ordered) -> Ordered:
+        """Return the sample that has the values of both samples."""
+        if not self.size or not other.size:
+            return self if self.size else other
+        if self.cumulative is None and other.cumulative is None:
+            return Ordered(np.sort(np.append(self.values, other.values), kind="stable"))
+        first, second = self.value_counts(), other.value_counts()
+        values, counts = np.append(first[0], second[0]), np.append(first[1], second[1])
+        ascending = values.argsort(kind="stable")  # A stable sort is fast on two sorted runs.
+        return Ordered(values[ascending], counts[ascending].cumsum())
+
+    def capped(self, most: float) -> Ordered:
+        return Ordered(np.minimum(self.values, most), self.cumulative)
+
+    def below(self, marks: Floats, side: Literal["left", "right"] = "left") -> Ints:
+        """Return how many values are below each mark or, with "right", at most that mark."""
+        entries = self.values.searchsorted(marks, side)
         if self.cumulative is None:
             return entries
         return np.where(entries > 0, self.cumulative[entries - 1], 0)
+
+
+def repeated(value: float, count: int) -> Ordered:
+    return Ordered(np.array([value]), np.array([count])) if count else Ordered(np.empty(0))
 
 
 def moments(values: Floats, weights: Ints | None = None) -> tuple[float, float | None]:
@@ -103,7 +120,7 @@ def order(values: Floats) -> Ordered:
     if math.isinf(low) or math.isinf(high):
         raise ValueError(f"values must be finite or nan, found {low if math.isinf(low) else high}")
     if low == high:
-        return Ordered(np.array([low]), np.array([values.size]))
+        return repeated(low, values.size)
     is_narrow = high - low < min(values.size, LEVELS_MAX) and max(-low, high) < 2.0**53
     if is_narrow and (tallied := _count_integers(values, int(low))) is not None:
         return tallied
@@ -128,81 +145,24 @@ def _count_integers(values: Floats, low: int) -> Ordered | None:
 
 
 def summarise_complete(
-    seen: Ordered, event: float = math.nan, known: tuple[float, float | None] | None = None
+    seen: Ordered,
+    event: float = math.nan,
+    known: tuple[float, float | None] | None = None,
+    percentiles: Mapping[str, float] = PERCENTILES,
 ) -> dict[str, Any]:
-    """Return the summary entry of a metric without censored trials (see `summarise`).
+    """Return the summary entry of a metric without censored trials (see `Observed.entry`).
 
     If `seen` is exact only at the ranks of its quantiles, pass the exact mean and standard
     deviation as `known`.
     """
     if not seen.size:
-        return uncensored.entry(uncensored.nothing())
+        return uncensored.entry(uncensored.nothing(percentiles), percentiles)
     counts = None if seen.cumulative is None else seen.value_counts()[1]
     mean, sd = known or moments(seen.values, counts)
     means, sds, events = np.array([[mean], [sd], [event]], dtype=np.float64)
-    computed = uncensored.statistics(np.array([seen.size]), means, sds, seen.pick, events)
-    return uncensored.entry(computed.tolist()[0])
-
-
-def summarise_censored(seen: Ordered, cut: Ordered, limit: float | None) -> dict[str, Any]:
-    """Return the summary entry of a metric with censored trials (see `summarise`).
-
-    `seen` holds the observed values, and `cut` the lower bounds of the censored trials.
-    """
-    row, area = _kaplan_meier(seen, cut, limit, PERCENTILES)
-    entry = uncensored.entry(row)
-    head = {name: entry.pop(name) for name in ("count", "mean", "sd")}
-    return {**head, "restricted_mean": None if math.isnan(area) else area, **entry}
-
-
-def censored_quantile(seen: Ordered, cut: Ordered, share: float) -> float | None:
-    """Return a quantile as `summarise_censored` would, or None if the curve stays above it."""
-    shares = {"wanted": share}
-    value = _kaplan_meier(seen, cut, None, shares)[0][uncensored.names(shares).index("wanted")]
-    return None if math.isnan(value) else value
-
-
-def _kaplan_meier(
-    seen: Ordered, cut: Ordered, limit: float | None, percentiles: Mapping[str, float]
-) -> tuple[list[float], float]:
-    pairs = (sample.value_counts() for sample in (seen, cut))
-    observed, bounds = (censored.Tallies(np.zeros(x.size, np.int8), x, n) for x, n in pairs)
-    limits = np.array([limit], dtype=np.float64)
-    rows, areas = censored.statistics(observed, bounds, np.zeros(1, np.int64), limits, percentiles)
-    return rows[0].tolist(), float(areas[0])
-
-
-def summarise(
-    values: Floats,
-    ended: NDArray[np.bool_] | None = None,
-    *,
-    limit: float | None = None,
-    event: float = math.nan,
-) -> dict[str, Any]:
-    """Return one metric's entry in "metrics", as a dict that can be written as strict JSON.
-
-    The keys are count, mean, sd (ddof=1), min, p10 to p99.9, max and ci95. Whatever is unknown is
-    None, also one end of an interval. Quantiles use numpy's default method. `event` is the column's
-    `event_size`.
-
-    If not all trials have `ended`, count, min and max refer to those that have. The value of a
-    censored trial is a lower bound, and `limit` replaces its nan. It is ignored if it has no bound,
-    or if no trial that ended has a value. Quantiles are then Kaplan-Meier estimates, the mean and
-    sd are None, and "restricted_mean" is the area under the curve up to `limit` or the largest
-    value.
-    """
-    values = np.asarray(values, dtype=np.float64)
-    if ended is not None and ended.shape != values.shape:
-        raise ValueError(f"ended has shape {ended.shape}, values have {values.shape}")
-    if ended is None or ended.all():
-        return summarise_complete(order(values), event)
-    seen = order(values[ended])
-    if not seen.size and ended.any():
-        return summarise_censored(seen, seen, limit)
-    at_risk = values[~ended]
-    if limit is not None:
-        at_risk[np.isnan(at_risk)] = limit
-    return summarise_censored(seen, order(at_risk), limit)
+    sizes = np.array([seen.size])
+    computed = uncensored.statistics(sizes, means, sds, seen.pick, events, percentiles)
+    return uncensored.entry(computed.tolist()[0], percentiles)
 
 
 def rate(hits: int, trials: int) -> dict[str, Any]:

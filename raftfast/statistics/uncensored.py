@@ -101,7 +101,7 @@ def _event_interval(
 
 
 def entry(row: Sequence[float], percentiles: Mapping[str, float] = PERCENTILES) -> dict[str, Any]:
-    """Convert a row from `statistics` or `nothing` to an entry as in `summary.summarise`."""
+    """Convert a row from `statistics` or `nothing` to an entry as in `Observed.entry`."""
     cells: dict[str, Any] = {
         name: None if math.isnan(value) else value
         for name, value in zip(names(percentiles), row, strict=True)

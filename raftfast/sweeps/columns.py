@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from copy import deepcopy
 from functools import cached_property
-from itertools import compress
+from itertools import compress, repeat
 from typing import Any
 
 import numpy as np
@@ -129,7 +129,8 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
     def _meeting(self, block: RowBlock, conditions: Sequence[Condition]) -> RowBlock:
         names = [condition.column for condition in conditions]
         columns = zip(*self.table.rows(block, names), strict=True)
-        meets = np.all([*map(Condition.holds, conditions, columns)], axis=0)
+        points = [head[0] for head in block.heads]
+        meets = np.all([*map(self.table.holds, conditions, repeat(points), columns)], axis=0)
         heads, cells = ([*compress(rows, meets)] for rows in block[:2])
         return RowBlock(heads, cells, block.statistics[meets])
 
@@ -159,8 +160,9 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
                 "election_ms.p99<1.5s and rate.multi_term<=5%".
 
         Returns:
-            The numbers of the points. Points without a value come last, for example if the quantile
-                is beyond the time limit or no election took place.
+            The numbers of the points. A value that censored trials leave unknown counts as
+                larger than all known values, unless its interval has an upper end. Points without
+                any value, such as those without an election, come last.
 
         Raises:
             InputError: The column is unknown, or a condition is malformed or does not suit its
@@ -176,9 +178,24 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
                 places = np.array(sorted(in_order, key=lambda i: values[i] is None), dtype=np.intp)
             else:
                 numbers = np.where(self._lacks_election(by), np.nan, numbers)
-                places = np.argsort(-numbers if largest else numbers, kind="stable")
+                columns = self._sort_keys(by, numbers)
+                places = np.lexsort([-x if largest else x for x in reversed(columns)])
         ranked: list[int] = points[places[meets[places]]].tolist()
         return ranked
+
+    def _sort_keys(self, by: str, values: NDArray[Any]) -> list[NDArray[Any]]:
+        """Return the columns to sort by. Unknown values are ordered by what is known of them."""
+        metric = Metric.of(by)
+        is_unknown = np.isnan(values) & (self["censored"] > 0)
+        if metric.column not in METRICS or not is_unknown.any():
+            return [values]
+        # The stored columns serve as bounds, because the exact bounds need each point's histograms.
+        least, most = self[f"{metric.column}.restricted_mean"], np.full(values.size, np.inf)
+        is_unknown &= ~np.isnan(least)
+        if metric.statistic != "mean" and (ends := self.interval_of(by)):
+            least, most = self[ends[0]], np.fmin(self[ends[1]], most)
+        ties = (np.where(is_unknown, x, 0) for x in (least, self["rate.censored"]))
+        return [np.where(is_unknown, most, values), *ties]
 
     def interval_of(self, column: str) -> list[str]:
         """Return the names of the columns with the ends of a statistic's interval, if it has

@@ -50,7 +50,7 @@ def rows_of(
 ) -> Rows:
     """Compute a row for each point in a block. `digests` holds each point's `Part.blocks`."""
     outages_ms = [scenario.outage_ms for scenario in scenarios]
-    summary = BatchSummary(block, outages_ms, [x.stop.horizon_ms for x in scenarios])
+    summary = BatchSummary(block, outages_ms, [x.stop for x in scenarios])
     metrics, numbers = summary.statistics()
     durations_ms = np.array([scenario.stop.lasting_ms for scenario in scenarios], dtype=np.float64)
     mean_ms, low_ms, high_ms = metrics[:, _MEAN][numbers[:, _OUTAGE]].T
@@ -67,7 +67,7 @@ def summary_of(
 ) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the metrics and the rates of a point, as in `Result.summary`."""
     stop = scenario.stop
-    metrics, rates = histograms.summary(limit_ms=stop.horizon_ms, outage_ms=scenario.outage_ms)
+    metrics, rates = histograms.summary_under(stop, scenario.outage_ms)
     if stop.lasting_ms is not None:
         rates["availability"] = availability(metrics["unavailable_ms"], stop.lasting_ms)
     return metrics, rates

@@ -338,8 +338,8 @@ def test_other_seeds_raise_few_false_alarms() -> None:
     from raftfast.checks.baseline import Record
     from raftfast.checks.checklist import ChecklistEntry
     from raftfast.checks.evaluate import Evaluation
-    from raftfast.checks.power import comparisons
-    from raftfast.checks.thresholds import interval_factor, read
+    from raftfast.checks.power import AlarmBudget
+    from raftfast.checks.thresholds import read
     from raftfast.checks.throughput import Throughput
 
     (thresholds,) = read({"*": "+-0%"}, None).values()
@@ -354,9 +354,9 @@ def test_other_seeds_raise_few_false_alarms() -> None:
                 ChecklistEntry("", scenario, thresholds), result, records[-1], records[-2]
             )
             pending = list(evaluation.results())
-            factor = interval_factor(comparisons(pending))
-            assert comparisons(pending) > 12
-            alarms += any(one.settled(factor).status == "breached" for one in pending)
+            budget = AlarmBudget.of(pending, speeds=0, looks=1)
+            assert budget.covered > 12
+            alarms += any(one.status == "breached" for one in budget.settled(pending))
     assert alarms <= 7
 
 

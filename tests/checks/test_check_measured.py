@@ -98,6 +98,7 @@ def test_the_thresholds_are_those_of_the_file(here: Folder) -> None:
         "election_ms.p90": "breached",
         "election_ms.mean": "breached",  # An absolute limit does not replace the defaults.
         "election_ms.p50": "undecided",
+        "election_ms.p95": "breached",
         "rate.censored": "breached",
     }
     assert float(rows["rate.censored"]["value"]) == pytest.approx(1 / 6)

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 import raftfast
-from raftfast.checks import junit, runner
+from raftfast.checks import junit, power, runner
 from raftfast.checks.baseline import Baseline, Record
 from raftfast.checks.checklist import Checklist, ChecklistEntry
 from raftfast.checks.evaluate import Evaluation
@@ -88,9 +88,9 @@ def test_a_metric_of_both_sides_is_limited_by_its_value(lan, name, most, limit_m
 
 def test_the_intervals_are_widened_for_each_threshold_and_each_look(monkeypatch):
     counts = []
-    monkeypatch.setattr(runner, "interval_factor", lambda x: counts.append(x) or interval_factor(x))
+    monkeypatch.setattr(power, "interval_factor", lambda x: counts.append(x) or interval_factor(x))
     checked({"": TIMES_MS}, {"": [x + 5 for x in TIMES_MS]}, {"rate.censored": "off"}, looks=3)
-    assert counts == [3 * 3]
+    assert {*counts} == {3 * 3}
 
 
 def test_too_few_elections_for_a_tail_apply_the_loosest_limit_to_the_middle():

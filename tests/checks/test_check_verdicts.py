@@ -47,7 +47,8 @@ def test_elections_without_a_leader_decide_and_come_first(tmp_path):
         assert (bool(verdict), verdict.exit_code) == (False, 3)
         with pytest.raises(AssertionError, match=r"failed\.\n  measured elections: rate\.censored"):
             verdict.assert_passed()
-    assert raftfast.check(measured=AFTER, against=baseline, thresholds={"rate.censored": "off"})
+    only_median = {"rate.censored": "off", "p50": "<= +10%"}
+    assert raftfast.check(measured=AFTER, against=baseline, thresholds=only_median)
     assert raftfast.check(measured=[*BEFORE[:9], math.inf], against=baseline)  # Fisher: p = 0.09
     assert raftfast.compare(BEFORE, AFTER).pairs[0].rows[0].metric == "rate.censored"
 

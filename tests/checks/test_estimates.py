@@ -34,7 +34,7 @@ def estimated(metric, result):
     """Return the estimate that a check of the same trials judges."""
     record = SimpleNamespace(metrics=result.summary()["metrics"])
     entry = SimpleNamespace(name="", thresholds=(), off=(), scenario=result.scenario)
-    return Evaluation(entry, result, record, None)._estimate(metric)
+    return Evaluation(entry, result, record, None)._shown(metric)[0]
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
@@ -101,7 +101,8 @@ def test_a_difference_is_found_by_its_name(name: str, paired: bool) -> None:
     assert len(found) > 15
     for metric, difference in found.items():
         assert sides.find(metric) == difference
-    assert sides.find("messages.p90").value == np.quantile(sides.both[1].samples["messages"], 0.9)
+    tail = sides.find("messages.p90")
+    assert (tail.value or tail.at_least[1]) == np.quantile(sides.both[1].samples["messages"], 0.9)
     assert sides.find("election_ms.p10").reference is not None
     assert sides.find("leader.mean") is None
     assert (sides.find("followed_ms.p50") is None) is (name != "followed")
@@ -109,6 +110,7 @@ def test_a_difference_is_found_by_its_name(name: str, paired: bool) -> None:
 
 def test_throughput_is_measured_in_turns(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("raftfast.checks.throughput.TURN_S", 1e-3)
+    monkeypatch.setattr(Meter, "_run", lambda _, trials: 1e-6 * trials)
     meter = Meter(Scenario.preset("paper"), 64)
     first = meter.measure()
     assert 0 < first.low <= first.value <= first.high

@@ -132,7 +132,7 @@ def test_files_with_a_step_in_their_times_and_one_in_their_failures(tmp_path):
     }
     assert steps == {
         "election_ms.p50": ["07.csv"], "election_ms.mean": ["07.csv", "13.csv"],
-        "rate.censored": ["13.csv"], "election_ms.p95": ["07.csv"],
+        "rate.censored": ["13.csv"], "election_ms.p95": ["07.csv", "13.csv"],
     }  # fmt: skip
     assert "is not a baseline" in raftfast("history", names[0], cwd=tmp_path).stderr
 

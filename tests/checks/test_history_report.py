@@ -70,8 +70,8 @@ def test_every_format_has_the_values_of_a_trend():
         {"index": 2, "version": "v2", "subject": "Edit 2", "before": 200, "after": 250}
     ]
     assert [row[2:] for row in shown.csv()[1][1:]] == [
-        ["v1", "day 1", "Edit 1", 200, 199, 202, False],
-        ["v2", "day 2", "Edit 2", 250, 249, 252, True],
+        ["v1", "day 1", "Edit 1", 200, 199, 202, False, None],
+        ["v2", "day 2", "Edit 2", 250, 249, 252, True, None],
     ]  # fmt: skip
 
 
@@ -108,8 +108,9 @@ def test_an_earlier_value_is_not_passed_off_as_the_last(tmp_path):
         times_ms = [*range(200, 250 - failures), 300 + 900 * i, *[np.inf] * failures]
         np.savetxt(tmp_path / f"{i}.csv", times_ms)
     found = raftfast.history(*sorted(tmp_path.glob("*.csv")))
-    assert " % until 1.csv" in str(found)
-    assert "the last is 1.csv" in found.notes[0] and "30 of 51" in found.notes[1]
+    median = HistoryReport(found).json()["trends"][0]
+    assert (median["last"], median["change"], median["bounds"][0]["at_least"]) == (None, None, 2100)
+    assert "> 2100 ms" in str(found) and "30 of 51" in found.notes[0]
     first, *_, last = (mean := found.trends[1]).points
     assert mean.total.difference == pytest.approx(last.value - first.value)
 
@@ -149,12 +150,13 @@ def test_a_version_without_any_leader_hides_no_step_of_the_mean(tmp_path):
     for i, level_ms in enumerate([1000] * 5 + [np.inf] + [1500] * 5):
         np.savetxt(tmp_path / f"{i:02}.csv", level_ms + i + np.arange(0, 600, 6))
     (mean,) = raftfast.history(*sorted(tmp_path.glob("*.csv")), metrics="mean").trends
-    assert [step.version for step in mean.steps] == [6]
+    assert [step.version for step in mean.steps] == [5, 6]
 
 
 @pytest.mark.parametrize("only", range(3))
-def test_a_metric_with_one_value_shows_no_change(tmp_path, only):
+def test_a_change_is_shown_only_if_a_bound_proves_it(tmp_path, only):
     for i in range(3):
         np.savetxt(tmp_path / f"{i}.csv", np.arange(200, 250 + i) + (0 if i == only else np.inf))
     lines = str(raftfast.history(*sorted(tmp_path.glob("*.csv")))).splitlines()
-    assert next(x for x in lines if x.startswith("election_ms.p50  ")).endswith(" -")
+    row = next(x for x in lines if x.startswith("election_ms.p50  "))
+    assert row.endswith(" ?" if only else "at least +10.9 %")

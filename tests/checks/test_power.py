@@ -53,7 +53,7 @@ def test_five_rounds_that_are_all_slower_breach_unless_the_limit_allows_it():
 def test_five_rounds_that_are_slower_by_half_breach_among_many_benchmarks():
     before = {f"b{i}": FIVE for i in range(30)}
     assert not checked(before, before | {"b7": [2490, 91219, 4258, 3444, 4681]})
-    assert checked(before, before | {"b7": [1700, 91219, 4258, 3444, 4681]}).caveats
+    assert checked(before, before | {"b7": [1700, 91219, 1400, 3444, 4681]}).caveats
 
 
 @pytest.mark.slow

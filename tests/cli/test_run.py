@@ -71,7 +71,7 @@ def test_csv_has_every_statistic_once(arguments: tuple[str, ...]) -> None:
     document = _json(*arguments)
     wanted = {("run", key) for key in ("seed", "trials", "censored", "violations")}
     for name, entry in document["metrics"].items():
-        wanted |= {(name, key) for key in entry if key != "ci95"}
+        wanted |= {(name, key) for key in entry if key not in ("ci95", "at_least")}
     wanted |= {(name, "rate") for name in document["rates"]}
     cells = {(row[0], row[1]): row[2:] for row in rows[1:]}
     assert len(cells) == len(rows) - 1
@@ -154,7 +154,7 @@ def test_the_table_has_the_values_of_the_json() -> None:
 def test_the_table_explains_censored_trials() -> None:
     out = " ".join(raftfast("run", "-n", "1e4", *LOSSY).stdout.split())
     censored = _json("-n", "1e4", *LOSSY)["censored"]
-    assert "If the censored elections count as 400 ms" in out
+    assert "> 400" in out and "is a lower bound" in out
     assert f"but {censored / 100:.2f} % do not finish within 400 ms" in out
     hopeless = raftfast("run", "-n", "100", *HOPELESS).stdout
     assert "Not one of 100 trials had a leader within 60 s." in hopeless

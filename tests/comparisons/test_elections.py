@@ -38,7 +38,8 @@ def test_pooled_files_have_the_most_looks_and_are_means_if_one_is():
 
 def test_a_failed_election_counts_as_the_longest_one():
     failed, whole = elections([10, 20, 60, INF]), elections([30, 90])
-    for metric, values in {"mean": [37.5, 60], "over_20ms": [0.5, 1], "max": [None, 90]}.items():
+    expected = {"restricted_mean": [37.5, 60], "over_20ms": [0.5, 1], "max": [None, 90]}
+    for metric, values in expected.items():
         assert [election_estimate(f"election_ms.{metric}", x)[0] for x in (failed, whole)] == values
     mean = election_difference("election_ms.mean", failed, whole)
     assert (mean.reference, mean.value) == ((10 + 20 + 60 + 90) / 4, 60)

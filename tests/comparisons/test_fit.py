@@ -16,7 +16,9 @@ from raftfast.comparisons.elections import elections
 from raftfast.comparisons.fit import QUANTILES, compare_measured, read_measured
 from raftfast.output.reports.fit import findings
 from raftfast.statistics.quantiles import quantile_difference
-from raftfast.statistics.summary import PERCENTILES, summarise
+from raftfast.statistics.summary import PERCENTILES
+
+from ..support.plain_summary import summarise
 
 
 def lognormal(seed, size):

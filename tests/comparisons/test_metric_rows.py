@@ -285,7 +285,7 @@ def values(sides, *metrics):
     return {metric: (x.reference, x.value) for metric, x in differences}
 
 
-def test_deadlines_and_maxima_are_known_only_up_to_the_smaller_limit():
+def test_deadlines_and_maxima_are_known_only_up_to_the_limit_of_their_side():
     short = by_hand({"limit_ms": 100}, election_ms=[20, 50, 100, np.nan], censored=[0, 0, 0, 1])
     long = by_hand({"limit_ms": 900}, election_ms=[10, 60, 70, 300, 400])
     asked = [f"election_ms.{x}" for x in ("mean", "over_50", "over_100", "over_101", "max")]
@@ -294,6 +294,8 @@ def test_deadlines_and_maxima_are_known_only_up_to_the_smaller_limit():
         "rate.censored": (0.25, 0.4),
         "election_ms.over_50": (0.5, 0.8),
         "election_ms.over_100": (0.25, 0.4),
+        "election_ms.over_101": (None, 0.4),
+        "election_ms.max": (None, 400),
     }
     never = by_hand({"limit_ms": 100}, election_ms=[np.nan], censored=[1])
     assert find(short, never).have_leaders == (True, False)

@@ -182,7 +182,7 @@ def test_a_cluster_without_a_leader_never_looks_good():
 @pytest.mark.parametrize(
     ("limit", "status"),
     [
-        ("mean<=800", "undecided"),
+        ("mean<=800", "breached"),
         ("p99<=1s", "breached"),
         ("p50<=1h", "breached"),
         ("p1<=1s", "ok"),
@@ -312,7 +312,9 @@ def test_the_interval_of_a_difference_is_not_shown_beside_a_value(tmp_path):
     old = [*range(100, 140), *[math.inf] * 60]
     raftfast.check(measured=old, save=(baseline := tmp_path / "b.json"))
     verdict = raftfast.check(measured=range(150, 251), against=baseline)
-    assert [x.values for x in verdict.results if x.metric.endswith("p50")] == ["200 ms"]
+    assert [x.values for x in verdict.results if x.metric.endswith("p50")] == [
+        "was > 250, now 200 ms"
+    ]
 
 
 @pytest.mark.parametrize("line", ["run etcd", "check etcd --threshold mean<=9s", "compare etcd pd"])

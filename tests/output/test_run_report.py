@@ -15,8 +15,8 @@ def test_censored_trials_are_counted_and_explained():
     times = result.samples["election_ms"]
     cut, mean = np.isnan(times).sum(), np.nan_to_num(times, nan=180).mean()
     expected = f"""Interrupted after 40 of 90 trials. The median ... but {2.5 * cut:.2f} % do not
-        finish within 180 ms. ... p99 | ? | ... "?" means ... censored | {2.5 * cut:.2f} % ...
-        count as 180 ms, the mean is {mean:.1f} ms"""
+        finish within 180 ms. ... p99 | > 180.0 ms ... election_ms | > {mean:.1f} | ... | > 180 /
+        ... censored | {2.5 * cut:.2f} % ... is a lower bound"""
     assert_says(RunReport(result, 90, ["election_ms.p99"]), expected)
     result = raftfast.run({"stop": {**stop, "limit_ms": 160}}, trials=40)
     assert_says(RunReport(result), f"Only {2.5 * (40 - result.censored):.2f} % of 40 trials had a")

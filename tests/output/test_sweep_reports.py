@@ -60,11 +60,12 @@ def best_for_each(groups, **more):
 
 def test_the_notes_on_the_best_points_count_what_is_left_out():
     groups = [Group({"n": n}) for n in range(7)]
-    groups.append(Group({"n": 7}, [4, 5], [{"point": 5, "n": 7, "t": 30, P99: None}], 3))
+    row = {"point": 5, "n": 7, "t": 30, P99: None, f"{P99}.at_least": 400.0}
+    groups.append(Group({"n": 7}, [4, 5], [row], 3))
     found = best_for_each(groups, edges={"t": "largest"}, without_election=6, trials_needed=900)
-    expected = """The point with the smallest election_ms.p99 for each n ... / 5 | 7 | - | 3 | - /
+    expected = """The point with the smallest election_ms.p99 for each n ... / 5 | 7 | - | 3 | > 400
         ... at least 900 trials ... with n = 0; ... n = 4; and 2 more. ... the largest t that was
-        tried ... it is unknown ... omits 6 points"""
+        tried ... it is a lower bound ... omits 6 points"""
     assert_says(best_points.sections(found), expected, ["mildest", "n = 5"])
 
 

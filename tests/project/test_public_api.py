@@ -74,7 +74,7 @@ def test_a_result_prints_as_its_median() -> None:
     shown = f"<Result of 'small': 50 trials, seed 1, election_ms p50 {median:.1f}>"
     assert repr(result) == shown
     never = raftfast.run({"trials": 9, "cluster": {"nodes": 3, "down": [0, 1]}})
-    assert repr(never) == "<Result: 9 trials, seed 1, election_ms p50 beyond the limit>"
+    assert repr(never) == "<Result: 9 trials, seed 1, election_ms p50 > 60000.0>"
     steady = raftfast.run({"trials": 9, "scenario": {"kind": "steady"}})
     assert repr(steady) == "<Result: 9 trials, seed 1, unavailable_ms mean 0.0>"
 

@@ -69,7 +69,7 @@ def test_noise_in_summaries_is_no_change(monkeypatch):
     noisy = {"has_data": False, "unit_s": [0.1, 1.9] * 9}
     paths = [saved(f"{i}.json", record(x, **noisy)) for i, x in enumerate([1, 1, 1.3])]
     assert not history(*paths).trends[0].steps
-    monkeypatch.delattr("raftfast.checks.evaluate.chance_of_ranks")  # A summary has no ranks.
+    monkeypatch.delattr("raftfast.checks.significance.chance_of_ranks")  # A summary has no ranks.
     assert check(measured=paths[2], against=paths[0]).exit_code == 0
 
 

@@ -50,6 +50,9 @@ PREDICTIONS = frozenset({"more_trials", "words"})
 CORRECTED = {"615c498": frozenset({*INTERVALS, "role"})}
 """By release: the fields whose values a later one has corrected. CHANGELOG.md says how."""
 
+FEW_TRIALS_COMPARED = "compare tiny.db --by protocol.pre_vote --format csv"
+"""Until 0.7.0, a few unpaired trials without any event were enough for the verdict "same"."""
+
 SINCE_0_2 = {"figure16", "gist-2015", "openraft-0.9.9"}
 SINCE_0_4 = {"paper, bridge", "paper, flaky-link"}
 CORRECTED_PRESETS = {
@@ -271,6 +274,18 @@ def test_corrected_trials_are_found_whatever_version_wrote_them(
         assert known_rows(resumed) == known_rows(fresh)
 
 
+def with_restricted_means(output):
+    """Until 0.7.0, a sweep had no restricted mean where that equals the mean."""
+    if isinstance(output, list):
+        return [*map(with_restricted_means, output)]
+    if not isinstance(output, dict):
+        return output
+    return {
+        name: with_restricted_means(output.get(name.replace(".restricted_mean", ".mean"), value))
+        for name, value in output.items()
+    }
+
+
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_programs_work_as_before(here: Path) -> None:
     """Each runs once, and is compared with what it gave in every release."""
@@ -284,6 +299,10 @@ def test_programs_work_as_before(here: Path) -> None:
             then, changed = programs[text], CORRECTED.get(release, frozenset())
             if "compare" in text:
                 changed |= PREDICTIONS
+            then = with_restricted_means(then)
+            if text == FEW_TRIALS_COMPARED and then["code"] == 0:
+                verdicts = then["output"]["verdict"]
+                verdicts[:] = ["undecided" if x == "same" else x for x in verdicts]
             if not is_command:
                 assert record.is_contained(then, now, changed), (release, text)
             elif then["code"] == now["code"]:

@@ -11,13 +11,14 @@ from hypothesis import given, settings, strategies as st
 import raftfast
 from raftfast._util import cores
 from raftfast.statistics import summary
+from raftfast.statistics.censoring import TimeLimit
 from raftfast.statistics.columns import BLOCK, COLUMNS, Columns
 from raftfast.statistics.histograms import exact
 from raftfast.statistics.histograms.exact import ExactSummary
 
 from ..support.columns import columns as blocks
 from ..support.examples import examples
-from ..support.plain_summary import plain_summary
+from ..support.plain_summary import plain_summary, summarise
 
 ROUNDED = ("mean", "sd", "restricted_mean")
 CRASH = {"scenario": {"kind": "leader-crash"}}
@@ -43,7 +44,7 @@ def assert_same(columns, jobs=1, **limits):
     fast = ExactSummary(columns, jobs)
     metrics, rates = fast.summary(**limits)
     expected, expected_rates = plain_summary(columns, **limits)
-    expected |= {name: summary.summarise(columns[name]) for name in summary.FLAGS}
+    expected |= {name: summarise(columns[name]) for name in summary.FLAGS}
     assert rates == expected_rates
     assert {k: [*v] for k, v in metrics.items()} == {k: [*v] for k, v in expected.items()}
     for name, entry in expected.items():
@@ -51,6 +52,7 @@ def assert_same(columns, jobs=1, **limits):
         slack = 1e-14 * (entry["max"] or 0)
         pairs = [(metrics[name].pop(key), entry.pop(key)) for key in entry.keys() & ROUNDED]
         pairs.append((metrics[name]["ci95"].pop("mean"), entry["ci95"].pop("mean")))
+        pairs.append([x.get("at_least", {}).pop("mean", None) for x in (metrics[name], entry)])
         for value, plain in pairs:
             close = None if plain is None else pytest.approx(plain, rel=1e-12, abs=slack)
             assert value == close, name
@@ -68,7 +70,7 @@ def test_runs(name, monkeypatch, both):
     monkeypatch.setattr(exact, "_TASK_TRIALS", exact.CHUNK_MAX)
     for trials in (1, 2, 37, 5 * BLOCK + 123):
         result = raftfast.run(SCENARIOS[name], trials, jobs=2)
-        limits = {"limit_ms": result.scenario.stop.horizon_ms}
+        limits = {"stop": result.scenario.stop}
         assert_same(result.samples, 3, **limits, outage_ms=result.scenario.outage_ms)
 
 
@@ -85,12 +87,16 @@ def test_counting_trials_as_they_arrive_changes_nothing(name, monkeypatch, both)
 
 @pytest.mark.slow
 @settings(max_examples=examples(20))
-@given(blocks(), st.sampled_from([1e-3, 300.0, 1e12]), st.sampled_from([None, 100.0]))
-def test_any_columns(values, limit_ms, outage_ms):
+@given(
+    blocks(),
+    st.sampled_from(["leader", "followed", "stable", "duration"]),
+    st.sampled_from([None, 100.0]),
+)
+def test_any_columns(values, rule, outage_ms):
     values[COLUMNS.index("split_first_term")] &= 1  # A flag is never missing.
     columns = Columns()
     columns.add(0, values)
-    assert_same(columns, limit_ms=limit_ms, outage_ms=outage_ms)
+    assert_same(columns, stop=TimeLimit(2e12, rule, 600), outage_ms=outage_ms)
 
 
 def test_equal_columns_are_stored_once_and_survive_pickling():

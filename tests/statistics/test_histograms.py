@@ -19,17 +19,16 @@ from raftfast import Scenario
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.statistics import intervals
-from raftfast.statistics.columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES
-from raftfast.statistics.histograms import bins
+from raftfast.statistics.censoring import TimeLimit
+from raftfast.statistics.columns import COLUMNS, TIMES
 from raftfast.statistics.histograms.batch_summary import BatchSummary
 from raftfast.statistics.histograms.histograms import (
-    METRICS,
-    PERCENTILES,
     Histograms,
     block_of,
     merge,
     new_builder,
 )
+from raftfast.statistics.histograms.rows import METRICS, PERCENTILES, STATISTICS
 from raftfast.sweeps.point_rows import summary_of
 
 from ..support.columns import CENSORED, TOP, columns, draw, samples
@@ -226,21 +225,13 @@ def near(value, expected, share):
     return abs(value - expected) <= share * abs(expected)
 
 
-def check_quantiles(found, expected, share, ended=()):
-    """Every quantile and every end of its interval, against an entry of the samples.
-
-    Where the largest values that `ended` share a bin and differ, an interval that has no end may
-    end with them.
-    """
-    large = [int(value) for value in ended if value >= 2048]
-    last = {value for value in large if bins.bin_of(value) == bins.bin_of(max(large))}
-    for name in intervals.PERCENTILES:
-        assert near(found[name], expected[name], share), name
+def check_quantiles(found, expected, share):
+    """Compare each quantile or its bound, and the ends of its interval."""
+    for name in ("min", *intervals.PERCENTILES, "max"):
+        assert near(*(x.get("at_least", {}).get(name, x[name]) for x in (found, expected)), share)
     for name in intervals.INTERVALS:
         ends, others = (entry["ci95"][name] or [None] * 2 for entry in (found, expected))
-        for end, other in zip(ends, others, strict=True):
-            at_last = other is None and len(last) > 1 and near(end, expected["max"], share)
-            assert near(end, other, share) or at_last, name
+        assert all(near(*pair, share) for pair in zip(ends, others, strict=True)), name
 
 
 @settings(max_examples=examples(10))
@@ -323,13 +314,13 @@ def test_only_equal_distributions_share_their_statistics(engine, monkeypatch):
         ([larger, larger + 4, larger + 5], None, 0),
         ([larger + 1, larger + 2, larger + 6], None, 0),
     ]
-    records, expected = [], []
+    records, expected, stops = [], [], [TimeLimit(1e9, "duration")]
     for row, outage_ms, censored in cases:
         values = np.tile(row, (len(COLUMNS), 1))
         values[CENSORED] = 0
         values[CENSORED, -1] = censored
         records.append(histograms(values, engine))
-        table, (numbers,) = BatchSummary(block_of(records[-1:]), [outage_ms], [1e9]).statistics()
+        table, (numbers,) = BatchSummary(block_of(records[-1:]), [outage_ms], stops).statistics()
         expected.append(table[numbers])
         if not censored:
             mean = np.mean([value for value in row if value >= 0])
@@ -338,7 +329,7 @@ def test_only_equal_distributions_share_their_statistics(engine, monkeypatch):
     outages_ms = [outage_ms for _, outage_ms, _ in cases]
     order = [*range(len(cases))] * 2
     block = block_of([records[i] for i in order])
-    batch = BatchSummary(block, [outages_ms[i] for i in order], [1e9] * len(order))
+    batch = BatchSummary(block, [outages_ms[i] for i in order], stops * len(order))
     table, numbers = batch.statistics()
     np.testing.assert_array_equal(table[numbers], [expected[i] for i in order])
     assert len(table) < numbers.size / 3
@@ -356,99 +347,33 @@ def test_a_summary_of_no_trials_is_that_of_no_samples():
 # Where some were censored.
 
 
-def spread(row):
-    """Large values just before their bin, and at its end, after all else that is in it."""
-    low, high = row.copy(), row.copy()
-    (large,) = np.nonzero(row >= 2048)
-    unit = np.array([1 << (int(x).bit_length() - 11) for x in row[large]], dtype=np.int64)
-    low[large] = row[large] // unit * unit - 1
-    high[large] = (row[large] // unit + 1) * unit - 1
-    return low, high
-
-
-def share_bins(seen, cut):
-    """Whether one that ended and one that was censored lie in one bin and are not equal."""
-    places = [{bins.bin_of(int(x)) for x in row[row >= 2048]} for row in (seen, cut)]
-    return bool(places[0] & places[1])
-
-
-def check_censored(values, limit_ms, outage_ms=None):
-    """Within the bound, or, where it is not known which of two was first, between both answers."""
-    censored = values[CENSORED] == 1
-    how = {"limit_ms": limit_ms, "outage_ms": outage_ms}
-    metrics, rates = histograms(values).summary(**how)
+def check_censored(values, stop, outage_ms=None):
+    """The summary of the histograms agrees with the samples, and with the row of a sweep."""
+    metrics, rates = histograms(values).summary_under(stop, outage_ms)
     assert strict([metrics, rates]) == [metrics, rates]
-    expected, expected_rates = plain_summary(samples(values), **how)
+    expected, expected_rates = plain_summary(samples(values), stop=stop, outage_ms=outage_ms)
     assert rates == expected_rates
-    sooner, later = values.copy(), values.copy()
-    for row, low, high in zip(values, sooner, later, strict=True):
-        low[censored], high[censored] = spread(row[censored])
-    least, most = (plain_summary(samples(each), **how)[0] for each in (sooner, later))
-    final = FINAL if outage_ms is None else FINAL_IF_LASTING
-    shared = 0
-    for name, entry in metrics.items():
+    batch = BatchSummary(block_of([histograms(values)] * 2), [outage_ms] * 2, [stop] * 2)
+    table, (_, numbers) = batch.statistics()
+    for (name, entry), row in zip(metrics.items(), table[numbers], strict=True):
         assert [key for key in entry if key != "p99.99"] == list(expected[name])
-        for key in ("count", "min", "max"):
-            assert entry[key] == expected[name][key], name
-        row = values[COLUMNS.index(name)]
-        assert (entry["mean"] is None) == (expected[name]["mean"] is None)
-        if entry["mean"] is not None:
-            check_moments(entry, row[row >= 0].tolist(), 10**6 if name in TIMES else 1)
-            check_interval(entry, expected[name])
-        exact = name in final or not share_bins(row[~censored], row[censored])
-        shared += not exact
-        if exact:
-            check_quantiles(entry, expected[name], 1.0001 * SHARE, row[~censored])
-        for key in ("restricted_mean", *intervals.PERCENTILES):
-            if key in entry:
-                # A mean without a limit goes to the largest value, which was moved by a bin, too.
-                off = 1.0001 * SHARE if key in intervals.PERCENTILES else 3.0001 * SHARE
-                ends = [math.inf if e[name][key] is None else e[name][key] for e in (least, most)]
-                found = math.inf if entry[key] is None else entry[key]
-                assert ends[0] * (1 - off) <= found <= ends[1] * (1 + off), (name, key)
-    return shared
+        for key in ("count", "mean", "restricted_mean"):
+            assert near(entry.get(key), expected[name].get(key), 1e-12), (name, key)
+        check_quantiles(entry, expected[name], 1.0001 * SHARE)
+        ends = (end for pair in entry["ci95"].values() for end in pair or (None, None))
+        cells = np.array([*map(entry.get, STATISTICS), *ends], dtype=float)
+        np.testing.assert_allclose(row, cells, rtol=1e-12, err_msg=name)
 
 
-@settings(max_examples=examples(10))
+@settings(max_examples=examples(20))
 @given(
     columns(shares=(0.05, 0.3, 1.0)),
-    st.integers(1, 10**9).map(float),
+    st.sampled_from(["leader", "followed", "stable", "duration"]),
     st.sampled_from([None, 300.0]),
 )
-def test_a_summary_of_censored_trials_says_what_the_samples_say(values, limit_ms, outage_ms):
+def test_a_summary_of_censored_trials_says_what_the_samples_say(values, rule, outage_ms):
     assume(values[CENSORED].any())
-    check_censored(values, limit_ms, outage_ms)
-
-
-@settings(max_examples=examples(10))
-@given(columns(shares=(0.05, 0.3)), st.data())
-def test_trials_cut_at_the_limit_are_after_all_others(values, data):
-    """As of an election: what is censored has no time, or lasted until the limit."""
-    limit_ns = int(max(1, values.max()))
-    censored = values[CENSORED] == 1
-    assume(censored.any())
-    for column, name in enumerate(COLUMNS):
-        if name in TIMES:
-            values[column, censored] = data.draw(st.sampled_from([-1, limit_ns]))
-    metrics, _ = histograms(values).summary(limit_ms=limit_ns / 1e6)
-    expected, _ = plain_summary(samples(values), limit_ms=limit_ns / 1e6)
-    for name in TIMES:
-        ended = values[COLUMNS.index(name), ~censored]
-        check_quantiles(metrics[name], expected[name], 1.0001 * SHARE, ended)
-        area, other = (entry[name].get("restricted_mean") for entry in (metrics, expected))
-        assert near(area, other, 1.0001 * SHARE)
-
-
-def test_which_was_first_in_a_bin_is_not_a_matter_of_bias():
-    """A quantile of many trials is off by less than the bin, where all bins are shared."""
-    rng = np.random.default_rng(4)
-    values = np.zeros((len(COLUMNS), 200_000), dtype=np.int64)
-    values[0] = rng.integers(150_000_000, 300_000_000, 200_000)
-    values[CENSORED] = rng.random(200_000) < 0.7
-    metrics, _ = histograms(values).summary(limit_ms=300.0)
-    expected, _ = plain_summary(samples(values), limit_ms=300.0)
-    for name in ("p10", "p50", "p90", "restricted_mean"):
-        assert near(metrics["election_ms"][name], expected["election_ms"][name], SHARE)
+    check_censored(values, TimeLimit(values.max() / 1e6 + 601, rule, 600), outage_ms)
 
 
 @pytest.mark.sampled
@@ -490,9 +415,7 @@ def test_a_run_and_its_histograms_say_the_same(name):
     trials = 40 if scenario.cluster.nodes > 9 else 1500
     result = raftfast.run(scenario, trials, seed=3)
     values, _ = Worker(engine_config(scenario), raftfast.backend).run(3, 0, trials)
-    shared = check_censored(values, scenario.stop.limit_ms)
-    # Of an election's times and few messages, nothing that was cut is among what ended.
-    assert shared == 0
+    check_censored(values, scenario.stop)
     found = histograms(values, raftfast.backend)
     assert (found.trials, found.censored) == (trials, result.censored)
     assert found.total("violations") == result.violations

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.statistics.histograms.on_request import share
+from raftfast.statistics.estimate import share
 
 from ..support.command import raftfast as command
 from ..support.examples import seeds

@@ -11,10 +11,10 @@ from hypothesis.extra import numpy as hnp
 from raftfast.statistics.differences import UNKNOWN
 from raftfast.statistics.intervals import PERCENTILES, quantile_ranks
 from raftfast.statistics.quantiles import Sample, quantile_difference
-from raftfast.statistics.summary import summarise
 
 from ..support.examples import examples
 from ..support.known_pairs import agree
+from ..support.plain_summary import summarise
 
 rough = hnp.arrays(np.float64, st.integers(1, 60), elements=st.integers(0, 12).map(float))
 
@@ -212,7 +212,8 @@ def test_a_quantile_beyond_the_limit_still_has_one_end(paired):
 
 def test_two_quantiles_beyond_the_limit_have_no_difference():
     cut = np.full(100, np.nan)
-    assert difference(cut, cut, 0.5, paired=False, limit=9.0) is None
+    found = difference(cut, cut, 0.5, paired=False, limit=9.0)
+    assert (found.difference, found.at_least, found.testable) == (None, (9, 9), False)
 
 
 @pytest.mark.parametrize("paired", [True, False])

@@ -12,9 +12,9 @@ from raftfast.checks.baseline import Baseline, Record
 from raftfast.checks.checklist import Checklist, ChecklistEntry
 from raftfast.checks.evaluate import Evaluation
 from raftfast.checks.history import Version, trends
-from raftfast.checks.power import comparisons, rank_level
+from raftfast.checks.power import AlarmBudget
 from raftfast.checks.runner import check
-from raftfast.checks.thresholds import BREACHED, chosen, interval_factor, read, read_measured
+from raftfast.checks.thresholds import BREACHED, chosen, read, read_measured
 from raftfast.comparisons.elections import Elections, elections
 
 
@@ -102,8 +102,8 @@ def caught_simulated(limits, factor, trials, checks):
         for metric, text in limits:
             entry = ChecklistEntry("", scenario, chosen(read({metric: text}, None), scenario))
             results = [*Evaluation(entry, sides[1], after, before).results()]
-            levels = interval_factor(comparisons(results)), rank_level(results)
-            failed[metric, text] += any(x.settled(*levels).status == BREACHED for x in results)
+            results = AlarmBudget.of(results, speeds=0, looks=1).settled(results)
+            failed[metric, text] += any(x.status == BREACHED for x in results)
     return {limit: count / checks for limit, count in failed.items()}
 
 

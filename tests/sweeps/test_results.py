@@ -53,10 +53,10 @@ def test_numbers_are_sorted_by_value_and_before_words():
     assert sorted([values[i] for i in (5, 2, 6, 3, 1, 4, 0)], key=order) == values
 
 
-def test_points_without_a_value_come_last_in_both_directions(swept):
+def test_a_censored_value_is_the_largest_and_a_missing_value_comes_last(swept):
     where = "point=0,1,2"
     assert swept.ranked("election_ms.p50", where=where) == [0, 1, 2]
-    assert swept.ranked("election_ms.p50", where=where, largest=True) == [1, 0, 2]
+    assert swept.ranked("election_ms.p50", where=where, largest=True) == [2, 1, 0]
     assert swept.ranked("name") == [3, 1, 0, 2, 4]
     assert swept.ranked("name", largest=True) == [1, 3, 0, 2, 4]
     assert swept.ranked("stop.limit_ms", largest=True) == [0, 1, 4, 3, 2]

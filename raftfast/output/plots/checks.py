@@ -31,16 +31,20 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
     trends = [trend for trend in history.trends if trend in first]
     has_lines = any(trend.steps and not trend.is_drift for trend in trends)
     facts += "; bands are 95 % intervals" + (", and dashed lines are steps" if has_lines else "")
+    if any(trend.bounds for trend in trends):
+        facts += "; triangles are lower bounds"
     if len(trends) < len(history.trends):
         facts += f"; {len(trends)} of {len(history.trends)} metrics, preferring those with steps"
     figure = new_figure(title, facts, 1.6 + 1.45 * len(trends), made="Compared")
     panels = figure.subplots(len(trends), sharex=True, squeeze=False)[:, 0]
     for axes, trend in zip(panels, trends, strict=True):
         scale = 100 if Metric.of(trend.metric).is_share else 1
-        x = [point.version for point in trend.points]
-        values, lows, highs = scale * np.array([(p.value, *p.ends) for p in trend.points], float).T
+        x = [point.version for point in trend.course]
+        values, lows, highs = scale * np.array([(p.value, *p.ends) for p in trend.course], float).T
         axes.fill_between(x, lows, highs, color=COLOURS[0], alpha=0.18, linewidth=0)
         axes.plot(x, values, color=COLOURS[0], marker="o" if len(x) < 60 else "", markersize=3)
+        for point in trend.bounds:
+            axes.plot(point.version, scale * point.value, "^", color=COLOURS[1], markersize=7)
         for step in () if trend.is_drift else trend.steps:
             axes.axvline(step.version - 0.5, color=COLOURS[1], linestyle="--", linewidth=1)
         axes.set_title(f"{shorten(trend.name, 50)}: {metric_name(trend.metric)}")

@@ -11,7 +11,8 @@ from matplotlib.figure import Figure
 
 from ..._util.wording import number
 from ...runs.result import Result
-from ...statistics.histograms.on_request import Estimate
+from ...statistics.censoring import limit_ms
+from ...statistics.estimate import Estimate
 from ...statistics.quantiles import Sample
 from ...statistics.summary import wilson
 from .readouts import explain
@@ -51,10 +52,12 @@ def sample_of(result: Result, column: str) -> Sample:
         times = np.full(_STAND_INS, np.nan)
         if ended.size:
             times[ranks <= ended.size] = ended.ordered().pick(ranks[ranks <= ended.size])
-        return Sample.of(times, result.scenario.stop.horizon_ms)
+        return Sample.of(times, limit_ms(column, result.scenario.stop))
     times = result.samples[column]
     counted = ~np.isnan(times) | (result.samples["censored"] > 0)
-    return Sample.of(times[counted] if counted.any() else times, result.scenario.stop.horizon_ms)
+    return Sample.of(
+        times[counted] if counted.any() else times, limit_ms(column, result.scenario.stop)
+    )
 
 
 def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = ()) -> None:
@@ -179,7 +182,7 @@ def _draw_tail(axes: Axes, result: Result, column: str) -> None:
     parts = [x.ordered() for x in (ended, cut) if x.size]
     size = ended.size + cut.size + cut.missing or result.trials
     high = max((x.at(x.size) for x in parts), default=0.0)
-    high = result.scenario.stop.horizon_ms if cut.missing else high or 1.0
+    high = limit_ms(column, result.scenario.stop) if cut.missing else high or 1.0
     low = min((x.at(1) for x in parts), default=0.0)
     if low > 0 and high > _LOG_RATIO**2 * low:
         plain_log_axis(axes)

@@ -9,12 +9,11 @@ from functools import cached_property
 from itertools import accumulate, chain
 from typing import TYPE_CHECKING, Any
 
-from ..._util.wording import between, counted, decimals, joined, plural, typed
+from ..._util.wording import at_least, between, counted, decimals, joined, plural, typed
 from ...comparisons.metrics import is_rate
 from ...scenarios.range_parts import PART_KEYS
-from ...statistics.columns import TIMES
 from ...statistics.metric import Metric
-from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow
+from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow, bound_of
 from ...sweeps.analysis.bins import Span
 from ...sweeps.analysis.regions import Region
 from ...sweeps.export import as_text
@@ -40,8 +39,8 @@ _DESCRIBED = 50
 
 _UNSURE = "~"
 _UNKNOWN_NOTE = (
-    'If {} is "-", it is unknown, because too many trials reached their limit (stop.limit_ms). '
-    "Such points are ranked as the worst, however fast their other trials were."
+    'If {} has ">", it is a lower bound, because trials reached their limit (stop.limit_ms). '
+    "Such points are ranked by the worst value that they may have."
 )
 _RIVALS, _INTERVAL = "as good", "95 % interval"
 _NEEDLESS = "needless_per_month"
@@ -58,8 +57,9 @@ def headline(ranking: BestPoints) -> str:
         return regions_sentence(ranking)
     if ranking.per or ranking.frontier:
         return f"{_title(ranking)}."
-    if ranking.rows[0][ranking.by] is None:
-        which = "the worst" if ranking.worst else "any"
+    is_bound = bound_of(ranking.by) in ranking.rows[0]
+    if ranking.rows[0][ranking.by] is None and not (is_bound and ranking.largest):
+        which = "the first" if any(x[ranking.by] is not None for x in ranking.rows) else "any"
         return f"{listed([ranking.by]).capitalize()}: not known for {which} point."
     first = {name: texts[0] for name, texts in _columns(ranking)}
     values = ", ".join(
@@ -144,16 +144,27 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
     if _RIVALS in cells:
         notes.append(f'"{_RIVALS}" counts the other points whose intervals overlap.')
     notes += [] if ranking.worst else doubts(ranking)
-    if Metric.of(ranking.by).column in TIMES and any(
-        row[ranking.by] is None for row in ranking.rows
-    ):
-        notes.append(_UNKNOWN_NOTE.format(ranking.by))
+    notes += _bounds_note(ranking)
     if ranking.without_election:
         notes.append(
             f"The table omits {counted(ranking.without_election, 'point')} without an election. "
             "For clusters that keep running, use --by unavailable_ms.mean in `raftfast top`."
         )
     return notes
+
+
+def _bounds_note(ranking: BestPoints) -> list[str]:
+    has_bounds = any(bound_of(ranking.by) in row for row in ranking.rows)
+    return [_UNKNOWN_NOTE.format(ranking.by)] if has_bounds else []
+
+
+def _with_bounds(column: str, texts: Sequence[str], rows: Sequence[PointRow]) -> list[str]:
+    """Replace the cell of each unknown value with its lower bound, if it has one."""
+    bounds, is_time = (row.get(bound_of(column)) for row in rows), Metric.of(column).is_time
+    return [
+        cell if least is None else at_least(text(least, column), is_time=is_time)
+        for cell, least in zip(texts, bounds, strict=True)
+    ]
 
 
 def doubts(ranking: BestPoints) -> list[str]:
@@ -233,7 +244,8 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     others += filter(None, [ranking.frontier])
     shown = {*others, *ranking.keys, *(name for name, _ in columns)}
     others += (x for x in dict.fromkeys([*ranking.filtered, *ranking.more]) if x not in shown)
-    return columns + [(CodeText(name), [text(row[name], name) for row in rows]) for name in others]
+    columns += [(CodeText(name), [text(row[name], name) for row in rows]) for name in others]
+    return [(name, _with_bounds(name, texts, rows)) for name, texts in columns]
 
 
 def text(value: Any, column: str = "") -> str:
@@ -443,8 +455,7 @@ def every_point(ranking: BestPoints, width: float) -> list[Item]:
             names.remove(name)
     lines = [*zip(*map(columns.__getitem__, names), strict=True)]
     table = Table(names, lines, (), _GAP, vital=range(len(names)))
-    unknown = [_UNKNOWN_NOTE.format(ranking.by)] if "-" in cells[ranking.by] else []
-    return [table, *unknown, *_open_ends(ranking)]
+    return [table, *_bounds_note(ranking), *_open_ends(ranking)]
 
 
 def sections(

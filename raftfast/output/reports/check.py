@@ -247,7 +247,7 @@ def _elections(measured: CheckedElections, has_baseline: bool) -> str:
     if reference is not None:
         text += f"; {reference.size:,} in the baseline{_failures(reference)}"
     if not measured.elections.are_stalls and any(x and _failures(x) for x in (sample, reference)):
-        text += " (a mean counts a failure as the longest time)"
+        text += " (a failure exceeds every limit, and is shown as the longest time)"
     return f"{text}; not in the baseline" if has_baseline and reference is None else text
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._util.wording import counted, numbers, shorten_all
+from ..._util.wording import at_least, counted, numbers, shorten_all
 from ...comparisons.elections import ASKED, CENSORED, CHANGES, CUT_OFF, OF_INCIDENTS, further_column
 from ...comparisons.result import can_estimate
 from ...comparisons.verdicts import rounded
@@ -354,7 +354,10 @@ def change_cells(row: Comparison) -> list[str]:
     missing = "no write" if further_column(row.metric) == "committed_ms" else "no leader"
     unknown = missing if None in values else "too few"
     within = unknown if low == high == "?" else f"{low} to {high} %"
-    return [*numbers(values, _places(*values), 12), change, within]
+    bounds = row.reference_at_least, row.value_at_least
+    figures = [least or value for value, least in zip(values, bounds, strict=True)]
+    cells = zip(numbers(figures, _places(*figures), 12), bounds, strict=True)
+    return [*(at_least(cell) if least else cell for cell, least in cells), change, within]
 
 
 def _changes(row: Comparison) -> list[float | None]:

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..._util.wording import counted, number_text
 from ...checks.history import History, HistoryStep, Trend, Version
-from ...checks.result import as_changes, change_text, unit_of
+from ...checks.result import as_changes, change_text, figure_text, least_change_text, unit_of
 from ...statistics.differences import UNKNOWN
 from ...statistics.metric import Metric
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table
@@ -50,10 +50,12 @@ class HistoryReport(Report):
         return draw_history(self.history, self._headline(), self._about())
 
     def _json(self, trend: Trend) -> dict[str, Any]:
-        first, last, versions = trend.points[0].value, trend.points[-1].value, self.history.versions
+        first, last = (trend.figures(trend.course[i])[0] for i in (0, -1))
+        change = None if first is None or last is None else last - first
+        versions = self.history.versions
         return {
             "scenario": trend.name, "metric": trend.metric, "first": first, "last": last,
-            "change": last - first, "ci95": trend.total.ci95 if trend.total else UNKNOWN,
+            "change": change, "ci95": trend.total.ci95 if trend.total else UNKNOWN,
             "is_drift": trend.is_drift,
             "steps": [
                 {"index": i, "version": versions[i].name, "subject": versions[i].subject,
@@ -61,6 +63,7 @@ class HistoryReport(Report):
                 for i, before, after in trend.steps
             ],
             "values": [{"index": i, "value": x, "ci95": ends} for i, x, ends in trend.points],
+            "bounds": [{"index": i, "at_least": x, "ci95": ends} for i, x, ends in trend.bounds],
         }  # fmt: skip
 
     def _about(self) -> str:
@@ -74,25 +77,33 @@ class HistoryReport(Report):
             return "There is only one version so far."
         trends = self.history.trends
         moved = [trend for trend in trends if trend.has_changed]
-        if stepped := [trend for trend in moved if trend.steps]:
+        if stepped := [trend for trend in moved if trend.steps or _is_lost(trend)]:
             return self._change(max(stepped, key=_size))
         if trend := next((x for x in trends if x.steps and not x.is_drift), None):
             return (
                 f"{trend.metric} of {trend.name} changed {self._course(trend)}, but the last "
                 "version does not clearly differ from the first."
             )
-        return self._change(max(moved, key=_size)) if moved else "No metric shows a lasting change."
+        if moved:
+            return self._change(max(moved, key=_size))
+        if trend := next(filter(_is_lost, trends), None):
+            return f"Unfinished trials leave the last {trend.metric} of {trend.name} unknown."
+        return "No metric shows a lasting change."
 
     def _change(self, trend: Trend) -> str:
-        first, last = trend.points[0].value, trend.points[-1].value
+        first, last = trend.course[0].value, trend.course[-1].value
         size = f"by {abs(100 * (last / first - 1)):.0f} %" if first else f"to {number_text(last)}"
-        course = f", {self._course(trend)}" if trend.steps or len(trend.points) > 2 else ""
-        way = "rose" if last > first else "fell"
+        if {trend.course[0], trend.course[-1]} & {*trend.bounds}:
+            size = "from {} to {}".format(*_ends(trend))
+        if _is_lost(trend) and Metric.of(trend.metric).is_time and Metric.of(trend.metric).quantile:
+            size = f"beyond the time limit, {size}"
+        course = f", {self._course(trend)}" if trend.steps or len(trend.course) > 2 else ""
+        way = "rose" if _has_risen(trend) else "fell"
         return f"{trend.metric} of {trend.name} {way} {size}{course}."
 
     def _course(self, trend: Trend) -> str:
         if trend.is_drift:
-            return f"gradually over {counted(len(trend.points), 'version')}"
+            return f"gradually over {counted(len(trend.course), 'version')}"
         if not trend.steps:
             return "without a clear step; the cause may be a drift, or noise between versions"
         if len(trend.steps) > 1:
@@ -113,10 +124,10 @@ class HistoryReport(Report):
             return []
         largest = sorted(by_version, key=lambda i: -max(map(_step_size, by_version[i].values())))
         shown = sorted(largest[:_STEPS_SHOWN] if is_short else largest)
-        metrics = [trend.metric for trend in trends if trend.steps]
+        metrics = {trend.metric: trend for trend in trends if trend.steps}
         has_subjects = any(versions[i].subject for i in shown)
         rows = [
-            [versions[i].name, *(_step(by_version[i].get(x)) for x in metrics)]
+            [versions[i].name, *(_step(by_version[i].get(x), y) for x, y in metrics.items())]
             + ([versions[i].subject] if has_subjects else [])
             for i in shown
         ]
@@ -129,30 +140,52 @@ class HistoryReport(Report):
         return items
 
 
-def _size(trend: Trend) -> tuple[bool, bool, float]:
+def _is_lost(trend: Trend) -> bool:
+    """Return whether censored trials leave the last value without any upper limit."""
+    return trend.course[-1] in trend.bounds and trend.course[-1].ends[1] is None
+
+
+def _has_risen(trend: Trend) -> bool:
+    """Return the direction of a clear change. The values cannot tell it if they are bounds."""
+    return trend.total is not None and (trend.total.ci95[0] or 0) > 0
+
+
+def _size(trend: Trend) -> tuple[bool, bool, bool, float]:
     """Return a key that puts regressions above improvements, and failures above times."""
-    whole = HistoryStep(0, trend.points[0].value, trend.points[-1].value)
-    is_worse = (whole.after > whole.before) != Metric.of(trend.metric).is_better_if_larger
-    return is_worse, trend.metric == "rate.censored", _step_size(whole)
+    whole = HistoryStep(0, trend.course[0].value, trend.course[-1].value)
+    is_worse = _has_risen(trend) != Metric.of(trend.metric).is_better_if_larger
+    return is_worse, trend.metric == "rate.censored", _is_lost(trend), _step_size(whole)
 
 
 def _step_size(step: HistoryStep) -> float:
     return abs(step.after - step.before) / (abs(step.before) or abs(step.after) or 1)
 
 
-def _step(step: HistoryStep | None) -> str:
+def _step(step: HistoryStep | None, trend: Trend) -> str:
     if step is None:
         return ""
     if not step.before:
         return f"to {number_text(step.after)}"
-    return f"{100 * (step.after / step.before - 1):+.1f} %"
+    is_bound = any(step.version - point.version in (0, 1) for point in trend.bounds)
+    return f"{'at least ' * is_bound}{100 * (step.after / step.before - 1):+.1f} %"
+
+
+def _ends(trend: Trend) -> list[str]:
+    """Format the first and the last value, or their bounds."""
+    figures = (trend.figures(trend.course[i]) for i in (0, -1))
+    return [figure_text(trend.metric, *x) + unit_of(trend.metric) for x in figures]
 
 
 def _row(trend: Trend, versions: Sequence[Version]) -> list[str]:
-    first, last = trend.points[0].value, trend.points[-1].value
-    ends = trend.total and (as_changes(first, trend.total.ratio_ci95) or trend.total.ci95)
-    change = change_text(trend.metric, first, last, ends or UNKNOWN)
-    values = [number_text(value) + unit_of(trend.metric) for value in (first, last)]
-    if (latest := versions[trend.points[-1].version]) is not versions[-1]:
+    first, last, total = trend.course[0], trend.course[-1], trend.total
+    if first in trend.bounds:
+        change = "?"
+    elif last in trend.bounds:
+        change = least_change_text(trend.metric, first.value, last.value) or "?"
+    else:
+        ends = total and (as_changes(first.value, total.ratio_ci95) or total.ci95)
+        change = change_text(trend.metric, first.value, last.value, ends or UNKNOWN)
+    values = _ends(trend)
+    if (latest := versions[last.version]) is not versions[-1]:
         values[-1], change = "-", f"{change.partition(' (')[0]} until {latest.name}"
-    return [CodeText(trend.metric), *values, change if len(trend.points) > 1 else "-"]
+    return [CodeText(trend.metric), *values, change if len(trend.course) > 1 else "-"]

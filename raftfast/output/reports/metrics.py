@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import compress
 
-from ..._util.wording import decimals, joined, numbers
+from ..._util.wording import at_least, decimals, joined, numbers
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate, names as metric_names, plain
 from ...comparisons.result import PairwiseResult, by_metric
@@ -55,9 +55,11 @@ _NAMES = {
 }
 
 
-def value(metric: str, number: float | None) -> str:
-    """Format the value of a metric. Times have one decimal place and counts have two. Rates are in
-    per cent, with at least two significant digits."""
+def value(metric: str, number: float | None, least: float | None = None) -> str:
+    """Format the value of a metric, or else its lower bound. Times have one decimal place and
+    counts have two. Rates are in per cent, with at least two significant digits."""
+    if least is not None:
+        return at_least(value(metric, least).removesuffix(".0"), is_time=Metric.of(metric).is_time)
     if number is None:
         return "-"
     if is_rate(metric):
@@ -106,7 +108,10 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
             words = Strong(row.words)
         elif width and (is_unconfirmed or "too few trials" in row.words):
             words = "needs more trials"
-        both = [value(row.metric, side) for side in (row.reference, row.value)]
+        both = [
+            value(row.metric, row.reference, row.reference_at_least),
+            value(row.metric, row.value, row.value_at_least),
+        ]
         cells.append([CodeText(name), *both, difference(row), *[p_value(row)] * has_p, words])
     header = ["", *names, "difference (95 %)", *["p"] * has_p, "" if width else "verdict"]
     return Table(header, cells, (0, -1), 1, is_prose=True, vital=(1, 2))
@@ -222,8 +227,11 @@ class SideTable:
                     self.leading = [*compress(self.names, marks)]
             elif BEST in marks:
                 self.best.setdefault(self.names[marks.index(BEST)], []).append(metric)
-            cells = zip(marks, values, strict=True)
-            self.columns.append([f"{mark}{value(metric, number)}" for mark, number in cells])
+            bounds = [known.reference_at_least, *(x.value_at_least if x else None for x in column)]
+            cells = zip(marks, values, bounds, strict=True)
+            self.columns.append(
+                [mark + value(metric, number, least) for mark, number, least in cells]
+            )
 
     def best_sentence(self) -> str:
         """Return up to two sentences on the best sides, beginning with the first metric."""

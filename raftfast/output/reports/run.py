@@ -10,6 +10,7 @@ from typing import Any
 
 from ..._util.wording import (
     amount,
+    at_least,
     between,
     counted,
     decimals,
@@ -25,7 +26,7 @@ from ...scenarios.caveats import begins_too_late
 from ...scenarios.clients import LEASES
 from ...scenarios.formulas import names_in
 from ...scenarios.scenario import Scenario
-from ...statistics.histograms.on_request import Estimate
+from ...statistics.estimate import Estimate
 from ...statistics.metric import Metric
 from ...statistics.summary import rate
 from .document import Aside, Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
@@ -86,7 +87,7 @@ class RunReport(Report):
         self.metrics: dict[str, dict[str, Any]] = self.summary["metrics"]
         self.rates: dict[str, dict[str, Any]] = self.summary["rates"]
         self.is_steady = result.scenario.scenario.kind == "steady"
-        self.has_pre_votes = bool(self.metrics["pre_campaigns"]["max"])
+        self.has_pre_votes = bool(result.histograms().total("pre_campaigns"))
 
     def document(self, width: int | None = None) -> Document:
         result, scenario = self.result, self.result.scenario
@@ -153,7 +154,10 @@ class RunReport(Report):
         if entry["p50"] is None:
             leader, trials = _LEADERS.get(stop.on, "a leader"), counted(result.trials, "trial")
             share = f"Only {had}" if entry["count"] else "Not one"
-            return f"{share} of {trials} had {leader} within {limit}."
+            if 2 * result.censored >= result.trials:
+                return f"{share} of {trials} had {leader} within {limit}."
+            median = f"The median election takes at least {entry['at_least']['p50']:.1f} ms"
+            return f"{median}, and {had} of the trials had {leader} within {limit}."
         places = decimals([entry["ci95"]["p50"]])
         # With "followed", election_ms is still the time until a server became leader.
         election = "election of a stable leader" if stop.on == "stable" else "election"
@@ -200,8 +204,8 @@ class RunReport(Report):
     def _estimates(self, names: Sequence[str]) -> list[Item]:
         rows = [[CodeText(x), *_cells(x, self.result.estimate(x))] for x in names]
         items: list[Item] = [Table(["", "", "95 % interval"], rows)] if rows else []
-        if self.result.censored and any(row[1] == "?" for row in rows):
-            items.append(Aside('"?" means unknown, because trials ended at stop.limit_ms.'))
+        if self.result.censored and any(row[1][0] in "?>" for row in rows):
+            items.append(Aside("Some values are unknown, because trials ended at stop.limit_ms."))
         return items
 
     def _tail(self) -> list[Item]:
@@ -211,8 +215,8 @@ class RunReport(Report):
         count = self.metrics[column]["count"]
         nines = [n for n in range(2, 10) if count >= _BEYOND_MIN * 10 ** (n + 2)]
         names = [f"{column}.p99.{'9' * n}" for n in nines] + [f"{column}.max"]
-        known = (x for x in names if x not in self.named and self.result.estimate(x).value)
-        return self._estimates([*known]) if nines else []
+        found = {x: self.result.estimate(x) for x in names if nines and x not in self.named}
+        return self._estimates([name for name, x in found.items() if x.value or x.at_least])
 
     def _winners(self) -> list[Item]:
         """Return the share of the trials that each server won, if the servers differ."""
@@ -293,7 +297,7 @@ class RunReport(Report):
             is_meaningless = name == "detect_ms" and self.is_steady  # No failure begins at time 0.
             if (
                 entry["count"]
-                and entry["max"]
+                and entry["max"] != 0
                 and not any(all(entry[x] == y[x] for x in _COMPARED) for y in shown.values())
                 and not is_meaningless
             ):
@@ -339,15 +343,13 @@ class RunReport(Report):
 
     def _remark(self) -> str:
         """Return a note on censored trials, or on the lack of faults in a scenario."""
-        result, stop = self.result, self.result.scenario.stop
+        result = self.result
         has_changes = result.scenario.scenario.event or self.metrics["leader_changes"]["max"]
         if self.is_steady and not has_changes:
             return "No server stalls or crashes in this scenario. To add faults, use --scenario."
-        area = self.metrics["election_ms"].get("restricted_mean")
-        if area is None or not 0 < result.censored < result.trials:
+        if not 0 < result.censored < result.trials:
             return ""
-        limit = duration(stop.horizon_ms / 1000)
-        return f"If the censored elections count as {limit}, the mean is {area:.1f} ms."
+        return 'A value with ">" is a lower bound, because of the censored trials.'
 
     def _histogram(self) -> list[Item]:
         edges, counts = self.result.election_histogram(_BARS)
@@ -376,6 +378,9 @@ def _cells(name: str, estimate: Estimate) -> list[str]:
     value, *ends = (None if x is None else factor * x for x in estimate)
     places = decimals([ends], most=12)
     interval = "" if ends == [None, None] else between(ends, places, unit)
+    if estimate.at_least is not None:
+        least = f"{factor * estimate.at_least:.{places}f}"
+        return [at_least(least, is_time=metric.is_time) + unit, interval]
     return ["?" if value is None else f"{value:.{places}f}{unit}", interval]
 
 
@@ -393,6 +398,10 @@ def quantile_table(
         ends = zip(*(interval or (None, None) for interval in intervals), strict=True)
         every = [*(entry[key] for key in statistics), *chain(*ends)]
         cells = numbers(every, decimals(intervals), _CELL)
+        for i, least in enumerate(map(entry.get("at_least", {}).get, statistics)):
+            if least is not None:
+                places = 0 if least % 1 == 0 else decimals(intervals)
+                cells[i] = at_least(*numbers([least], places, _CELL - len("> ")))
         parts = cells[:size], cells[size:-size], cells[-size:]
         if width is None:
             texts = zip(*parts, intervals, strict=True)
@@ -415,7 +424,7 @@ def statistic_rows(
     rows = [["run", key, summary[key], None, None] for key in totals]
     for name, entry in summary["metrics"].items():
         for key, value in entry.items():
-            if key != "ci95":
+            if key not in ("ci95", "at_least"):
                 rows.append([name, key, value, *(entry["ci95"].get(key) or (None, None))])
     for name, share in summary["rates"].items():
         rows.append([name, "rate", share["value"], *(share["ci95"] or (None, None))])

@@ -18,7 +18,8 @@ from ..._util.limits import NS_PER_MS
 from ...core.constants import EXACT_END, HISTOGRAM_BINS
 from .. import censored, uncensored
 from ..censored import Tallies
-from ..columns import COLUMNS, FINAL, FINAL_IF_LASTING, TIMES, event_size
+from ..censoring import StopRule, censoring
+from ..columns import COLUMNS, TIMES, event_size
 from ..summary import RATES, wilson
 from .bins import bin_centers, exact_moments, merged_bins
 from .block import SERIES_COUNT, HistogramBlock
@@ -29,39 +30,37 @@ _METRIC_SERIES = np.array([2 * COLUMNS.index(name) for name in METRICS])
 _UNITS = np.array([NS_PER_MS if name in TIMES else 1 for name in METRICS])
 _RATE_SERIES = np.array([2 * COLUMNS.index(column) for column, _ in RATES.values()])
 _RATE_LIMITS = np.array([most for _, most in RATES.values()])
-_IS_FINAL = np.array(
-    [[(False, name in final) for name in COLUMNS] for final in (FINAL, FINAL_IF_LASTING)]
-)
-"""Two tables that show, for each series, whether the values of censored trials are exact. The
-second table applies to trials of a fixed duration, and the first to all other trials."""
 
 
 class BatchSummary:
-    """The statistics of all points in a block, as `Histograms.summary` gives them for one point.
-
-    `is_cut` says for each point and metric whether the metric has censored values.
-    """
+    """The statistics of all points in a block, as `Histograms.summary` gives them for one point."""
 
     def __init__(
-        self, block: HistogramBlock, outages_ms: Sequence[float | None], limits_ms: Sequence[float]
+        self, block: HistogramBlock, outages_ms: Sequence[float | None], stops: Sequence[StopRule]
     ) -> None:
         self._first_series = np.arange(block.size)[:, np.newaxis] * SERIES_COUNT
         self._series = self._first_series + _METRIC_SERIES  # points x METRICS
         self._events = np.array([*map(_event_sizes, outages_ms)])
-        self._limits = np.where(_UNITS > 1, np.array(limits_ms)[:, np.newaxis], np.nan)
         self._use(block)
         self.censored = self._count(self._first_series + 1).ravel()
         self.trials = self._count(self._first_series).ravel() + self.censored
         large_series = block.large_series
+        self._is_cut = np.zeros(self._series.shape, dtype=bool)
         if self.censored.any():
+            sources, is_exact, self._missing_ms = np.stack([*map(_censorings, stops)], axis=1)
             # Move values that are exact despite censoring into the series for trials that ended.
-            is_final = _IS_FINAL[[int(ms is not None) for ms in outages_ms]].ravel()
+            is_final = np.zeros(block.size * SERIES_COUNT, dtype=bool)
+            is_final[self._series + 1] = is_exact
             series, bins = np.divmod(block.keys, HISTOGRAM_BINS)
             keys = block.keys - (is_final[series] & (bins > 0)) * HISTOGRAM_BINS
             keys, counts = merged_bins(keys, block.counts)
             self._use(replace(block, keys=keys, counts=counts))
             large_series = large_series - is_final[large_series]
-        self.is_cut = self._count(self._series + 1) > 0
+            self._bound_series = self._first_series + sources.astype(np.int64)
+            with_value = self._count(self._bound_series, 1)
+            self._missing = self._count(self._bound_series) - with_value
+            self._missing[np.isnan(self._missing_ms)] = 0
+            self._is_cut = with_value + self._missing > 0
         # For each series, find the minimum, maximum and sums of the values that share bins. The
         # minimum and maximum are 0 if the series has no such values.
         self._ranges = np.zeros((block.size * SERIES_COUNT, 2))
@@ -110,7 +109,7 @@ class BatchSummary:
         has_censored = np.broadcast_to(self.censored[:, np.newaxis] > 0, sizes.shape)
         tables, restricted = [np.array([uncensored.nothing(PERCENTILES)])], [np.array([np.nan])]
         numbers = np.zeros_like(sizes)
-        if (is_complete := (sizes > 0) & ~self.is_cut).any():
+        if (is_complete := (sizes > 0) & ~self._is_cut).any():
             equal = self._equal(is_complete, has_censored)
             is_first = equal == np.arange(equal.size)
             numbers[is_complete] = is_first.cumsum()[equal]
@@ -118,14 +117,11 @@ class BatchSummary:
             chosen[is_complete] = is_first
             tables.append(self._complete(chosen, sizes[chosen]))
             restricted.append(np.where(has_censored[chosen], tables[-1][:, _MEAN], np.nan))
-        if self.is_cut.any():
-            table, means = self._censored(self.is_cut)
-            # If trials ended and none of them has a value, the censored trials give no information
-            # about the metric.
-            is_unknown = (self.trials > self.censored)[:, np.newaxis] & (sizes == 0)
-            numbers[self.is_cut] = sum(map(len, tables)) + np.arange(len(table))
+        if self._is_cut.any():
+            table, means = self._censored(self._is_cut)
+            numbers[self._is_cut] = sum(map(len, tables)) + np.arange(len(table))
             tables.append(table)
-            restricted.append(np.where(is_unknown[self.is_cut], np.nan, means))
+            restricted.append(means)
         table = np.concatenate(tables)
         return np.insert(table, RESTRICTED_MEAN, np.concatenate(restricted), axis=1), numbers
 
@@ -199,23 +195,16 @@ class BatchSummary:
 
     def _censored(self, chosen: NDArray[np.bool_]) -> tuple[Floats, Floats]:
         series, units = self._series[chosen], _UNITS[chosen.nonzero()[1]]
-        without_value = self._count(series + 1) - self._count(series + 1, 1)
-        return censored.statistics(
-            self._tallies(series, units, is_censored=False),
-            self._tallies(series + 1, units, is_censored=True),
-            without_value * (units > 1),
-            self._limits[chosen],
-            PERCENTILES,
-        )
+        cut, missing = self._bound_series[chosen], self._missing[chosen]
+        missing_ms = np.nan_to_num(self._missing_ms[chosen])
+        bounds = self._tallies(cut, units), Tallies(np.arange(series.size), missing_ms, missing)
+        table = censored.statistics(self._tallies(series, units), bounds, series.size, PERCENTILES)
+        sums = [self._small_sums(x)[0] + self._large_sums(x)[0] for x in (series, cut)]
+        totals = (sums[0] + sums[1]).astype(np.float64) / units + missing * missing_ms
+        return table, totals / (self._count(series, 1) + self._count(cut, 1) + missing)
 
-    def _tallies(self, series: Ints, units: Ints, *, is_censored: bool) -> Tallies:
-        """Return the values of the given series, with their counts.
-
-        An observed value is represented by the centre of its bin, except that the minimum and the
-        maximum are exact. If a bin covers several values, half of its censored trials count as
-        censored before its observed values and half after them, as in a life table. Otherwise all
-        quantiles would be too high.
-        """
+    def _tallies(self, series: Ints, units: Ints) -> Tallies:
+        """Return the values of the given series as `BinnedSeries.ordered` does."""
         end = self._starts[series + 1]
         owners, entries = _entries(self._find(series, 1), end)
         centers, counts = bin_centers()[self._keys[entries] % HISTOGRAM_BINS], self._counts[entries]
@@ -223,19 +212,9 @@ class BatchSummary:
         is_shared = entries >= first_shared
         is_first, is_last = entries == first_shared, is_shared & (entries == end[owners] - 1)
         least, most = np.where(is_shared, self._ranges[series[owners]].T, centers)
-        if is_censored:
-            so_far = self._before[entries + 1] - self._before[first_shared]
-            early = (so_far // 2 - (so_far - counts) // 2) * is_shared
-            early = np.where(is_first, np.maximum(early, 1), early)
-            early = np.where(is_last, np.minimum(early, counts - 1), early)
-            # A bin of width 2**k starts between 2**(k + 10) and 2**(k + 11).
-            reach = (np.ldexp(1.0, np.frexp(centers)[1] - 11) - 1) / 2 * is_shared
-            places = [np.clip(centers + side * reach, least, most) for side in (-1, 1)]
-            shares = [early, counts - early]
-        else:
-            centers = np.clip(centers, least, most)
-            below, above = is_first & (centers > least), is_last & (centers < most)
-            places, shares = [least, centers, most], [below, counts - below - above, above]
+        centers = np.clip(centers, least, most)
+        below, above = is_first & (centers > least), is_last & (centers < most)
+        places, shares = [least, centers, most], [below, counts - below - above, above]
         counts = np.column_stack(shares).ravel()
         used = np.flatnonzero(counts)
         owners = owners[used // len(shares)]
@@ -252,3 +231,11 @@ def _entries(first: Ints, end: Ints) -> tuple[Ints, Ints]:
 @functools.lru_cache(maxsize=1024)
 def _event_sizes(outage_ms: float | None) -> Floats:
     return np.array([event_size(name, outage_ms) for name in METRICS])
+
+
+@functools.lru_cache(maxsize=1024)
+def _censorings(stop: StopRule) -> Floats:
+    """Return the fields of each metric's `Censoring` as three rows. A source is a series here."""
+    rules = (censoring(name, stop) for name in METRICS)
+    rows = [(2 * COLUMNS.index(x.source) + 1, x.is_exact, x.missing_ms) for x in rules]
+    return np.array(rows, dtype=np.float64).T

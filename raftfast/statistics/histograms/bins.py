@@ -145,16 +145,10 @@ class BinnedSeries:
         values /= self.unit
         return Ordered(values, counts.cumsum()) if values.size else Ordered(values)
 
-    def with_missing(self, sample: Ordered, instead: float | None) -> Ordered:
-        """Return the sample, with one copy of `instead` added per missing value in this series.
-
-        If `instead` is None, the sample is returned unchanged.
-        """
-        if not self.missing or instead is None:
-            return sample
-        values, counts = sample.value_counts()
-        at = int(values.searchsorted(instead))
-        return Ordered(np.insert(values, at, instead), np.insert(counts, at, self.missing).cumsum())
+    def centered(self, most: float) -> Ordered:
+        """Return the centres of the bins, up to `most`, so that the values of one bin tie."""
+        values = np.minimum(bin_centers()[self.bins] / self.unit, most)
+        return Ordered(values, self.counts.cumsum() if self.size else None)
 
 
 def _with_ends(values: Floats, counts: Ints, first: int, large: LargeValues) -> tuple[Floats, Ints]:

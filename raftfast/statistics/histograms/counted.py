@@ -12,7 +12,10 @@ from numpy.typing import NDArray
 from ... import engine as engines
 from ..._util.array_types import Floats, Ints
 from .. import summary
+from ..censoring import StopRule
 from ..columns import BLOCK, CHUNK_MAX, COLUMNS, Columns, block_digest, digest_of
+from ..metric import Metric
+from ..observed import Observed
 from .histograms import Histograms, count_block, merge, new_builder
 
 SLOWEST = 5
@@ -122,10 +125,12 @@ class CountedTrials:
         return digest_of(self.trials, [bytes(self._digests[: window * _WINDOW_BYTES]), last])
 
     def summary(
-        self, *, limit_ms: float, outage_ms: float | None = None
+        self, stop: StopRule, outage_ms: float | None = None
     ) -> tuple[dict[str, Any], dict[str, Any]]:
-        """Return the same as `Histograms.summary`."""
-        return self.histograms.summary(limit_ms=limit_ms, outage_ms=outage_ms)
+        return self.histograms.summary_under(stop, outage_ms)
+
+    def observed(self, metric: Metric, stop: StopRule, outage_ms: float | None) -> Observed:
+        return self.histograms.observed(metric.column, stop, outage_ms)
 
     def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
         """Return the `summary.histogram` of election_ms over the trials that ended."""

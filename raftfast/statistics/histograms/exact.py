@@ -2,14 +2,12 @@
 
 The first pass counts the trials into histograms. These give exact counts, means and standard
 deviations, but they round large values. The second pass collects the exact values in the few bins
-that contain a quantile or an end of its confidence interval. A column is collected and sorted in
-full only if its censored values lie among its observed values.
+that contain a quantile or an end of its confidence interval.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
 from functools import cached_property, partial
 from itertools import pairwise
 from typing import Any
@@ -20,8 +18,11 @@ from ..._util.array_types import Floats, Ints
 from ..._util.cores import map_on_cores
 from ...core.constants import EXACT_END
 from .. import summary
-from ..columns import CHUNK_MAX, FINAL, FINAL_IF_LASTING, TIMES, Columns, event_size, smallest
+from ..censoring import StopRule
+from ..columns import CHUNK_MAX, TIMES, Columns, smallest
 from ..intervals import INTERVALS, PERCENTILES, quantile_ranks
+from ..metric import Metric
+from ..observed import Observed
 from ..summary import Ordered
 from .bins import BinnedSeries, bin_edges, merged_bins
 from .counted import CountedTrials
@@ -62,89 +63,56 @@ class ExactSummary:
         return self._first_pass[1]
 
     def summary(
-        self, *, limit_ms: float, outage_ms: float | None = None
+        self, stop: StopRule, outage_ms: float | None = None
     ) -> tuple[dict[str, Any], dict[str, Any]]:
-        """Return the "metrics" (see `summary.summarise`) and the "rates" of `run --format json`.
+        """Return the "metrics" (see `Observed.entry`) and the "rates" of `run --format json`.
 
-        A value in a column of FINAL, or of FINAL_IF_LASTING, does not count as censored. Rates
-        include censored trials. `outage_ms` is as for `Histograms.summary`.
+        Rates include censored trials. `outage_ms` is as for `Histograms.summary`.
         """
-        final = FINAL if outage_ms is None else FINAL_IF_LASTING
-        histograms = self.histograms.as_ended((*final, *summary.FLAGS))
-        metrics = {}
-        for name in (*summary.METRICS, *summary.FLAGS):
-            is_flag = name in summary.FLAGS
-            ended, cut = histograms.both(name)
-            is_final = is_flag or name in final
-            if cut.size + cut.missing:
-                limit = limit_ms if name in TIMES else None
-                metrics[name] = self._censored_entry(name, ended, cut, limit, is_final=is_final)
-                continue
-            seen = self.ordered(name, ended, _wanted_ranks(ended.size), None if is_final else 0)
-            event = event_size(name, None if is_flag else outage_ms)
-            metrics[name] = summary.summarise_complete(seen, event, ended.moments())
-            if self.histograms.censored and not is_flag:
-                metrics[name]["restricted_mean"] = metrics[name]["mean"]
+        metrics = {x: self.observed(Metric.of(x), stop, outage_ms).entry() for x in summary.METRICS}
+        for entry in metrics.values() if self.histograms.censored else ():
+            entry.setdefault("restricted_mean", entry["mean"])
+        metrics |= {name: self.histograms.observed(name, stop).entry() for name in summary.FLAGS}
         return metrics, self.histograms.rates()
+
+    def observed(self, metric: Metric, stop: StopRule, outage_ms: float | None) -> Observed:
+        """Return a metric's column, with exact values wherever it or a summary needs them."""
+        binned = self.histograms.observed(metric.column, stop, outage_ms)
+        if not binned.size or (metric.column not in TIMES and binned.lowest.values[-1] < EXACT_END):
+            return binned
+        ranks = _wanted_ranks(binned.size, metric.quantile)
+        marks = np.append(binned.lowest.pick(ranks), binned.highest(ranks))
+        marks = np.append(marks, metric.over_ms or 0.0)
+        refine = partial(self._ordered, marks=marks)
+        return self.histograms.observed(metric.column, stop, outage_ms, refine)
 
     def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
         """Return the `summary.histogram` of election_ms over the trials that ended."""
         ended, _ = self.histograms.both("election_ms")
-        sample = self.ordered("election_ms", ended, _wanted_ranks(ended.size), 0)
-        edges = summary.histogram_edges(sample, bars)
-        # Collect the exact values in the bins around each edge. The margin of 1 ns allows for
-        # rounding of the edge.
-        lows, _ = bin_edges(ended.bins)
-        places = lows.searchsorted(np.add.outer(edges[1:-1] * ended.unit, [-1, 1]).ravel()) - 1
-        ranks = ended.counts.cumsum()[places[places >= 0]].tolist()
-        return edges, summary.histogram_counts(self.ordered("election_ms", ended, ranks, 0), edges)
+        marks = ended.ordered().pick(_wanted_ranks(ended.size)) if ended.size else np.empty(0)
+        edges = summary.histogram_edges(self._ordered("election_ms", ended, 0, marks), bars)
+        return edges, summary.histogram_counts(self._ordered("election_ms", ended, 0, edges), edges)
 
-    def _censored_entry(
-        self,
-        name: str,
-        ended: BinnedSeries,
-        cut: BinnedSeries,
-        limit: float | None,
-        *,
-        is_final: bool,
-    ) -> dict[str, Any]:
-        """Return the summary entry of a metric whose value is unknown in some censored trials."""
-        if not ended.size and ended.missing:
-            # If trials ended and none of them has a value, the censored trials give no information
-            # about the metric.
-            return summary.summarise_censored(ended.ordered(), ended.ordered(), limit)
-        bounds = cut.with_missing(self.ordered(name, cut, None, 1), limit)
-        largest = ended.ordered().at(ended.size) if ended.size else 0.0
-        is_below_bounds = not bounds.size or largest <= bounds.at(1)
-        are_apart = is_below_bounds and (limit is None or largest <= limit)
-        ranks = [*_wanted_ranks(ended.size), *_wanted_ranks(ended.size + bounds.size)]
-        seen = self.ordered(name, ended, ranks if are_apart else None, None if is_final else 0)
-        entry = summary.summarise_censored(seen, bounds, limit)
-        if are_apart and ended.size:
-            # The area under the survival curve is then a plain mean, which needs no exact values.
-            horizon = max([largest, *bounds.values[-1:].tolist()]) if limit is None else limit
-            total = ended.total() / ended.unit + bounds.size * horizon
-            entry["restricted_mean"] = total / (ended.size + bounds.size)
-        return entry
-
-    def ordered(
-        self, name: str, series: BinnedSeries, ranks: Iterable[int] | None, censored: int | None
+    def _ordered(
+        self, name: str, series: BinnedSeries, censored: int | None, marks: Floats
     ) -> Ordered:
-        """Return a series as a sorted sample that is exact at the given ranks, or at all ranks.
+        """Return a series as a sorted sample that is exact at both ends and around the marks.
 
         `censored` is 0 for the trials that ended, 1 for the censored trials, or None for both.
         """
-        is_wanted = np.full(series.bins.size, ranks is None)
-        if ranks is not None and series.size:
-            places = series.counts.cumsum().searchsorted([1, *ranks, series.size])
-            is_wanted[np.minimum(places, series.bins.size - 1)] = True
-            is_wanted[series.counts.cumsum().searchsorted(_TAIL * series.size) :] = True
+        if not series.size:
+            return series.ordered()
+        # The margin of 1 ns allows for the rounding of a mark.
+        near = np.add.outer(marks * series.unit, [-1, 1]).ravel()
+        is_wanted = np.zeros(series.bins.size, dtype=bool)
+        is_wanted[[0, *bin_edges(series.bins)[0].searchsorted(near) - 1]] = True
+        is_wanted[series.counts.cumsum().searchsorted(_TAIL * series.size) :] = True
         is_wanted &= series.bins > EXACT_END
         values, counts = bin_edges(series.bins[~is_wanted])[0], series.counts[~is_wanted]
         if is_wanted.any():
             exact = self._values_in(name, series.bins[is_wanted], censored)
             values, counts = _joined(exact, (values, counts))
-        return Ordered(values / series.unit, counts.cumsum()) if series.size else series.ordered()
+        return Ordered(values / series.unit, counts.cumsum())
 
     @cached_property
     def _first_pass(self) -> tuple[Histograms, str]:
@@ -203,12 +171,14 @@ def _within(bins: Ints, values: Ints, counts: Ints) -> tuple[Ints, Ints]:
     return values[is_inside].astype(np.int64, copy=False), counts[is_inside]
 
 
-def _wanted_ranks(size: int) -> list[int]:
-    """Return the ranks that the quantiles of a sample and their intervals can depend on."""
-    ranks = [round(size * share) + step for share in PERCENTILES.values() for step in range(-2, 3)]
-    for name in INTERVALS if size else ():
-        ranks += filter(None, quantile_ranks(size, PERCENTILES[name]))
-    return ranks
+def _wanted_ranks(size: int, quantile: float | None = None) -> Ints:
+    """Return the ranks that a summary, one more quantile and their intervals can depend on."""
+    more = [quantile] if quantile else []
+    shares = *PERCENTILES.values(), *more
+    ranks = [round(size * share) + step for share in shares for step in range(-2, 3)]
+    for share in (*(PERCENTILES[name] for name in INTERVALS), *more):
+        ranks += filter(None, quantile_ranks(size, share))
+    return np.array(ranks).clip(1, size)
 
 
 def _joined(many: tuple[Ints, Ints], few: tuple[Ints, Ints]) -> tuple[Ints, Ints]:

@@ -7,8 +7,7 @@ several subsets gives exactly the same result as counting all the trials at once
 
 from __future__ import annotations
 
-import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
@@ -20,15 +19,21 @@ from ..._util.array_types import Floats, Ints
 from ..._util.deprecation import warn_renamed
 from ..._util.limits import NS_PER_MS
 from ...core import constants
-from .. import summary, uncensored
-from ..columns import COLUMNS, TIMES, weights
-from .batch_summary import BatchSummary
+from .. import summary
+from ..censoring import StopRule, TimeLimit, censoring
+from ..columns import COLUMNS, TIMES, event_size, weights
+from ..observed import Observed
+from ..summary import Ordered, repeated
 from .bins import BinnedSeries, LargeValues, bin_centers, merged_bins, series_starts
 from .block import POINT_KEYS, SERIES_COUNT, Collector, HistogramBlock, large_entries
 from .packing import TRIALS_MAX, pack, unpack, with_new_columns
-from .rows import METRICS, PERCENTILES, RESTRICTED_MEAN
+from .rows import METRICS, PERCENTILES
 
 _CENSORED = COLUMNS.index("censored")
+
+ValuesOf = Callable[[str, BinnedSeries, int | None], Ordered]
+"""A function that returns the values of a column's series. Its last argument is 0 for the trials
+that ended, 1 for the censored trials, or None for both."""
 
 
 def new_builder(engine: str) -> Any:
@@ -137,7 +142,11 @@ class Histograms:
         series = 2 * COLUMNS.index(name)
         start, end = self.bounds[series], self.bounds[series + 2]
         bins, counts = self.keys[start:end] % constants.HISTOGRAM_BINS, self.counts[start:end]
-        values = bin_centers()[bins] / (NS_PER_MS if name in TIMES else 1)
+        values = bin_centers()[bins]
+        if large := self.large.get(series + 1):  # A time limit must not move to its bin's centre.
+            cut = values[self.bounds[series + 1] - start :]
+            cut.clip(large.minimum, large.maximum, out=cut, where=cut >= constants.EXACT_END)
+        values /= NS_PER_MS if name in TIMES else 1
         # Move each series' missing values from the front to the end.
         if np.count_nonzero(bins) < bins.size:
             values[bins == 0] = np.nan
@@ -154,24 +163,42 @@ class Histograms:
     ) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the "metrics" and the "rates" of `Result.summary`, with p99.99 added.
 
-        Only quantiles above 2048 in the engine's unit are inexact, by up to 0.05 %. If a bin has
-        both observed and censored values, the curve is estimated as in a life table, and a quantile
-        may be a value next to the exact one. `outage_ms` is the length to assume for an outage that
-        was never observed, if trials have a fixed duration.
+        Only quantiles above 2048 in the engine's unit are inexact, by up to 0.05 %. `outage_ms` is
+        the length to assume for an outage that was never observed, if trials have a fixed duration.
+        Other trials are assumed to end with their first leader; `summary_under` takes any rule.
         """
-        batch = BatchSummary(block_of([self]), [outage_ms], [limit_ms])
-        table, (numbers,) = batch.statistics()
-        rows = table[numbers].tolist()
-        restricted = [row.pop(RESTRICTED_MEAN) for row in rows]
-        entries = [uncensored.entry(row, PERCENTILES) for row in rows]
-        for i, mean in enumerate(restricted if self.censored else ()):
-            items = [*entries[i].items()]
-            # Keep the key order of a run's summary, where the restricted mean comes after the mean
-            # and standard deviation that it replaces.
-            place = 3 if batch.is_cut[0, i] else len(items)
-            items.insert(place, ("restricted_mean", None if math.isnan(mean) else mean))
-            entries[i] = dict(items)
-        return dict(zip(METRICS, entries, strict=True)), self.rates()
+        stop = TimeLimit(limit_ms, "leader" if outage_ms is None else "duration")
+        return self.summary_under(stop, outage_ms)
+
+    def summary_under(
+        self, stop: StopRule, outage_ms: float | None = None
+    ) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Return the `summary` of trials that were ended by a scenario's `stop`."""
+        entries = {x: self.observed(x, stop, outage_ms).entry(PERCENTILES) for x in METRICS}
+        for entry in entries.values() if self.censored else ():
+            entry.setdefault("restricted_mean", entry["mean"])
+        return entries, self.rates()
+
+    def observed(
+        self,
+        name: str,
+        stop: StopRule,
+        outage_ms: float | None = None,
+        values_of: ValuesOf = lambda _, series, __: series.ordered(),
+    ) -> Observed:
+        """Return a column's exact values and its lower bounds, given a scenario's `stop`."""
+        rule = censoring(name, stop)
+        ended, cut = self.both(name)[0], self.both(rule.source)[1]
+        is_joined = rule.is_exact and cut.size
+        if is_joined:
+            ended, cut = self.as_ended([name]).both(name)
+        if rule.missing_ms is None:
+            bounds = values_of(rule.source, cut, 1)
+        else:
+            bounds = repeated(rule.missing_ms, cut.missing)
+        exact = values_of(name, ended, None if is_joined else 0)
+        absent, known = self.trials - exact.size - bounds.size, (ended.moments(), cut.moments())
+        return Observed(exact, bounds, absent, known, event_size(name, outage_ms))
 
     def rates(self) -> dict[str, Any]:
         """Return the "value" and the "ci95" of each rate, such as split votes."""

@@ -14,7 +14,6 @@ from ..._util.error_messages import Origin, hint, refuse_given
 from ...runs.meaning import warn_of_voids
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import key_among
-from ...statistics.columns import TIMES
 from ...statistics.intervals import trials_for
 from ...statistics.metric import Metric
 from ..columns import SweepColumns
@@ -46,6 +45,11 @@ _COUNT, _REGIONS_MAX = 10, 3
 _ROWS_MAX = 10_000
 
 PointRow = Mapping[str, Any]
+
+
+def bound_of(column: str) -> str:
+    """Return the name under which a row of `BestPoints` has the bound of an unknown value."""
+    return f"{column}.at_least"
 
 
 @dataclass
@@ -219,7 +223,6 @@ def best_points(
             [by, *per, *compared, *timeouts], also=[*result.interval_of(by), *environment]
         )
         points = ranked(result, by, largest=largest, where=where)
-        points = _by_leaderless(result, points, by, worst and largest)
         groups, places = _groups(result, points, per, on_keys)
         regions = _sampled_settings(result, per) if per and not (frontier or worst) else []
         if regions and (values := result.table.numbers(by)) is not None:
@@ -243,6 +246,10 @@ def best_points(
             row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
             for row in result.rows_of([x for points in chosen for x in points[:count]], derived)
         }
+        for name in filter(None, (by, frontier, *others)):
+            cells = [row[name] for row in rows.values()]
+            for point, least in result.table.bounds(name, [*rows], cells).items():
+                rows[point][bound_of(name)] = least
         left_out = len(result.without_election(by))
     for group, points in zip(filled, chosen, strict=True):
         group.rows = [rows[point] for point in points[:count]]
@@ -296,15 +303,6 @@ def _swept(result: SweepColumns, key: str) -> str:
     if key not in keys and key not in DERIVED:
         raise Origin("per").wrong(key, f"is not swept; {hint(key, keys)} keys: {', '.join(keys)}")
     return key
-
-
-def _by_leaderless(result: SweepColumns, points: list[int], by: str, worst: bool) -> list[int]:
-    """Order the points whose time is unknown by their share of trials without a leader."""
-    if Metric.of(by).column not in TIMES or not np.isnan(result[by]).any():
-        return points
-    shares = np.where(np.isnan(result[by]), result["rate.censored"], 0)
-    share_of = dict(zip(result["point"].tolist(), shares.tolist(), strict=True))
-    return sorted(points, key=share_of.__getitem__, reverse=worst)
 
 
 def _second_column(result: SweepColumns, name: str, by: str) -> str:
@@ -370,7 +368,8 @@ def _count_rivals(result: SweepColumns, groups: Sequence[Group], by: str) -> Non
         if group.points:
             best, *_ = places = numbers.searchsorted(group.points)
             is_apart = (lows[places] > highs[best]) | (highs[places] < lows[best])
-            group.rivals = int((~is_apart & ~np.isnan(values[places]))[1:].sum())
+            has_figure = ~np.isnan(np.fmin(values[places], lows[places]))
+            group.rivals = int((~is_apart & has_figure)[1:].sum())
 
 
 def _frontiers(

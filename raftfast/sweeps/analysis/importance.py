@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from ..._util.array_types import Floats
+from ...statistics.censoring import limit_ms
 from ...statistics.intervals import Z
 from ...statistics.metric import Metric
 from ..columns import SweepColumns
@@ -157,7 +158,8 @@ def _up_to_limit(
             unknown &= np.isin(column.point, result["point"][result["censored"] > 0])
         places = np.flatnonzero(unknown)
         points = column.point[places].tolist()
-        high[places] = [result.spec.table("stop", point).horizon_ms for point in points]
+        limits_ms = [limit_ms(metric.column, result.spec.table("stop", x)) for x in points]
+        high[places] = np.fmin(high[places], limits_ms)
         value = np.where(unknown & np.isnan(value), high, value)
         low = np.where(unknown & np.isnan(low), value, low)
     return value, low, high

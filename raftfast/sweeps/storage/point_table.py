@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cache, cached_property, lru_cache, partial
+from itertools import compress
 from operator import itemgetter
 from typing import Any
 
@@ -19,12 +20,14 @@ from numpy.typing import NDArray
 from ..._util.array_types import Floats
 from ...errors import InputError
 from ...scenarios.range_parts import PART_KEYS, RANGES, part_of, range_of
-from ...statistics.histograms.on_request import Estimate, estimate, share
-from ...statistics.histograms.rows import COUNTS
+from ...statistics.estimate import Estimate, share
+from ...statistics.histograms.on_request import estimate
+from ...statistics.histograms.rows import COUNTS, METRICS
 from ...statistics.metric import Metric
 from ..conditions import Condition
 from ..specs.spec import Spec
 from ..specs.stored import parse
+from .corrected_rows import CorrectedRows
 from .meta_table import FIGURES
 from .store import RowBlock, Store
 
@@ -44,6 +47,7 @@ class PointTable:
 
     def __init__(self, store: Store) -> None:
         self._store = store
+        self._corrected = CorrectedRows(store, lambda: self.spec)
         self.header = store.header()
         """The names of the stored columns."""
         self.head_size = self.header.index(COUNTS[-1]) + 1
@@ -91,7 +95,7 @@ class PointTable:
             if any(name not in self._kept for name in needed):
                 wanted = dict.fromkeys([*needed, *also, *_ALWAYS_READ])
                 missing = [x for x in wanted if x in self.header and x not in self._kept]
-                for name, cells in zip(missing, self._store.columns(missing), strict=True):
+                for name, cells in zip(missing, self._corrected.columns(missing), strict=True):
                     self._kept[name] = self._values(name, cells)
         kept = self._kept  # Deriving a column may begin a new cache.
         for name in names:
@@ -116,12 +120,36 @@ class PointTable:
         columns = self.columns(["point", *names, *compared], also)
         meets = np.ones(len(columns[0]), dtype=bool)
         for condition, values in zip(conditions, columns[1 + len(names) :], strict=True):
-            meets &= np.array(condition.holds(values), dtype=bool)
+            meets &= np.array(self.holds(condition, columns[0], values), dtype=bool)
         return meets, columns[: 1 + len(names)]
+
+    def holds(
+        self, condition: Condition, points: Sequence[int], values: Sequence[Any]
+    ) -> list[bool]:
+        """Return whether each point meets a condition. A lower bound can prove "greater than"."""
+        if condition.sign not in (">", ">="):
+            return condition.holds(values)
+        bounds = self.bounds(condition.column, points, values)
+        is_exceeded = Metric.of(condition.column).is_time and condition.operand > 0
+        meets = condition.holds([*map(bounds.get, points, values)])
+        return [
+            met or (is_exceeded and bounds.get(point) == condition.operand)
+            for point, met in zip(points, meets, strict=True)
+        ]
+
+    def bounds(self, name: str, points: Sequence[int], values: Sequence[Any]) -> dict[int, float]:
+        """Return the lower bound for each of these points whose value censoring leaves unknown."""
+        metric = Metric.of(name)
+        if metric.column not in METRICS or metric.end or None not in values:
+            return {}
+        censored = {*compress(*self.columns(["point", "censored"]))}
+        unknown = [x for x, y in zip(points, values, strict=True) if y is None and x in censored]
+        estimates = self._estimated(metric, unknown)
+        return {x: least for x in unknown if (least := estimates[x].at_least) is not None}
 
     def blocks(self, points: Sequence[int] | None = None) -> Iterator[RowBlock]:
         """Yield the complete rows of the given points (by default all), verifying the checksums."""
-        for block in self._store.blocks(points):
+        for block in map(self._corrected.block, self._store.blocks(points)):
             by_column = zip(self.header, zip(*block.heads, strict=True), strict=False)
             columns = (self._values(name, cells) for name, cells in by_column)
             yield block._replace(heads=[*zip(*columns, strict=True)])
@@ -184,10 +212,7 @@ class PointTable:
                     known[point] = none(trials)
         for whole in self._store.wholes([point for point in missing if point not in known]):
             stop = self.spec.table("stop", whole.point)
-            is_lasting = stop.lasting_ms is not None
-            known[whole.point] = estimate(
-                metric, whole.histograms(), stop.horizon_ms, is_lasting=is_lasting
-            )
+            known[whole.point] = estimate(metric, whole.histograms(), stop)
         return known
 
 

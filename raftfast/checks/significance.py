@@ -1,0 +1,100 @@
+"""Chooses the test that decides whether a metric breaches a threshold."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ..comparisons.metrics import plain
+from ..statistics import breaches
+from ..statistics.breaches import Hits, Limit
+from ..statistics.differences import ALPHA
+from ..statistics.metric import Metric
+from ..statistics.observed import Observed
+from ..statistics.ranks import chance_of_ranks
+from .thresholds import Threshold
+
+_FEW = 20
+"""A sample of fewer times also gets the rank test, because its intervals are wide."""
+
+_FAR, _FAR_LEVEL = 1.499, 0.005
+"""A slowdown by half is tested at this level however many tests a check has, because unchanged
+times hardly ever show one. Five rounds on each side cannot reach a level below 1/252."""
+
+
+class GateSamples(NamedTuple):
+    """The values behind a metric, now and in the baseline. An absolute limit has no `old`.
+
+    Attributes:
+        are_real: False for substitutes, of which only the mean and the variance were measured.
+    """
+
+    new: Observed
+    old: Observed | None = None
+    are_real: bool = True
+
+    @property
+    def hides_more(self) -> bool:
+        """Whether all new values are censored, or clearly more than in the baseline."""
+        if self.old is None or not self.new.bounds.size:
+            return False
+        new, old = (Hits(x.bounds.size, 0, x.size) for x in (self.new, self.old))
+        return not self.new.exact.size or breaches.of_rate(new, old, Limit(0.0, 1.0)) < ALPHA / 2
+
+
+def limits_of(threshold: Threshold) -> Iterator[Limit]:
+    for bound, is_upper in (threshold.high, True), (threshold.low, False):
+        if bound is not None and threshold.of == "ratio":
+            yield Limit(0.0, 1 + bound, is_upper)
+        elif bound is not None:
+            yield Limit(bound, float(threshold.of == "change"), is_upper)
+
+
+def p_of_breach(metric: Metric, limit: Limit, samples: GateSamples) -> float:
+    """Return the one-sided p-value for a statistic of a measurement being beyond a limit."""
+    new, old, are_real = samples
+    if metric.over_ms is not None:
+        now = Hits(*new.above(metric.over_ms), new.size + new.absent)
+        before = Hits(*old.above(metric.over_ms), old.size + old.absent) if old else None
+        return breaches.of_rate(now, before, limit)
+    if not new.size or (old and not old.size):
+        return 1.0
+    if metric.quantile:
+        return breaches.of_quantile(new, old, metric.quantile, limit, is_time=metric.is_time)
+    if metric.statistic in ("min", "max"):
+        needed = 1 if metric.statistic == "max" else new.size
+        return float(
+            not limit.is_upper or new.above(limit.offset, is_time=metric.is_time)[0] < needed
+        )
+    if metric.statistic == "mean" and new.bounds.size and not (limit.is_upper or old):
+        return 1.0
+    adds_up = not math.isnan(new.event)
+    return breaches.of_mean(
+        new.lowest, old.lowest if old else None, limit, adds_up=adds_up, may_cap=are_real
+    )
+
+
+def rank_tests(metric: str, threshold: Threshold, samples: GateSamples) -> dict[str, Any]:
+    """Return the fields of `CheckResult` for an upper limit on the middle of a small sample."""
+    (new, old, are_real), (offset, factor, is_upper) = samples, next(limits_of(threshold))
+    is_middle = plain(metric).endswith(("_ms.mean", "_ms.p50"))
+    if not (is_middle and is_upper and are_real and old and old.exact.size):
+        return {}
+    if not 0 < min(old.size, new.size) < _FEW:
+        return {}
+    before = old.highest(np.arange(1, old.size + 1))
+    after = new.lowest.pick(np.arange(1, new.size + 1))
+    middle: Any = np.median if metric.endswith("p50") else np.mean
+    reference, value = middle(np.minimum(before, old.exact.values[-1])), middle(after)
+    allowed, most = factor * before + offset, factor * reference + offset
+    results: dict[str, Any] = {"rank_p": 1.0}
+    if value > most:
+        results["rank_p"] = chance_of_ranks(allowed, after)
+        results["is_far"] = chance_of_ranks(np.maximum(allowed, _FAR * before), after) < _FAR_LEVEL
+    if 0 < value < math.inf and reference:
+        doubled = after * 2 * reference / value
+        results["doubled_p"] = chance_of_ranks(allowed if most < 2 * reference else before, doubled)
+    return results

@@ -1,0 +1,184 @@
+"""One-sided tests of whether a statistic lies beyond a limit, each returning a p-value.
+
+Testing p against a corrected level equals computing the interval at that level. All tests are
+monotone: raising a value, or censoring it at a higher bound, never raises p for an upper limit.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import NamedTuple
+
+import numpy as np
+
+from .._util.array_types import Floats
+from .differences import ALPHA, newcombe, p_of_interval
+from .intervals import quantile_ranks
+from .means import same_sign_chance
+from .observed import Observed
+from .quantiles import chance_within
+from .summary import Ordered, moments
+
+_CAPS, _ZOOMS, _CAP_RANGE = 129, 6, 1e9
+"""The search for the best cap tries this many caps, and then zooms in on the best of them. The
+first caps span this factor on either side of the limit."""
+
+_SPREAD = 0.25
+"""The standard deviation, relative to the limit, that is assumed for a tiny sample."""
+
+_FAILURE_COSTS = (1.0, 4.0)
+"""If the baseline has infinite values, means are compared up to these multiples of its longest
+finite value. The first shows a uniform slowdown, and the second shows a longer tail."""
+
+
+class Limit(NamedTuple):
+    """A limit at `factor` times the baseline's statistic, plus `offset`."""
+
+    offset: float
+    factor: float = 0.0
+    is_upper: bool = True
+
+
+class Hits(NamedTuple):
+    """How many trials had an event, and how many others may have had it."""
+
+    sure: int
+    unknown: int
+    trials: int
+
+    def most_favourable(self, *, is_upper: bool) -> int:
+        return self.sure if is_upper else self.sure + self.unknown
+
+
+def of_rate(new: Hits, old: Hits | None, limit: Limit, widening: float = 1.0) -> float:
+    """Test a share by the binomial mid-p value, or by Newcombe's method against a baseline."""
+    hits = new.most_favourable(is_upper=limit.is_upper)
+    if old is None:
+        share = limit.offset
+        if not limit.is_upper:
+            hits, share = new.trials - hits, 1 - share
+        if hits <= share * new.trials:
+            return 1.0
+        return sum(_binomial_tail(k, new.trials, share) for k in (hits, hits + 1)) / 2
+    counts = (old.most_favourable(is_upper=not limit.is_upper), hits), (old.trials, new.trials)
+
+    def interval(z: float) -> tuple[float, float]:
+        low, high = (x - limit.offset for x in newcombe(*counts, z * widening, limit.factor))
+        return (low, math.inf) if limit.is_upper else (-math.inf, high)
+
+    return p_of_interval(interval) / 2
+
+
+def of_quantile(
+    new: Observed, old: Observed | None, share: float, limit: Limit, *, is_time: bool
+) -> float:
+    """Test a quantile by the sign test, or by its confidence distribution against a baseline."""
+    offset, factor, is_upper = limit
+    if old is not None:
+        if factor <= 0:  # No value can fall by over 100 %, so this is a limit at 0.
+            return of_quantile(new, None, share, limit, is_time=is_time)
+        if is_upper:
+            return chance_within(old, new, share, factor, offset)
+        return chance_within(new, old, share, 1 / factor, -offset / factor)
+    (least, most), (first, last) = new.quantile_range(share), quantile_ranks(new.size, share)
+    if least < offset if is_upper else most > offset:
+        return 1.0
+    if is_upper:
+        hits, chance = new.above(offset, is_time=is_time)[0], 1 - share
+        is_clear = first is not None and hits > new.size - first
+    else:
+        hits, chance = int(new.exact.below(np.array([offset]))[0]), share
+        is_clear = last is not None and hits >= last
+    # The 95 % interval can be lopsided, and a single threshold must agree with that interval.
+    return min(_binomial_tail(hits, new.size, chance), ALPHA / 2 if is_clear else 1.0)
+
+
+def _binomial_tail(count: int, total: int, share: float) -> float:
+    from scipy import special
+
+    if count > total or count <= 0:
+        return float(count <= 0)
+    return float(special.betainc(count, total - count + 1, max(0.0, share)))
+
+
+def of_mean(
+    new: Ordered, old: Ordered | None, limit: Limit, *, adds_up: bool = False, may_cap: bool = True
+) -> float:
+    """Test a mean by Student's t, with the values capped wherever that shows the breach best.
+
+    One outlier widens Student's interval faster than it raises the mean. But a lower bound for
+    the mean of capped values is also one for the mean, and no outlier can lower the best of them.
+    `adds_up` selects the score test for sums of rare events. Values may be infinite.
+    """
+    if new.size < 2 or (old is not None and (old.size < 2 or old.values[0] == math.inf)):
+        return 1.0
+    if old is not None and old.values[-1] == math.inf:
+        longest = float(old.values[old.values.searchsorted(np.inf) - 1])
+        caps = (longest * cost for cost in _FAILURE_COSTS)
+        pairs = ((new.capped(limit.factor * x + limit.offset), old.capped(x)) for x in caps)
+        return min(of_mean(*pair, limit, may_cap=may_cap) for pair in pairs)
+    mean, sd = (0.0, 0.0) if old is None else moments(*old.value_counts())
+    allowed, size = limit.factor * mean + limit.offset, new.size
+    excess = _Excess(new, allowed, is_upper=limit.is_upper, may_cap=may_cap)
+    if excess.total <= 0:
+        return 1.0
+    if old is None:
+        sign = 1 if limit.is_upper else -1
+        if adds_up:  # The variance of a sum of events is proportional to its mean.
+            p = excess.p(lambda x, var: var * allowed / (allowed + sign * x) / size, size - 1)
+        else:
+            p = excess.p(lambda _, var: var / size, size - 1)
+        return max(p, excess.chance_of_distance(2.0 ** -min(size, 1000)))
+    others, variance = old.size, (limit.factor * (sd or 0.0)) ** 2
+    weight, degrees = 1 / size + 1 / others, size + others - 2
+    # Welch's degrees of freedom are those for equal variances, so that no value can change them.
+    fewer = weight**2 / sum(1 / (n * n * (n - 1)) for n in (size, others))
+    welch = excess.p(lambda _, var: var / size + variance / others, fewer)
+    # A small sample may not have seen the tail, so the pooled variance must agree.
+    squares = variance * (others - 1)
+    pooled = excess.p(lambda _, var: (var * (size - 1) + squares) / degrees * weight, degrees)
+    apart = same_sign_chance(size, others, paired=False) / 2
+    is_constant = old.values[0] == old.values[-1]
+    return max(welch, pooled, apart if is_constant else excess.chance_of_distance(apart))
+
+
+class _Excess:
+    """The amounts by which the values of a sample pass a limit, which can be capped anywhere."""
+
+    def __init__(self, sample: Ordered, allowed: float, *, is_upper: bool, may_cap: bool) -> None:
+        values, counts = sample.value_counts()
+        self._values = values - allowed if is_upper else allowed - values[::-1]
+        self._counts = counts if is_upper else counts[::-1]
+        self._size, self._scale, self._may_cap = sample.size, abs(allowed) or 1.0, may_cap
+        self.total = float((self._values * self._counts).sum())
+
+    def chance_of_distance(self, chance_of_side: float) -> float:
+        """Return the smallest p that a tiny sample allows, however alike its values are.
+
+        `chance_of_side` is the chance that all values pass the limit. It shrinks to the chance that
+        values with a usual spread would all pass it by as much as the smallest value does.
+        """
+        distance = max(0.0, float(self._values[0])) / (_SPREAD * self._scale)
+        return chance_of_side * math.erfc(distance / math.sqrt(2)) ** self._size
+
+    def p(self, variance_of_mean: Callable[[Floats, Floats], Floats], degrees: float) -> float:
+        """Return the smallest p over all caps. The function takes the mean and the variance."""
+        from scipy import special
+
+        values, size = self._values, self._size
+        below, sums, squares = (np.append(0, (self._counts * values**k).cumsum()) for k in range(3))
+        top = min(float(values[-1]), self._scale * _CAP_RANGE)
+        bottom = min(top, max(float(values[0]), self._scale / _CAP_RANGE)) if self._may_cap else top
+        for _ in range(_ZOOMS):
+            caps = np.geomspace(bottom, top, _CAPS)
+            places = values.searchsorted(caps)
+            capped = size - below[places]
+            means = (sums[places] + capped * caps) / size
+            spread = np.maximum(squares[places] + capped * caps**2 - size * means**2, 0)
+            with np.errstate(divide="ignore", invalid="ignore"):
+                scores = means / np.sqrt(variance_of_mean(means, spread / (size - 1)))
+            scores = np.where(means > 0, scores, -np.inf)
+            best = _CAPS - 1 - int(np.nan_to_num(scores, nan=-np.inf)[::-1].argmax())
+            bottom, top = caps[max(best - 1, 0)], caps[min(best + 1, _CAPS - 1)]
+        return float(special.stdtr(degrees, -scores[best]))

@@ -1,0 +1,59 @@
+"""A metric's value with its interval, or the lower bound of a value that is unknown."""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+from .summary import wilson
+
+_FEW_HITS = (0.0, 0.0512, 0.355, 0.817)
+"""The one-sided 95 % lower limit of a Poisson mean after this many events. Wilson's lower limit is
+too high for them (Brown, Cai and DasGupta, Statist. Sci. 16 (2001) 101-133, section 4.1.1)."""
+
+
+class _Triple(NamedTuple):
+    value: float | None
+    low: float | None = None
+    high: float | None = None
+
+
+class Estimate(_Triple):
+    """A metric's value and its 95 % interval, as the tuple (value, low, high).
+
+    An unknown number is None.
+
+    Attributes:
+        at_least: The lower bound of a value that censored trials leave unknown, or else None.
+    """
+
+    at_least: float | None = None
+
+    @property
+    def ends(self) -> tuple[float | None, float | None]:
+        """The lower and the upper end of the interval."""
+        return self.low, self.high
+
+    def __repr__(self) -> str:
+        text = super().__repr__()
+        return text if self.at_least is None else f"{text[:-1]}, at_least={self.at_least!r})"
+
+
+def between(
+    least: float, most: float, low: float | None = None, high: float | None = None
+) -> Estimate:
+    """Return a statistic, given the extremes that the censored trials allow. Equal ones fix it."""
+    high = None if high == math.inf else high
+    if least == most < math.inf:
+        return Estimate(least, low, high)
+    estimate = Estimate(None, low, high)
+    estimate.at_least = least
+    return estimate
+
+
+def share(hits: int, trials: int, unknown: int = 0) -> Estimate:
+    """Return the share of hits, if `unknown` further trials may be hits."""
+    low, high = float(wilson(hits, trials)[1]), float(wilson(hits + unknown, trials)[2])
+    if hits < len(_FEW_HITS):
+        low = min(low, _FEW_HITS[hits] / trials)
+    return between(hits / trials, (hits + unknown) / trials, low, high)

@@ -1,0 +1,92 @@
+"""Corrects the stored statistics of a sweep in memory, without changing the file.
+
+Releases before 0.7.0 took some values of censored trials as exact. Their rows are computed again
+from the histograms. No release stores a restricted mean that equals the mean.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import numpy as np
+
+from ..._util.array_types import Floats
+from ...statistics.histograms.histograms import block_of
+from ...statistics.histograms.rows import METRICS, statistics
+from ..point_rows import rows_of
+from ..specs.spec import Spec
+from .store import RowBlock, Store
+
+_MEAN_OF = {f"{name}.restricted_mean": f"{name}.mean" for name in METRICS}
+_SIGNS = ("point", "censored", "election_ms.max", "election_ms.p99.9.low")
+_BLOCK = 200
+
+
+def _outdated(*signs: Sequence[Any]) -> dict[int, int]:
+    """Return the place and the point of each row with a censored trial from an earlier release.
+
+    Such a row has a maximum or, if no trial ended, lacks the lower end of an interval.
+    """
+    return {
+        place: point
+        for place, (point, censored, most_ms, low_ms) in enumerate(zip(*signs, strict=True))
+        if censored and (most_ms is not None or low_ms is None)
+    }
+
+
+class CorrectedRows:
+    """Reads columns and rows as `Store` does, with the figures that this release would store."""
+
+    def __init__(self, store: Store, spec: Callable[[], Spec]) -> None:
+        self._store, self._spec, self._header = store, spec, store.header()
+        self._places = {name: place for place, name in enumerate(statistics())}
+        self._rows: dict[int, Floats] = {}
+        self._revision: object = None
+
+    def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
+        wanted = [*dict.fromkeys([*names, *filter(None, map(_MEAN_OF.get, names)), "censored"])]
+        read = dict(zip(wanted, self._store.columns(wanted), strict=True))
+        outdated = _outdated(*self._store.columns(_SIGNS)) if any(read["censored"]) else {}
+        for name in self._places.keys() & names:
+            cells = read[name] = [*read[name]]
+            if name in _MEAN_OF:
+                pairs = zip(cells, read[_MEAN_OF[name]], strict=True)
+                cells[:] = [mean if own is None else own for own, mean in pairs]
+            for place, row in self._computed(outdated).items():
+                cells[place] = _cell(name, row[self._places[name]])
+        return [read[name] for name in names]
+
+    def block(self, stored: RowBlock) -> RowBlock:
+        names = self._header[-stored.statistics.shape[1] :]
+        numbers, cells = stored.statistics.copy(), [*map(list, stored.cells)]
+        for restricted, mean in ((names.index(x), names.index(y)) for x, y in _MEAN_OF.items()):
+            (places,) = np.isnan(numbers[:, restricted]).nonzero()
+            numbers[places, restricted] = numbers[places, mean]
+            for place in places.tolist():
+                cells[place][restricted] = cells[place][mean]
+        heads = ([row[i] for row in stored.heads] for i in map(self._header.index, _SIGNS[:2]))
+        others = ([row[i] for row in cells] for i in map(names.index, _SIGNS[2:]))
+        for place, row in self._computed(_outdated(*heads, *others)).items():
+            numbers[place], cells[place] = row, [*map(_cell, names, row)]
+        return RowBlock(stored.heads, cells, numbers)
+
+    def _computed(self, outdated: dict[int, int]) -> dict[int, Floats]:
+        """Return the statistics for each place, and keep them until the file changes."""
+        if outdated and (revision := self._store.file.revision()) != self._revision:
+            self._revision, self._rows = revision, {}
+        missing = [point for point in outdated.values() if point not in self._rows]
+        for start in range(0, len(missing), _BLOCK):
+            wholes = [*self._store.wholes(missing[start : start + _BLOCK])]
+            points, block = [x.point for x in wholes], block_of([x.histograms() for x in wholes])
+            rows = rows_of(
+                block, [x.blocks for x in wholes], [*map(self._spec().simulated, points)]
+            )
+            self._rows.update(zip(points, rows.statistics, strict=True))
+        return {place: self._rows[point] for place, point in outdated.items()}
+
+
+def _cell(name: str, number: float) -> float | None:
+    if np.isnan(number):
+        return None
+    return int(number) if name.endswith(".count") else float(number)

@@ -40,7 +40,7 @@ class Gate:
 
     def _is_suspect(self, name: str) -> bool:
         change = self._change(name)
-        return change is not None and change.new.may_exceed(change.old, SUSPICIOUS)
+        return change is not None and change.new.may_exceed(change.old.times(1 + SUSPICIOUS))
 
     def row(self, name: str) -> BenchmarkRow:
         new_ms = self.new.times_ms(name)

@@ -33,6 +33,22 @@ jobs:
         env:
           RAFTFAST_REQUIRE_VALGRIND: "1"
 
+  speed:
+    if: github.event_name == 'pull_request'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    env:
+      RAFTFAST_REQUIRE_COMPILED: "1"
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.11"
+      - run: pip install -e '.[test]'
+      - run: pytest bench --against HEAD^ # HEAD merges the pull request into its base
+
   arm:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 30

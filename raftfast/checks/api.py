@@ -18,6 +18,7 @@ from .._util.displayed import Displayed
 from .._util.outputs import declared_output
 from .._util.units import unit_length_ms
 from .._util.wording import joined
+from ..comparisons.benchmark_runs import MORE_RUNS
 from ..comparisons.elections import Elections, elections_of, joined_elections, read_files
 from ..comparisons.failovers import Failovers
 from ..comparisons.files import is_times_file
@@ -70,7 +71,8 @@ class Verdict(Displayed):
     def caveats(self) -> list[str]:
         """Clauses on new leaderless elections, unchecked thresholds and too small samples."""
         has_gaps = self._report.is_strict or not self._is_saved or self._report.baseline
-        return [*self._report.newly_leaderless, *(self._report.gaps if has_gaps else ())]
+        gaps = self._report.gaps if has_gaps else ()
+        return [*self._report.newly_leaderless, *gaps, *self._report.single_runs]
 
     def assert_passed(self) -> None:
         """Fail the calling test unless the check passed.
@@ -114,6 +116,8 @@ class Verdict(Displayed):
         lines += (f"{x.name}: {x.changes[-1]}" for x in self._report.checked if x.rerun)
         shown = [x for x in self.results if x.has_own_threshold] if self.passed else self.breaches
         lines += (f"{result.scenario}: {result}" for result in shown)
+        lines += self._report.single_runs if self.breaches else ()
+        lines += [MORE_RUNS] if self._report.single_runs else []
         outcome = "passed" if self.passed else "failed"
         if self.caveats and not self.breaches:
             outcome += f"{', but' if self.passed else ':'} {joined(self.caveats)}"
@@ -159,7 +163,8 @@ def check(
         measured: The path of a file of measured elections, a result of `measure`, a list of
             election times in ms, or a dict of such lists keyed by benchmark name. Use inf for an
             election that produced no leader. Each of several results of `measure` is compared with
-            the result in `against`. Several files are pooled.
+            the result in `against`. Several files are pooled. A folder, here or in `against`, has
+            one file for each run of a benchmark tool, and is judged run by run.
         thresholds: The thresholds for the measured elections, as strings such as "p99 <= 5s" or as
             a table like [measured.thresholds]. Without `measured`, they apply to every scenario.
         save: The path to which the results are written as a new baseline. A failed check does not
@@ -307,6 +312,8 @@ def _comparable(checklist: Checklist, baseline: Baseline | None) -> Checklist:
 
 def holds_times(checks: object) -> bool:
     """Return whether a file of measured times stands in the place of the check file."""
+    if is_times_file(checks) and os.path.isdir(str(checks)):
+        return True
     # A name without a suffix is more likely a check file with a syntax error.
     if not is_times_file(checks) or not os.path.splitext(path := str(checks))[1]:
         return False

@@ -329,6 +329,8 @@ class Baseline(_BaselineFile, frozen=True, kw_only=True):
         if not os.path.exists(path):
             problem = f"{source}: no such baseline; save one with --save {shlex.quote(source)}"
             raise BaselineError(f"{problem} instead of --against")
+        if read_times is not None and os.path.isdir(path):
+            return cls.of(read_times(source), source)
         try:
             text = read_text(path, "a baseline", most_mib=_MIB_MAX, renewed_by="--save")
             return cls.parse(text, source)

@@ -33,6 +33,7 @@ from ..comparisons.elections import (
 from ..comparisons.metric_rows import find, judge
 from ..comparisons.metrics import AGAINST, is_rate, plain
 from ..comparisons.sides import Trials, TwoSides
+from ..readers.benchmarks import NO_ROUNDS
 from ..scenarios.schema import Stop
 from ..statistics import breaches
 from ..statistics.breaches import Hits, Limit
@@ -477,6 +478,8 @@ class MeasuredEvaluation(_Evaluation):
         yield from results
         for threshold in self._unknown:
             words = "the times are means of several iterations, so quantiles are unknown"
+            if any(side.method.is_summary for side in self._sides):
+                words = f"a file {NO_ROUNDS}"
             if column := further_column(threshold.metric):
                 words = f"one side lacks {column}, or defines it differently; measure both again"
             yield self._pending(threshold, status=UNCHECKED, words=words)

@@ -31,7 +31,8 @@ def benchmarks(report: CheckRun) -> list[dict[str, Any]]:
     for part in report.parts:
         if isinstance(part, CheckedElections):
             values = _of_elections(part)
-            extra = "\n".join([f"{part.sample.size} elections", *map(str, readings())])
+            noun = "runs" if part.elections.method.is_folder else "elections"
+            extra = "\n".join([f"{part.sample.size} {noun}", *map(str, readings())])
         else:
             values, record = _of_scenario(part), part.record
             extra = f"{record.trials} trials, seed {record.seed}\ndigest {record.digest}"

@@ -16,6 +16,7 @@ import numpy as np
 from .._util.array_types import Floats
 from .._util.displayed import Displayed
 from .._util.wording import counted
+from ..comparisons import benchmark_runs
 from ..comparisons.elections import (
     CENSORED,
     CHANGES,
@@ -30,6 +31,7 @@ from ..comparisons.metrics import AGAINST, plain
 from ..comparisons.sides import TwoSides
 from ..comparisons.verdicts import excludes_zero
 from ..errors import InputError, Notice
+from ..statistics.benchmark_runs import FASTER, SAME, SLOWER, UNDECIDED, RunChange, RunTimes
 from ..statistics.censoring import limit_ms
 from ..statistics.columns import COLUMNS
 from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
@@ -107,6 +109,7 @@ class Trend:
         steps: The changes that were found.
         is_drift: Whether the value moved gradually, so that no single version explains the change.
         bounds: The metric's lower bound in each version whose censored trials leave it unknown.
+        verdict: For folders of benchmark runs, how the last version compares with the first.
     """
 
     name: str
@@ -116,6 +119,7 @@ class Trend:
     steps: Sequence[HistoryStep]
     is_drift: bool
     bounds: Sequence[HistoryPoint] = ()
+    verdict: str = ""
 
     @property
     def course(self) -> list[HistoryPoint]:
@@ -128,7 +132,9 @@ class Trend:
 
     @property
     def has_changed(self) -> bool:
-        """Whether the confidence interval of the total change excludes 0."""
+        """Whether the confidence interval of the total change excludes 0, or the runs differ."""
+        if self.verdict:
+            return self.verdict not in (SAME, UNDECIDED, "new")
         return self.total is not None and excludes_zero(self.total.ci95)
 
 
@@ -242,10 +248,14 @@ def trends(
     are_stalls = {run.are_stalls for series in measured for run in series.values()}
     # A single benchmark may have been renamed.
     if all(len(series) < 2 for series in measured) and len(are_stalls) < 2:
-        measured = [dict.fromkeys([""], *series.values()) if series else {} for series in measured]
+        names = ["", *(x for series in measured for x in series if series[x].method.is_folder)]
+        measured = [dict.fromkeys(names[-1:], *x.values()) if x else {} for x in measured]
     for name in dict.fromkeys(name for series in measured for name in series):
         runs = {i: series[name] for i, series in enumerate(measured) if name in series}
         runs = _like_latest(runs, versions)
+        if benchmark_runs.are_runs(runs.values()):
+            all_trends += _of_folders(part_name(name), runs, metrics, checklist)
+            continue
         limits = for_measured(checklist.measured, *runs.values()) if checklist else ()
         named = [*map(full_metric, metrics)]
         has_tail = all(run.sample.size >= trials_for(_TAIL) for run in runs.values())
@@ -389,6 +399,30 @@ def _steps(points: Sequence[HistoryPoint], versions: Sequence[int]) -> list[Hist
         for version, (before, after) in zip(versions, pairwise(parts), strict=True)
         if before.size and after.size
     ]
+
+
+def _of_folders(
+    name: str, sides: Mapping[int, Elections], metrics: Sequence[str], checklist: Checklist | None
+) -> Iterator[Trend]:
+    first, last = sides[min(sides)], sides[max(sides)]
+    limits = checklist.measured if checklist else {}
+    gated = [x for x in benchmark_runs.run_metrics(sides.values()) if limits.get(x)]
+    for metric in benchmark_runs.chosen_metrics(sides.values(), metrics or gated):
+        values = {i: benchmark_runs.values_ms(side, metric) for i, side in sides.items()}
+        points = [HistoryPoint(i, RunTimes.of(x).best, UNKNOWN) for i, x in values.items()]
+        points = [point for point in points if math.isfinite(point.value)]
+        steps = [
+            HistoryStep(b.version, a.value, b.value)
+            for a, b in pairwise(points)
+            if RunChange.of(values[a.version], values[b.version]).verdict() in (SLOWER, FASTER)
+        ]
+        verdict = benchmark_runs.change_of(first, last, metric).verdict()
+        is_drift = verdict in (SLOWER, FASTER) and not steps and len(points) == len(sides)
+        if benchmark_runs.fails_more_often(last, first):
+            verdict = "failed" if benchmark_runs.failure_rate(last) == 1 else "more failures"
+        if points:
+            verdict = verdict if len(sides) > 1 else "new"
+            yield Trend(name, metric, points, None, steps, is_drift, verdict=verdict)
 
 
 def _of_measured(

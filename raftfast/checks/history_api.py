@@ -12,9 +12,10 @@ from .._util.arguments import naming_arguments
 from .._util.outputs import check_input
 from .._util.units import unit_length_ms
 from .._util.wording import joined
+from ..comparisons.benchmark_runs import noise_notes
 from ..comparisons.elections import joined_elections, read_files
 from ..errors import InputError
-from ..statistics.metric import Metric, full_metric
+from ..statistics.metric import full_metric
 from . import git, thresholds
 from .checklist import Checklist
 from .history import History, Trend, Version, of_file, trends, versions_in_git
@@ -36,7 +37,8 @@ def history(
 
     Args:
         *paths: One baseline, whose versions are read from git, or several baselines or files of
-            measured elections, oldest first. The default is baseline.json.
+            measured elections, oldest first. A folder of benchmark runs is one version. The default
+            is baseline.json.
         metrics: The metrics to follow. The default is those with a threshold in `checks`.
         checks: A check file. The default is raftfast.toml, if it exists.
         column: The column of the measured times, as for --column.
@@ -77,8 +79,10 @@ def history(
                 f"The files were sorted as text, which put {moved} too early, so they were "
                 "put in numeric order."
             )
-        short = [*map(os.path.basename, ordered)]
+        short = [os.path.basename(os.path.normpath(path)) for path in ordered]
         versions = [*map(version, ordered, short if len({*short}) == len(short) else ordered)]
+    elif os.path.isdir(names[0]):
+        raise InputError("is a directory, and so only one version; add others", source=names[0])
     elif os.path.isfile(names[0]) and not _is_baseline(names[0]):
         remedy = "give a baseline that git tracks, or several files of measured times"
         raise InputError(f"is not a baseline; {remedy}", source=names[0])
@@ -97,14 +101,13 @@ def history(
     if not found:
         raise InputError("no version has values for these metrics; choose others with --metrics")
     notes += _limits(versions, found)
-    shown = {Metric.of(trend.metric).statistic for trend in found}
-    if lacking := [x for x in metrics if Metric.of(full_metric(x)).statistic not in shown]:
-        notes.append(f"No version has a value for {joined(lacking)}.")
     return History(names[0] if len(names) == 1 else "Files", versions, found, notes)
 
 
 def _limits(versions: Sequence[Version], found: Sequence[Trend]) -> Iterator[str]:
-    """Yield notes on the trends that cover fewer versions, and on elections without a leader."""
+    """Yield notes on noise, on trends that cover fewer versions, and on leaderless elections."""
+    if len(versions) > 1:
+        yield from noise_notes([[side for x in versions for side in x.measured.values()]])
     by_span: dict[tuple[str, int, int], list[str]] = {}
     for trend in found:
         span = trend.name, trend.course[0].version, trend.course[-1].version

@@ -14,16 +14,19 @@ from .._util.aliases import Progress
 from .._util.error_messages import show
 from .._util.outputs import is_same_file
 from .._util.wording import counted, joined
+from ..comparisons.benchmark_runs import are_runs, has_few_runs, noise_caveats
 from ..comparisons.elections import Elections, applies_to, further_column
 from ..errors import BaselineError, InputError, Notice, RunError
 from ..readers.elections import selected
 from ..runs.api import run
 from ..runs.capacity import need_samples
 from ..scenarios.corrections import corrected_rules
+from ..statistics.benchmark_runs import RUNS
 from ..statistics.quantiles import Sample
 from ..sweeps.specs.identity import KeyChange
 from . import power
 from .baseline import Baseline, Record, Reference, main_name, save
+from .benchmark_runs import check_runs, hides_doubling
 from .checklist import Checklist, ChecklistEntry
 from .evaluate import Evaluation, MeasuredEvaluation
 from .result import CheckResult
@@ -33,8 +36,10 @@ from .thresholds import (
     MEASURED,
     THROUGHPUT,
     UNCHECKED,
+    ByMetric,
     Threshold,
     part_name,
+    refuse_minimum,
 )
 from .throughput import Meter, throughput_result
 
@@ -130,6 +135,18 @@ class CheckedElections(CheckedPart):
     before: Elections | None
 
     @property
+    def sides(self) -> list[Elections]:
+        return [self.before, self.elections] if self.before else [self.elections]
+
+    @property
+    def are_runs(self) -> bool:
+        return are_runs(self.sides)
+
+    @property
+    def is_benchmark(self) -> bool:
+        return self.are_runs or bool(self.elections.method.tool)
+
+    @property
     def reference(self) -> Sample | None:
         return self.before and self.before.sample
 
@@ -175,6 +192,15 @@ class CheckRun:
         return [result for part in self.parts for result in part.results]
 
     @property
+    def benchmarks(self) -> list[CheckedElections]:
+        return [part for part in self.measured if part.is_benchmark]
+
+    @property
+    def single_runs(self) -> list[str]:
+        """A clause if the verdict on a benchmark ignores the variation between runs."""
+        return noise_caveats(part.sides for part in self.benchmarks if part.before)
+
+    @property
     def not_given(self) -> list[str]:
         """The parts of the baseline that this check was not given, as in split CI jobs."""
         if self.baseline is None:
@@ -203,7 +229,8 @@ class CheckRun:
     @property
     def untested_limits(self) -> list[str]:
         """The absolute limits that could be missed twofold without the sample showing it."""
-        hidden = filter(power.hides_twice_the_limit, self.results)
+        parts: list[CheckedPart] = [*self.checked, *(x for x in self.measured if not x.are_runs)]
+        hidden = (x for part in parts for x in part.results if power.hides_twice_the_limit(x))
         return [*dict.fromkeys(f"{x.metric} {x.threshold.text}" for x in hidden if x.threshold)]
 
     @property
@@ -234,6 +261,8 @@ class CheckRun:
             first, *others = self.too_small
             more = f" (and {len(others)} more)" if others else ""
             gaps.append(f"the sample of {first}{more} could not have shown a doubling")
+        if few := sum(has_few_runs(x.sides) for x in self.measured):
+            gaps.append(f"a side has fewer than {RUNS} runs of {counted(few, 'benchmark')}")
         if self.untested_limits and not self.breaches:
             limits = joined(self.untested_limits)
             gaps.append(f"the sample is too small to rule out a twofold breach of {limits}")
@@ -251,7 +280,7 @@ class CheckRun:
             (name, x.sample.size - x.sample.seen, x.sample.size, then.size - then.seen, then.size)
             for x in self.measured
             for name in [f"elections of {x.benchmark}" if x.benchmark else x.name]
-            if (then := x.reference)
+            if (then := x.reference) and not x.are_runs
         ]
         return [
             f"{now:,} of {size:,} {name} found no leader ({before:,} of {total:,} in the baseline)"
@@ -334,12 +363,10 @@ def check(
         expected = (name for name in known if name in wanted)
         missing = [name or MEASURED for name in expected if name not in pairs.values()]
     main = main_name(elections)
-    measured = []
-    for benchmark, now in elections.items():
-        # Report the main benchmark under a fixed name, regardless of the file's other benchmarks.
-        name, other = part_name("" if benchmark == main else benchmark), before.get(benchmark)
-        results = [*MeasuredEvaluation(name, checklist.measured, now, other).results()]
-        measured.append(CheckedElections(name, results, benchmark, now, other))
+    measured = [
+        _evaluated(name, name == main, checklist.measured, now, before.get(name))
+        for name, now in elections.items()
+    ]
     for threshold in (x for own in checklist.measured.values() for x in own if measured):
         if not any(applies_to(threshold.metric, now) for now in elections.values()):
             words = (
@@ -374,9 +401,25 @@ def check(
         part.results = budget.settled(part.results)
     for checked in runs:
         checked.check_throughput(budget.factor())
-    changed: list[CheckedPart] = [*(x for x in runs if not x.same), *measured]
+    changed: list[CheckedPart] = [x for x in runs if not x.same]
+    changed += (x for x in measured if not x.are_runs)
     too_small = [x.name for x in changed if power.is_too_small(x.results, budget)]
+    too_small += (
+        x.benchmark or x.name for x in measured if x.are_runs and hides_doubling(x.results, x.sides)
+    )
     return replace(report, is_strict=strict, too_small=too_small)
+
+
+def _evaluated(
+    benchmark: str, is_main: bool, own: ByMetric, now: Elections, before: Elections | None
+) -> CheckedElections:
+    part = CheckedElections(part_name(benchmark), [], benchmark, now, before)
+    if part.are_runs:
+        return replace(part, results=check_runs(part.name, own, part.sides))
+    # Report the main benchmark under a fixed name, regardless of the file's other benchmarks.
+    name = MEASURED if is_main else part.name
+    results = MeasuredEvaluation(name, refuse_minimum(own), now, before).results()
+    return replace(part, name=name, results=[*results])
 
 
 def _run(

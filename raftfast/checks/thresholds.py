@@ -17,6 +17,7 @@ from statistics import NormalDist
 from .._util.error_messages import Origin, hint
 from .._util.pickles import with_defaults
 from .._util.units import COUNTS as COUNT_UNITS, SHARES, TIMES_MS, parse
+from ..comparisons.benchmark_runs import MINIMUM
 from ..comparisons.elections import (
     CENSORED,
     CHANGES,
@@ -143,9 +144,9 @@ BaselineValues = Mapping[str, float | None]
 
 def read_measured(table: object, source: str | None) -> ByMetric:
     """Parse the thresholds for measured elections. Raises InputError if one is invalid."""
-    by_metric = read(table, source)
+    by_metric = read(table, source, has_runs=True)
     for metric in by_metric:
-        if not is_measured(metric):
+        if metric != MINIMUM and not is_measured(metric):
             problem = f"is not measured; use {MEASURED_EXAMPLES}"
             raise InputError(problem, key=f"thresholds.{metric}", source=source)
     return by_metric
@@ -179,6 +180,7 @@ def for_measured(own: ByMetric, *sides: Elections) -> list[Threshold]:
     # If the baseline lacks an incident's column, mention that only if the incident occurred.
     rates = [x for x in rates if is_known(x.metric, *sides) or sides[-1].hits(x.metric)]
     times = [x for x in defaults if not is_rate(x.metric) and own.get(x.metric) != ()]
+    times = [x for x in times if is_known(x.metric, *sides)] or times
     has_tail = all(x.sample.size >= trials_for(0.95) for x in sides) and sides[0].sample.quantile(
         0.95
     )
@@ -214,12 +216,12 @@ def part_name(benchmark: str) -> str:
 
 
 def read(
-    table: object, source: str | None, main_time: str = "election_ms"
+    table: object, source: str | None, main_time: str = "election_ms", *, has_runs: bool = False
 ) -> dict[str, tuple[Threshold, ...]]:
     """Parse a table of thresholds, and return them keyed by metric, in table order.
 
     A metric that is set to "off" maps to an empty tuple. If a threshold is invalid, raises an
-    InputError that names the metric.
+    InputError that names the metric. With `has_runs`, the minimum may have a relative limit.
     """
     if not isinstance(table, Mapping):
         raise Origin("thresholds", source).mismatch(table, "a table of thresholds")
@@ -230,8 +232,24 @@ def read(
         metric = full_metric(name, main_time)
         texts = value if isinstance(value, list) and value else [value]
         parsed = [_parse(metric, text, source, alone=len(texts) == 1) for text in texts]
+        if Metric.of(metric).statistic in ALONE and not (has_runs and metric == MINIMUM):
+            _refuse_relative(filter(None, parsed), source)
         thresholds[metric] = (*thresholds.get(metric, ()), *filter(None, parsed))
     return thresholds
+
+
+def _refuse_relative(limits: Iterator[Threshold], source: str | None) -> None:
+    if limit := next((x for x in limits if x.is_relative), None):
+        problem = 'must be a value, like "<= 800", as this statistic has no confidence interval'
+        raise Origin("thresholds", source).part(limit.metric).wrong(limit.text, problem)
+
+
+def refuse_minimum(own: ByMetric) -> ByMetric:
+    """Return the thresholds for times that are not judged run by run, or raise InputError."""
+    if own.get(MINIMUM):
+        problem = f"applies only to folders of benchmark runs; use {MEASURED_EXAMPLES}"
+        raise InputError(problem, key=f"thresholds.{MINIMUM}")
+    return own
 
 
 def _parse(metric: str, text: object, source: str | None, *, alone: bool) -> Threshold | None:
@@ -306,8 +324,6 @@ def _problem(metric: str, match: re.Match[str]) -> str:
         return 'must be like "+-1%" or "off", because higher is better for some metrics only'
     if percent and way != "+-" and not sign and not is_rate(metric):
         return f'must have a sign to be relative to the baseline, like "{way} +5%"'
-    if Metric.of(metric).statistic in ALONE and (sign or way == "+-"):
-        return 'must be a value, like "<= 800", as this statistic has no confidence interval'
     return ""
 
 

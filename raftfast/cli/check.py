@@ -17,7 +17,6 @@ from .invocation import asked, every_value, is_given
 from .messages import advise, advise_once, tell
 from .option_types import OUTPUT
 from .options import (
-    FILE,
     RunOptions,
     column_arguments,
     column_options,
@@ -53,18 +52,20 @@ _SHOWN = 3
         "raftfast check etcd -p nodes=3 --threshold 'p99 <= 4s'",
         "raftfast check --measured before.csv --save baseline.json",
         "raftfast check --measured after.csv --against baseline.json",
+        "raftfast check --measured new/ --against old/",
     ),
 )
 @click.argument("checklist", default=_DEFAULT, metavar=f"[{_DEFAULT}|SCENARIO|TIMES.csv]")
 @click.option("--save", type=OUTPUT, metavar="FILE", help="Save the results as a baseline.")
 @click.option(
     "--against", metavar="FILE",
-    help="Compare with this baseline, or with this file of measured elections. To read a baseline "
-    "from git, write REVISION:FILE.",
+    help="Compare with this baseline, file of measured elections, or folder of benchmark runs. To "
+    "read a baseline from git, write REVISION:FILE.",
 )  # fmt: skip
 @click.option(
-    "--measured", type=FILE, metavar="FILE.csv", multiple=True,
-    help="Also check elections that you measured. If you repeat this, the files are pooled.",
+    "--measured", type=click.Path(), metavar="FILE.csv", multiple=True,
+    help="Also check elections that you measured, or a folder of benchmark runs. If you repeat "
+    "this, the files are pooled.",
 )  # fmt: skip
 @column_options
 @click.option(
@@ -98,7 +99,8 @@ _SHOWN = 3
 )
 @click.option(
     "-v", "--verbose", is_flag=True,
-    help="Also show the throughput, and the changed metrics that have no threshold.",
+    help="Also show the throughput, the changed metrics that have no threshold, and every "
+    "threshold of each benchmark.",
 )  # fmt: skip
 @picture_options
 @run_options
@@ -142,6 +144,9 @@ def command(
     baseline. By default, they must not be slower or fail more often. To set other limits, use
     [measured.thresholds] in the check file. Benchmarks are matched by name. If there is no check
     file, only the measured elections are checked.
+
+    In a folder, each file is one run of a benchmark tool. A change is then judged against the
+    variation between runs, and the default threshold is 'min <= +15%'.
 
     The csv format has a row for each threshold and each changed metric. If there is a baseline, the
     interval in each row is for the difference from the baseline. The json format can be read by
@@ -284,7 +289,8 @@ def _report_exit_code(report: CheckRun, against: str | None) -> None:
             more = f" and {len(metrics) - _SHOWN} more" if metrics[_SHOWN:] else ""
             tell(f"{where}: breached: {', '.join(metrics[:_SHOWN])}{more}")
     for part in (part for part in report.measured if part.breaches):
-        tell(f"{part.name}: breached: {', '.join(breach.metric for breach in part.breaches)}")
+        name = part.benchmark if part.are_runs and part.benchmark else part.name
+        tell(f"{name}: breached: {', '.join(breach.metric for breach in part.breaches)}")
     for gap in report.gaps if report.is_strict else ():
         tell(f"--strict: {gap}")
     if report.missing and not report.may_miss:

@@ -14,7 +14,7 @@ from .._util import cores
 from .._util.limits import INT64_MAX
 from .._util.units import MS_MAX, TIMES_MS
 from ..errors import InputError
-from .invocation import asked
+from .invocation import asked, is_given
 from .option_types import quantity, whole
 from .options import (
     FILE,
@@ -96,7 +96,7 @@ def _complete_side(
 )  # fmt: skip
 @where_option
 @click.option(
-    "--measured", type=FILE, metavar="FILE.csv", multiple=True,
+    "--measured", type=click.Path(), metavar="FILE.csv", multiple=True,
     help="A file of measured elections, to compare with other such files or with scenarios. "
     "Repeatable.",
 )  # fmt: skip
@@ -155,6 +155,9 @@ def command(
     implementation. Each file can hold a column of times, JSON, or the output of a benchmark tool.
     Benchmarks are matched by name. An election that found no leader (written as "timeout") counts
     as longer than all other elections.
+
+    To compare the speed of code, give a folder for each version, with one file for each run of a
+    benchmark tool. A change must then exceed the variation between runs by --band, by default 15 %.
     """
     from ..comparisons.api import check_by
     from ..comparisons.files import is_times_file
@@ -182,6 +185,8 @@ def command(
     common, axes = with_strategies(strategy, words, common, axes)
     measured += files
     if not (words or axes) and common == ScenarioSource() and (files or len(measured) > 1):
+        if not is_given("band"):
+            del options["band"]  # Folders of runs have another default.
         _compare_times((), measured, **options)
     elif measured:
         common, delay_ms = _without_delay(common)
@@ -198,10 +203,13 @@ def command(
 def _names(metrics: str | None) -> list[str]:
     if metrics is None:
         return []
+    from ..comparisons.benchmark_runs import MINIMUM
     from ..comparisons.metrics import choose, split
+    from ..statistics.metric import full_metric
 
     names = split(metrics)
-    choose(names or [metrics], key="--metrics")
+    if others := [x for x in names or [metrics] if full_metric(x) != MINIMUM]:
+        choose(others, key="--metrics")
     return names
 
 

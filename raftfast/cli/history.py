@@ -34,7 +34,8 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
 
     If you give one baseline (by default baseline.json), all its versions are read from git. If you
     give several baselines or files of measured elections, they are read in the order in which
-    you list them. Numbered names that the shell has sorted as text are put in numeric order.
+    you list them. Numbered names that the shell has sorted as text are put in numeric order. A
+    folder of benchmark runs counts as one version.
 
     A step change is a lasting shift that is too large to be sampling error or noise between
     runs.

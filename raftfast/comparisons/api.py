@@ -63,7 +63,7 @@ def compare(
     trials: int | None = None,
     seed: int | None = None,
     jobs: int | None = None,
-    band: float = BAND,
+    band: float | None = None,
     correction: Literal["holm", "bh", "none"] = "holm",
     metrics: Sequence[str] = (),
     until: str | None = None,
@@ -94,7 +94,8 @@ def compare(
             measured times. Such times are files, results of `measure`, or arrays in ms with inf for
             an election that produced no leader. Scenarios beside times repeat the measured
             experiment, and serve as the reference. To compare the points of a sweep, pass one
-            `SweepResult` or results file together with `by`.
+            `SweepResult` or results file together with `by`. A folder with one file for each run of
+            a benchmark tool is a side, too.
         names: The names of the sides. By default, each side is named after its preset, file or
             strategy.
         reference: The name of the side that the others are compared with. The default is the first
@@ -103,7 +104,7 @@ def compare(
         seed: The random seed for the scenarios. The default is the reference's seed.
         jobs: The number of workers. The default is one for each core.
         band: The largest difference that counts as no difference, as a fraction of the reference's
-            value. For example, 0.01 means 1 %.
+            value. For example, 0.01 means 1 %. The default is 0.01, or 0.15 for folders.
         correction: The method that corrects the p-values for multiple comparisons, over all metrics
             and sides: "holm", "bh" (Benjamini-Hochberg) or "none".
         metrics: The metrics to compare, such as "election_ms.p99", "messages" or "rate". The
@@ -147,6 +148,7 @@ def compare(
         >>> compare("etcd-3.4", "etcd-3.5", metrics=["election_ms.p99"]).rows()[0]["verdict"]
         'lower'
     """
+    given_band, band = band, BAND if band is None else band
     check_options(band, correction, until)
     if band >= 1 and not is_command():  # The option is in per cent.
         warnings.warn(f"a band of {band:g} is {100 * band:g} % of the reference", Notice, 3)
@@ -190,7 +192,8 @@ def compare(
         warn_unused(problem, **of_runs, **of_scenarios, jobs=jobs, correction=other_correction)
         given.read(column, unit, per, failed_if)
         files = given.benchmarks()
-        return compare_files(files, [*files][_reference_index([*files], reference)], band, metrics)
+        first = [*files][_reference_index([*files], reference)]
+        return compare_files(files, first, given_band, metrics)
     if until is None:
         warn_unused("needs --until decided", max_trials=max_trials)
     if stalls is not None and stalls != "own":

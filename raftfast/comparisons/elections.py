@@ -14,7 +14,8 @@ import numpy as np
 from .._util.array_types import Bools, Floats
 from .._util.error_messages import Origin
 from ..errors import InputError
-from ..readers.elections import ElectionTimes, read_elections
+from ..readers.elections import ElectionTimes
+from ..readers.folders import read_times
 from ..readers.headings import ELECTIONS, Wanted
 from ..readers.method import INCIDENTS, LATER_TIMES, Method
 from ..readers.outcomes import checked_rules
@@ -121,7 +122,7 @@ def read_files(
     failed_if: str | Sequence[str] | None = None,
     earlier: Iterable[Method] = (),
 ) -> dict[str, dict[str, ElectionTimes]]:
-    """Return the elections in each file, keyed by path and then by benchmark or group name.
+    """Return the elections in each file or folder, by path and then by benchmark or group.
 
     `Wanted` and `read_elections` describe the options. Raises InputError for `key` if a file cannot
     be read or is given twice.
@@ -132,7 +133,7 @@ def read_files(
     methods = (*earlier,)
     rules = checked_rules(failed_if or (methods[0].failed_if if methods else ()))
     wanted = Wanted(ELECTIONS, None if column is None else column.strip(), unit_ms, methods, rules)
-    return {path: read_elections(path, Origin(key), wanted, per) for path in paths}
+    return {path: read_times(path, Origin(key), wanted, per) for path in paths}
 
 
 def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, Elections]:
@@ -160,6 +161,8 @@ def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, 
             parts[0].method,
             looks=max(x.method.looks for x in parts),
             is_summary=any(x.method.is_summary for x in parts),
+            runs=tuple(run for x in parts for run in x.method.runs),
+            is_folder=any(x.method.is_folder for x in parts),
         )
         stalls_ms = np.concatenate([part.stalls_ms for part in parts])
         are_means = any(part.are_means for part in parts)
@@ -262,7 +265,7 @@ def compare_benchmarks(
         results[i].append(PairwiseResult(name, {}, size, False, tuple(sorted(own, key=_weight))))
     compared = []
     for sides, reference, own_pairs in zip(benchmarks, references, results, strict=True):
-        listed = tuple(_side(name, sides[name]) for name in dict.fromkeys([reference, *sides]))
+        listed = tuple(side_of(name, sides[name]) for name in dict.fromkeys([reference, *sides]))
         settings = (band, correction, len(pairs), 1, looks, (*ASKED, *map(full_metric, metrics)))
         compared.append(Compared(reference, listed, tuple(own_pairs), *settings))
     return compared
@@ -291,7 +294,7 @@ def is_clear(compared: Compared) -> bool:
     return all(row and _weight(row) < _NO_VERDICT and row.verdict != "undecided" for row in firsts)
 
 
-def _side(name: str, measured: Elections) -> Side:
+def side_of(name: str, measured: Elections) -> Side:
     size, seen = measured.sample.size, measured.sample.seen
     return Side(name, size, None, size - seen, 0, times=measured.sample, measured=measured)
 

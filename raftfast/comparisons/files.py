@@ -12,20 +12,26 @@ from .._util.error_messages import listed
 from .._util.files import is_special
 from ..errors import InputError
 from ..readers.elections import default_name
-from ..scenarios.preset import names
+from ..scenarios.preset import full_name, names
+from ..statistics.benchmark_runs import TOLERANCE
 from ..sweeps.storage.database import is_database
+from .benchmark_runs import are_runs, compare_runs
 from .elections import Elections, compare_benchmarks
+from .metric_rows import BAND
 from .result import Compared
+from .strategies import is_strategy
 
 _TABLES = (".csv", ".tsv", ".json", ".jsonl", ".ndjson")
 
 
 def is_times_file(side: object) -> bool:
-    """Return whether an argument is a file of measured times, rather than a preset, a scenario file
-    or a results file."""
+    """Return whether an argument is a file of measured times or a folder of benchmark runs, rather
+    than a preset, a scenario file or a results file."""
     word = os.fspath(side) if isinstance(side, str | os.PathLike) else ""
     if not word or word in names() or word.endswith((".toml", ".py")):
         return False
+    if os.path.isdir(word):
+        return full_name(word) not in names() and not is_strategy(word)
     try:
         if is_database(word) or is_special(word):
             return False
@@ -41,12 +47,17 @@ def is_times_file(side: object) -> bool:
 
 
 def compare_files(
-    files: Mapping[str, Mapping[str, Elections]], first: str, band: float, metrics: Sequence[str]
+    files: Mapping[str, Mapping[str, Elections]],
+    first: str,
+    band: float | None,
+    metrics: Sequence[str],
 ) -> Compared:
     """Compare the file `first` with every other file, matching their benchmarks by name.
 
     Raises InputError if the files share no benchmark, and one of them has no main benchmark.
     """
+    by_runs = are_runs(side for series in files.values() for side in series.values())
+    band = (TOLERANCE if by_runs else BAND) if band is None else band
     common = [name for name in files[first] if sum(name in x for x in files.values()) > 1]
     if not common or all(len(series) == 1 for series in files.values()):
         sides = {}
@@ -55,9 +66,15 @@ def compare_files(
                 problem = "no benchmark is in another file too; choose one with --column"
                 raise InputError(f"{path}: {problem}: {listed(series)}", key="compare")
             sides[path] = series[name]
+        if by_runs:
+            part = compare_runs(sides, first, band, metrics)
+            return replace(part, benchmarks={name or "": part})
         return compare_benchmarks([sides], [first], band, metrics)[0]
     benchmarks = [{path: x[name] for path, x in files.items() if name in x} for name in common]
-    parts = compare_benchmarks(benchmarks, [first] * len(common), band, metrics)
+    if by_runs:
+        parts = [compare_runs(sides, first, band, metrics) for sides in benchmarks]
+    else:
+        parts = compare_benchmarks(benchmarks, [first] * len(common), band, metrics)
     unmatched = {path: [x for x in series if x not in common] for path, series in files.items()}
     return replace(
         grouped("benchmark", common, parts),

@@ -13,6 +13,7 @@ import numpy as np
 from .._util.array_types import Floats
 from .._util.error_messages import listed
 from ..errors import InputError
+from ..readers.benchmarks import NO_ROUNDS
 from ..readers.elections import ElectionTimes, default_name
 from ..readers.method import RESTARTS, UNSTATED, Method
 from ..runs.result import Result
@@ -87,6 +88,10 @@ def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Fl
     if series[name].method.stall_ms == UNSTATED:
         problem = "has stalls, but not the comment lines that say how to simulate them"
         raise InputError(f"{path}: {problem}; use the whole file of `raftfast measure`", key=key)
+    if series[name].method.is_folder:
+        raise InputError(f"{path}: is a directory; a scenario needs one of its files", key=key)
+    if series[name].method.is_summary:
+        raise InputError(f"{path}: {NO_ROUNDS}", key=key)
     if series[name].are_means:
         problem = "has means of several iterations, which vary less than single elections"
         raise InputError(f"{path}: {problem}; measure one iteration in each run", key=key)

@@ -150,7 +150,7 @@ def _as_list(items: Any) -> list[Any]:
 def _is_side(item: object) -> bool:
     if isinstance(item, str):
         names = *preset.names(), *named_strategies.named()
-        return preset.full_name(item) in names or os.path.isfile(item)
+        return preset.full_name(item) in names or os.path.exists(item)
     return isinstance(item, Failovers | Result | Scenario | os.PathLike)
 
 

@@ -23,6 +23,8 @@ def is_strategy(side: object) -> bool:
         return True
     if os.path.isfile(side) or side.endswith((".toml", ".csv")):
         return False
+    if os.path.isdir(side):
+        return side in ("all", *named())
     nearest = suggestion(side, [*preset.names(), *preset.SHORT_NAMES, *named()])
     return side == "all" or nearest in named() or bool(_FORMULA.match(side))
 

@@ -15,7 +15,7 @@ from .._util.arguments import naming_arguments
 from .._util.error_messages import refuse_given
 from .._util.outputs import declared_output
 from .._util.printable import as_argument
-from ..checks.thresholds import read_measured, table_of
+from ..checks.thresholds import read_measured, refuse_minimum, table_of
 from ..comparisons.elections import compare_benchmarks, is_clear
 from ..comparisons.failovers import Failovers
 from ..comparisons.metric_rows import BAND
@@ -189,7 +189,7 @@ def _rules(variants: int, suite: bool, check: bool, thresholds: Any, strict: boo
         raise InputError("needs suite=True; otherwise, pass it to raftfast.check", key="strict")
     if not isinstance(thresholds, Mapping):
         thresholds = table_of([thresholds] if isinstance(thresholds, str) else thresholds or ())
-    return GateRules(read_measured(thresholds, None), check, strict)
+    return GateRules(refuse_minimum(read_measured(thresholds, None)), check, strict)
 
 
 def _command(

@@ -29,6 +29,7 @@ _GO_TIME = "ns/op"
 _AGGREGATE = re.compile(r"_(?:mean|median|stddev|cv|BigO|RMS)$")
 _NUMBER = re.compile(r"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
 _LINES_SEEN = 200
+NO_ROUNDS = "has no individual times; run pytest with --benchmark-save-data, too"
 ROUND_TIME = "time"
 """The metric of pytest-benchmark that is not divided by the work of a round."""
 
@@ -67,7 +68,8 @@ class Benchmark:
         are_means: Whether any value is the mean of several iterations.
         failures: The number of failed runs that are not recorded in `values`.
         work: The work of one round, such as "678 trials", if the file states it.
-        is_summary: Whether the values come from `_with_moments` instead of the file.
+        summaries: The statistics of each metric, if the file lists no rounds. The values then come
+            from `_with_moments`.
     """
 
     name: str
@@ -76,7 +78,7 @@ class Benchmark:
     are_means: bool = False
     failures: int = 0
     work: str = ""
-    is_summary: bool = False
+    summaries: dict[str, dict[str, float]] = field(default_factory=dict)
 
     def add(self, metric: str, value: float, unit: str | None, iterations: float = 1) -> None:
         """Record a value. If `unit` is None, look for a unit in the name of the metric."""
@@ -232,6 +234,9 @@ def _go_names(results: Sequence[tuple[str, str, object]]) -> dict[tuple[str, str
     return {key: name if packages[name] == 1 else f"{key[0]}.{name}" for key, name in short.items()}
 
 
+_PYTEST_STATISTICS = {"min": "min", "p50": "median", "mean": "mean", "sd": "stddev"}
+
+
 def _pytest(output: Output, records: _Records) -> None:
     if (
         sum(abs(x["stats"].get("rounds", 0)) for x in records if not x["stats"].get("data"))
@@ -243,13 +248,18 @@ def _pytest(output: Output, records: _Records) -> None:
         benchmark = output.benchmark(record.get("fullname") or record["name"])
         if not (times_s := stats.get("data")):
             if not {"rounds", "mean", "stddev"} <= stats.keys():
-                problem = "has no individual times; run pytest with --benchmark-save-data, too"
-                raise output.file.fail(problem)
+                raise output.file.fail(NO_ROUNDS)
             times_s = _with_moments(stats["rounds"], stats["mean"], stats["stddev"])
-            benchmark.is_summary = benchmark.are_means = True
+            benchmark.are_means = True
+            benchmark.summaries[ROUND_TIME] = {
+                name: float(stats[key]) for name, key in _PYTEST_STATISTICS.items() if key in stats
+            }
         units, unit = extra.get("units"), str(extra.get("unit", "unit"))
         if isinstance(units, int | float) and units > 0:
             benchmark.work = counted(units, unit)
+            if summary := benchmark.summaries.get(ROUND_TIME):
+                per_unit = {name: time_s / units for name, time_s in summary.items()}
+                benchmark.summaries[f"{ROUND_TIME}/{unit}"] = per_unit
             for time_s in times_s:
                 benchmark.add(f"{ROUND_TIME}/{unit}", time_s / units, "s", units)
         for time_s in times_s:

@@ -35,6 +35,7 @@ from .method import (
 from .outcomes import NONE, as_option, column_named
 from .reading import Reading, announce
 from .recognition import contents_of
+from .run_summary import RunSummary
 from .samples import Samples, samples_in
 from .tables import Row, TextTable
 
@@ -318,23 +319,29 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
         unit_ms = benchmark.units_ms.get(name, wanted.unit_ms)
         values = benchmark.values.get(name, [])
         if not values:
-            series[benchmark.name] = ElectionTimes([math.inf] * benchmark.failures)
+            series[benchmark.name] = _of_failures(benchmark, output.tool)
             continue
         if unit_ms is None:
             raise output.file.fail(f"the metric {name} names no unit of time; set one with --unit")
         times_ms = [value * unit_ms for value in values] + [math.inf] * benchmark.failures
-        if not all(0 <= time_ms <= MS_MAX or time_ms == math.inf for time_ms in times_ms):
+        stated_ms = {key: x * unit_ms for key, x in benchmark.summaries.get(name, {}).items()}
+        if not all(0 <= x <= MS_MAX or x == math.inf for x in (*times_ms, *stated_ms.values())):
             raise output.file.fail(f"the times of {benchmark.name} must be from 0 to 1e9 ms")
         if 0 in times_ms and not wanted.trusts_rows:
             problem = f"{benchmark.name} has a run of 0 {name}, but an election takes time"
             remedy = "make the benchmark fail if no leader is elected, or add --failed-if none"
             raise output.file.fail(f"{problem}; {remedy}")
+        if stated_ms:
+            run = RunSummary(len(times_ms), {**stated_ms})
+        else:
+            run = RunSummary.of(times_ms, are_means=benchmark.are_means)
         method = Method(
             column=name,
             unit=time_symbol(unit_ms),
             tool=output.tool,
             work=benchmark.work if name == ROUND_TIME else "",
-            is_summary=benchmark.is_summary,
+            is_summary=bool(stated_ms),
+            runs=(run,),
         )
         series[benchmark.name] = ElectionTimes(times_ms, benchmark.are_means, method)
         columns[name] = None
@@ -349,8 +356,8 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
     if any(times.method.work for times in series.values()):
         problem = "whole rounds are compared, so a change in their work distorts the result"
         warnings.warn(f"warning: {output.file.name}: {problem}", Notice, 2)
-    if any(benchmark.is_summary for benchmark in chosen):
-        notes.append("the file has only the mean and the standard deviation of the rounds")
+    if any(benchmark.summaries for benchmark in chosen):
+        notes.append("the file lists no rounds, so only their mean and standard deviation are used")
     elif any(benchmark.are_means for benchmark in chosen):
         notes.append("times are means of several iterations")
     unused = [name for name in output.benchmarks if name not in series]
@@ -360,6 +367,12 @@ def _of_benchmarks(output: Output, wanted: Wanted) -> dict[str, ElectionTimes]:
     used = {"time": len(times_ms) - failures}
     announce(Reading(output.file.name, used, column, unit, tuple(notes), left_out))
     return series
+
+
+def _of_failures(benchmark: Benchmark, tool: str) -> ElectionTimes:
+    failed = [math.inf] * benchmark.failures
+    method = Method(tool=tool, runs=(RunSummary.of(failed),)) if failed else Method()
+    return ElectionTimes(failed, method=method)
 
 
 def selected(column: str, names: Sequence[str], metrics: Iterable[str] = ()) -> list[str]:

@@ -10,6 +10,7 @@ import msgspec
 
 from .._util.printable import in_line
 from ..version import VERSION
+from .run_summary import RunSummary
 
 CUTS = ("isolate", "cut", "rejoin", "outage")
 RESTARTS = ("restart", "overlap", "restart-all")
@@ -47,6 +48,8 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         work: The work that each time covers, such as "678 trials", if the times are whole rounds.
         is_summary: Whether the file has no individual times. The times are then substitutes, of
             which only the number, the mean and the standard deviation were measured.
+        runs: The measured statistics of each file of a benchmark tool.
+        is_folder: Whether the files came as a folder. The times are then the means of the runs.
         servers: The number of servers.
         fault: One of FAULTS.
         stall_ms: The shortest and the longest stall, if the rows are stalls and not failovers. Any
@@ -70,6 +73,8 @@ class Method(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     tool: str = ""
     work: str = ""
     is_summary: bool = False
+    runs: tuple[RunSummary, ...] = ()
+    is_folder: bool = False
     servers: int | None = None
     fault: str = ""
     stall_ms: tuple[float, float] | None = None

@@ -8,6 +8,7 @@ third-best run is the worst. With more runs, it approaches the best run, which s
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from statistics import median
 from typing import NamedTuple
@@ -39,12 +40,17 @@ class RunTimes(NamedTuple):
         )
         return cls(best, third, median(runs))
 
-    def exceeds(self, other: RunTimes, tolerance: float, margin: float = 0.0) -> bool:
-        return self.best > other.third * (1 + tolerance) + margin
+    def times(self, factor: float) -> RunTimes:
+        return RunTimes(*(factor * time for time in self))
 
-    def may_exceed(self, other: RunTimes, tolerance: float, margin: float = 0.0) -> bool:
-        pairs = (self.best, other.best), (self.median, other.median)
-        return any(own > others * (1 + tolerance) + margin for own, others in pairs)
+    def plus(self, margin: float) -> RunTimes:
+        return RunTimes(*(time + margin for time in self))
+
+    def exceeds(self, other: RunTimes) -> bool:
+        return self.best > other.third
+
+    def may_exceed(self, other: RunTimes) -> bool:
+        return self.best > other.best or self.median > other.median
 
 
 class RunChange(NamedTuple):
@@ -56,10 +62,10 @@ class RunChange(NamedTuple):
         return cls(RunTimes.of(old, len(new)), RunTimes.of(new, len(old)))
 
     def verdict(self, tolerance: float = TOLERANCE) -> str:
-        old, new = self
-        if new.exceeds(old, tolerance):
+        (old, new), factor = self, 1 + tolerance
+        if new.exceeds(old.times(factor)):
             return SLOWER
-        if old.exceeds(new, tolerance):
+        if old.exceeds(new.times(factor)):
             return FASTER
-        is_open = new.may_exceed(old, tolerance) or old.best > new.best * (1 + tolerance)
-        return UNDECIDED if is_open else SAME
+        is_open = new.may_exceed(old.times(factor)) or old.best > factor * new.best
+        return UNDECIDED if is_open or math.isinf(new.best) else SAME

@@ -217,8 +217,8 @@ def test_a_baseline_knows_its_benchmark_and_its_means(tmp_path):
     check("BenchmarkA", "--save", "b.json")
     done = check("BenchmarkB", "--against", "b.json")
     assert done.returncode == 4 and "has BenchmarkA, not BenchmarkB" in done.stderr
-    done = check("BenchmarkB", "--against", "b.json", "--allow-changed")
-    assert done.returncode == 0 and "unchecked  election_ms.p50" in done.stdout
+    done = check("BenchmarkB", "--against", "b.json", "--allow-changed", "--threshold=p50<=+5%")
+    assert done.returncode == 0 and "p50 <=+5% was not checked" in done.stdout
 
 
 def test_a_bin_of_jmh_counts_as_often_as_it_says(tmp_path):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -30,7 +30,9 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
     first = sorted(history.trends, key=lambda trend: not trend.steps)[:_PANELS_MAX]
     trends = [trend for trend in history.trends if trend in first]
     has_lines = any(trend.steps and not trend.is_drift for trend in trends)
-    facts += "; bands are 95 % intervals" + (", and dashed lines are steps" if has_lines else "")
+    are_runs = all(trend.verdict for trend in trends)
+    facts += "; points are the best runs" if are_runs else "; bands are 95 % intervals"
+    facts += ", and dashed lines are steps" if has_lines else ""
     if any(trend.bounds for trend in trends):
         facts += "; triangles are lower bounds"
     if len(trends) < len(history.trends):
@@ -105,6 +107,29 @@ def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figur
         draw_interval(axes, y, middle, (low, high), color=COLOURS[row.verdict == "higher"])
     axes.set_yticks(range(len(shown)), shorten_all([name for name, _ in shown], 44), size=9)
     axes.set_xlabel("change of the time (%)")
+    return figure
+
+
+@style()
+def draw_runs(runs_ms: Mapping[str, Sequence[Sequence[float]]], title: str) -> Figure:
+    """Draw each run of each benchmark, given the old side, if there is one, and the new side."""
+    changes = {
+        name: [100 * (np.array(side) / min(sides[0]) - 1) for side in sides]
+        for name, sides in runs_ms.items()
+        if 0 < min(sides[0]) < np.inf
+    }
+    shown = sorted(changes, key=lambda name: -abs(changes[name][-1].min()))[:_ROWS_MAX]
+    facts = f"{len(shown)} of {len(runs_ms)} benchmarks, the largest changes first"
+    facts += "; circles are old runs, and crosses are new runs"
+    figure = new_figure(title, facts, 1.9 + 0.3 * len(shown), made="Compared")
+    axes = figure.subplots()
+    drawn = [x for name in shown for side in changes[name] for x in side if np.isfinite(x)]
+    _set_limits(axes, drawn, len(shown))
+    for y, name in enumerate(shown):
+        for side, marker in zip(changes[name][::-1], "xo", strict=False):
+            axes.plot(side, [y] * side.size, marker, color=COLOURS[marker == "x"], fillstyle="none")
+    axes.set_yticks(range(len(shown)), shorten_all(shown, 44), size=9)
+    axes.set_xlabel("difference from the best run of the first side (%)")
     return figure
 
 

@@ -8,10 +8,14 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..._util.wording import counted, joined, shorten_all
-from ...comparisons.elections import CENSORED, CHANGES, OF_INCIDENTS
+from ...comparisons.benchmark_runs import MINIMUM, are_runs, noise_notes, values_ms
+from ...comparisons.elections import CENSORED, CHANGES, OF_INCIDENTS, Elections
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.result import Compared
 from ...readers.elections import default_name
+from ...statistics.metric import Metric
+from .benchmark_notes import failure_notes, hidden_medians, rule_of_runs
+from .benchmark_table import BenchmarkRow, benchmark_table
 from .document import Document, Figure, Item, Report, Strong, Table
 from .elections import FilesReport, Measured, change_cells
 from .fit import ChangesReport, FitReport
@@ -89,10 +93,11 @@ class BenchmarksReport(Report):
             if late := report.late_row(other):
                 yield f"{name}, {late.metric}", late
             elif row is not None and not (incidents and row.verdict == "lower"):
-                yield f"{name} (mean)" if report.are_means else name, row
+                yield name, row
 
     def _headline(self, path: str) -> str:
-        verdicts = [_verdict(row) for _, row in self._rows(path)]
+        found = {(name, _verdict(row)) for name, row in self._rows(path)}
+        verdicts = [verdict for _, verdict in found]
         total = counted(sum(1 for _ in self._sides(path)), "benchmark")
         first = next(iter(self.reports.values())).first.path
         phrases = {
@@ -112,10 +117,85 @@ class BenchmarksReport(Report):
             for side in (report.first, *report.others):
                 if not side.sample.seen:
                     yield f"Every run of {name} failed in {side.path}."
+        yield from self._not_compared()
+        yield "Times are medians in ms. For one benchmark in full, add --column NAME."
+
+    def _not_compared(self) -> Iterator[str]:
         for path, names in self.unmatched.items():
             more = [f"{len(names) - _NAMED} more"] if len(names) > _NAMED else []
             yield f"Not compared: {joined([*names[:_NAMED], *more])} of {path}."
-        yield "Unmarked times are medians in ms. For one benchmark in full, add --column NAME."
+
+
+class ToolsReport(BenchmarksReport):
+    """The report for the output of benchmark tools, whose times can have any magnitude."""
+
+    def document(self, width: int | None = None) -> Document:
+        sections: list[Sequence[Item]] = []
+        for path in self._paths():
+            rows = [_benchmark_row(name, row) for name, row in self._rows(path)]
+            if len(self._statistics()) < 2:
+                rows = [row._replace(detail="") for row in rows]
+            sections += [[Strong(self._headline(path))], [benchmark_table(rows, detail="time")]]
+        return Document([*sections, [*self._notes()], self.repeat()])
+
+    def _statistics(self) -> list[str]:
+        rows = (_benchmark_row(*row) for path in self._paths() for row in self._rows(path))
+        return sorted({row.detail for row in rows} - {""})
+
+    def _measured(self, name: str) -> dict[str, Elections]:
+        return {side.name: side.measured for side in self.reports[name].compared.sides}
+
+    def _notes(self) -> Iterator[str]:
+        for name in self.reports:
+            yield from failure_notes(name, self._measured(name))
+        yield from self._not_compared()
+        yield from self._method() if self._statistics() else ()
+        yield from noise_notes([*self._measured(name).values()] for name in self.reports)
+
+    def _method(self) -> Iterator[str]:
+        times = joined([f"{name}s" for name in self._statistics()], "or")
+        yield f"Times are {times}. For one benchmark in full, add --column NAME."
+
+
+class FoldersReport(ToolsReport):
+    """The report for folders of benchmark runs."""
+
+    def figure(self) -> Figure:
+        from ..plots.checks import draw_runs
+
+        paths, runs_ms = self._paths(), {}
+        for path in paths:
+            for name, sides in self._pairs(path).items():
+                label = f"{path}: {name}" if paths[1:] else name
+                runs_ms[label] = [values_ms(x, self.reports[name].compared.asked[0]) for x in sides]
+        return draw_runs(runs_ms, " ".join(map(self._headline, paths)))
+
+    def _pairs(self, path: str) -> dict[str, list[Elections]]:
+        return {
+            name: [self._measured(name)[side] for side in (report.first.path, path)]
+            for name, report, _ in self._sides(path)
+        }
+
+    def _rows(self, path: str) -> Iterator[tuple[str, Comparison]]:
+        return ((name, row) for name, _, other in self._sides(path) for row in other.rows)
+
+    def _method(self) -> Iterator[str]:
+        compared = next(iter(self.reports.values())).compared
+        yield (
+            f"Each run counts with its {joined(self._statistics(), 'or')}. The tolerance is "
+            f"{100 * compared.band:g} %; --band sets another."
+        )
+        yield rule_of_runs(side for name in self.reports for side in self._measured(name).values())
+        for path in self._paths() if compared.asked == (MINIMUM,) else ():
+            yield from hidden_medians(self._pairs(path), "--metrics p50")
+
+
+def _benchmark_row(name: str, row: Comparison) -> BenchmarkRow:
+    if row.metric == CENSORED:
+        return BenchmarkRow(name, None, None, _verdict(row))
+    statistic = Metric.of(row.metric).statistic
+    detail = {"p50": "median", "min": "minimum"}.get(statistic, statistic)
+    return BenchmarkRow(name, row.reference, row.value, _verdict(row), detail)
 
 
 def report_on_times(compared: Compared) -> Report:
@@ -124,7 +204,11 @@ def report_on_times(compared: Compared) -> Report:
         return (ChangesReport if compared.fits[0].shares else FitReport)(compared.fits)
     if compared.benchmarks:
         reports = {name: FilesReport(part) for name, part in compared.benchmarks.items()}
-        return BenchmarksReport(reports, compared.unmatched or {})
+        sides = [side.measured for side in compared.sides]
+        if are_runs(sides):
+            return FoldersReport(reports, compared.unmatched or {})
+        kind = ToolsReport if any(side.method.tool for side in sides) else BenchmarksReport
+        return kind(reports, compared.unmatched or {})
     return FilesReport(compared)
 
 

@@ -12,8 +12,10 @@ from ...checks.github import benchmarks
 from ...checks.result import ADVICE, CHANGED, CheckResult
 from ...checks.runner import CheckedElections, CheckedScenario, CheckRun
 from ...checks.thresholds import ALL, BREACHED, MEASURED, OK, UNCHECKED, UNDECIDED, status_of
+from ...comparisons.benchmark_runs import run_metrics, values_ms
 from ...errors import BaselineError
 from ...statistics.quantiles import Sample
+from .checked_benchmarks import benchmark_sections
 from .document import Aside, CodeText, Document, Figure, Item, Lines, Report, Strong, Table
 from .elections import defects
 from .metrics import CORRECTED
@@ -50,8 +52,9 @@ class CheckReport(Report):
         sections: list[Sequence[Item]] = [[Strong(self._headline())]]
         if width:
             sections += self._results()
-        else:
+        elif any(self._groups()):
             sections += [self._changes(), [self._table()]]
+        sections += benchmark_sections(self.report.benchmarks, self.report.baseline is not None)
         sections.append(self._notes())
         if self.saved is not None:
             saved, source = self._saved(self.saved), self.report.checklist.source
@@ -84,8 +87,12 @@ class CheckReport(Report):
         return _CSV_HEADER, rows
 
     def figure(self) -> Figure:
-        from ..plots.checks import draw_check
+        from ..plots.checks import draw_check, draw_runs
 
+        if not self.report.checked and all(part.are_runs for part in self.report.measured):
+            return draw_runs(
+                {x.benchmark: _runs_ms(x) for x in self.report.measured}, self._headline()
+            )
         gated = [result for result in self.report.results if result.threshold is not None]
         return draw_check(gated, self._headline(), self._title())
 
@@ -103,7 +110,8 @@ class CheckReport(Report):
             heading = f"{checked.name}: {_how(checked)}"
             yield heading, *_split_rest(checked, self.is_verbose), checked
         for part in self.report.measured:
-            yield _elections(part, self.report.baseline is not None), part.results, (), None
+            if self.is_verbose or not part.is_benchmark:
+                yield _elections(part, self.report.baseline is not None), part.results, (), None
 
     def _results(self) -> Iterator[Sequence[Item]]:
         """Yield the results of each scenario, with one line per result where there is room."""
@@ -147,6 +155,7 @@ class CheckReport(Report):
             gaps.append(f"the baseline lacks {_listed(new)}")
         if not self._is_first_save:
             gaps += report.gaps
+        gaps += report.single_runs
         if other := next((part for part in report.measured if part.other_column), None):
             now = other.elections.method.column or "another column"
             gaps.append(
@@ -183,7 +192,9 @@ class CheckReport(Report):
         breaches = len(self.report.breaches)
         if breaches:
             which = "1 threshold is" if breaches == 1 else f"{breaches} thresholds are"
-            measured = (breach for part in self.report.measured for breach in part.breaches)
+            measured = (
+                breach for x in self.report.measured if not x.are_runs for breach in x.breaches
+            )
             found = defects([*measured])
             return f"{joined(found)}; {which} breached" if found else f"{which} breached"
         undecided = sum(result.status == UNDECIDED for result in self.report.results)
@@ -204,7 +215,8 @@ class CheckReport(Report):
         whole = " in total" if len(self.report.checked) > 1 else ""
         facts = f"{self.report.checklist.source}, {trials:,} trials{whole} ({self.report.engine})"
         if not self.report.checked:
-            facts = f"Check of {MEASURED}"
+            size = len(self.report.benchmarks)
+            facts = f"Check of {counted(size, 'benchmark') if size else MEASURED}"
         if self.report.baseline is None:
             return facts
         source, made = self.report.baseline.source, self.report.baseline.raftfast
@@ -218,10 +230,19 @@ class CheckReport(Report):
         size = len(self.report.checked)
         measured = self.report.measured
         parts = [counted(size, "scenario")] if size or not measured else []
-        if measured:
+        if measured and all(part.is_benchmark for part in measured):
+            parts.append(counted(len(measured), "benchmark"))
+        elif measured:
             several = f" of {len(measured)} benchmarks" if len(measured) > 1 else ""
             parts.append(f"{sum(part.sample.size for part in measured):,} {MEASURED}{several}")
         return f"Baseline saved in {path}: {' and '.join(parts)}"
+
+
+def _runs_ms(part: CheckedElections) -> list[list[float]]:
+    known = run_metrics(part.sides)
+    gated = (x.metric for x in (*part.breaches, *part.results) if x.metric in known)
+    metric = next(gated, known[0])
+    return [values_ms(side, metric) for side in part.sides]
 
 
 def _listed(names: Sequence[str]) -> str:
@@ -240,6 +261,8 @@ def _cells(result: CheckResult, digests: Sequence[str | None]) -> list[Any]:
 
 def _elections(measured: CheckedElections, has_baseline: bool) -> str:
     """Return the heading for a set of measured elections, including how many there are."""
+    if measured.are_runs:
+        return measured.benchmark or MEASURED
     sample, reference = measured.sample, measured.reference
     text = f"{MEASURED}{f' of {measured.benchmark}' if measured.benchmark else ''}: {sample.size:,}"
     text += " means of several iterations" if measured.elections.are_means else ""

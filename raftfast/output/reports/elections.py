@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ..._util.wording import at_least, counted, numbers, shorten_all
+from ...comparisons.benchmark_runs import noise_notes
 from ...comparisons.elections import ASKED, CENSORED, CHANGES, CUT_OFF, OF_INCIDENTS, further_column
 from ...comparisons.result import can_estimate
 from ...comparisons.verdicts import rounded
@@ -170,6 +171,7 @@ class FilesReport(Report):
     def _notes(self) -> Iterator[str]:
         if need_correction_note(row for other in self.others for row in self._shown(other)):
             yield CORRECTED
+        yield from noise_notes([[side.measured for side in self.compared.sides]])
         first, *others = self.compared.sides
         for other in others:
             if conflict := first.measured.method.conflict(other.measured.method):

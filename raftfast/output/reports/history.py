@@ -11,6 +11,7 @@ from ...checks.history import History, HistoryStep, Trend, Version
 from ...checks.result import as_changes, change_text, figure_text, least_change_text, unit_of
 from ...statistics.differences import UNKNOWN
 from ...statistics.metric import Metric
+from .benchmark_history import trend_sections, trends_headline
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table
 
 _STEPS_SHOWN = 8
@@ -24,11 +25,13 @@ class HistoryReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         sections: list[Sequence[Item]] = [[Strong(self._headline())]]
-        for name in dict.fromkeys(trend.name for trend in self.history.trends):
+        for name in dict.fromkeys(trend.name for trend in self.history.trends if not trend.verdict):
             trends = [trend for trend in self.history.trends if trend.name == name]
             header = [name, "first", "last", "change, 95 % interval"]
             sections.append([Table(header, [_row(x, self.history.versions) for x in trends])])
             sections.append(self._steps(trends, is_short=width is not None))
+        of_folders = [trend for trend in self.history.trends if trend.verdict]
+        sections += trend_sections(of_folders, self.history.versions)
         return Document([*sections, [*self.history.notes], self.repeat()], [self._about()])
 
     def json(self) -> object:
@@ -57,6 +60,7 @@ class HistoryReport(Report):
             "scenario": trend.name, "metric": trend.metric, "first": first, "last": last,
             "change": change, "ci95": trend.total.ci95 if trend.total else UNKNOWN,
             "is_drift": trend.is_drift,
+            **({"verdict": trend.verdict} if trend.verdict else {}),
             "steps": [
                 {"index": i, "version": versions[i].name, "subject": versions[i].subject,
                  "before": before, "after": after}
@@ -76,6 +80,9 @@ class HistoryReport(Report):
         if len(self.history.versions) == 1:
             return "There is only one version so far."
         trends = self.history.trends
+        return trends_headline(trends) if all(x.verdict for x in trends) else self._finding(trends)
+
+    def _finding(self, trends: Sequence[Trend]) -> str:
         moved = [trend for trend in trends if trend.has_changed]
         if stepped := [trend for trend in moved if trend.steps or _is_lost(trend)]:
             return self._change(max(stepped, key=_size))

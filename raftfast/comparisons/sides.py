@@ -8,18 +8,19 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from .._util.array_types import Bools, Floats
 from ..scenarios.schema import Stop
 from ..statistics.censoring import censoring, is_event, limit_ms
-from ..statistics.columns import COLUMNS, TIMES
+from ..statistics.columns import COLUMNS, TIMES, Columns, smallest
 from ..statistics.differences import ALPHA, Difference, rate_difference, without_interval
 from ..statistics.histograms.histograms import Histograms
 from ..statistics.means import log_rank, mean_difference, restricted_mean_difference, superiority
 from ..statistics.metric import Metric
 from ..statistics.observed import Observed
 from ..statistics.quantiles import Sample, quantile_difference
-from ..statistics.summary import RATES, order
+from ..statistics.summary import RATES, ascending, order
 from .metrics import COUNTS, OF_LEASES, ON_REQUEST, Chosen, Named, names, plain
 
 if TYPE_CHECKING:
@@ -30,10 +31,24 @@ class HistogramColumns(Mapping[str, Floats]):
     """The measurements in histograms, each rebuilt on every use by `Histograms.column`."""
 
     def __init__(self, stored: Histograms) -> None:
-        self._column = stored.column
+        self._stored = stored
 
     def __getitem__(self, name: str) -> Floats:
-        return self._column(name)
+        return self._stored.column(name)
+
+    def compact(self, name: str) -> NDArray[Any]:
+        """Return a column as `Columns.compact` does."""
+        values, counts = self._stored.value_counts(name)
+        is_whole = name not in TIMES and values.size and (values % 1 == 0).all()
+        return (values.astype(smallest(0, int(values.max()))) if is_whole else values).repeat(
+            counts
+        )
+
+    def first_equal(self, name: str) -> str:
+        """Return the first column that has the same values as the given column."""
+        own = self._stored.value_counts(name)
+        equal = (x for x in COLUMNS if np.array_equal(self._stored.value_counts(x), own))
+        return next(equal, name)
 
     def __iter__(self) -> Iterator[str]:
         return iter(COLUMNS)
@@ -63,10 +78,27 @@ class Trials:
         scenario = result.scenario
         return cls(result.samples, scenario.stop, result.seed, scenario.clients.lease != "none")
 
+    def values(self, name: str) -> Floats:
+        """Return a measurement. Counts may be integers, which need an eighth of the memory."""
+        if isinstance(self.samples, Columns | HistogramColumns):
+            return self.samples.compact(name)
+        return self.samples[name]
+
+    def has_outages_of_its_own(self, censored: Bools) -> bool:
+        """Return whether unavailable_ms differs from election_ms in the trials with these flags."""
+        samples, names = self.samples, ("election_ms", "unavailable_ms")
+        if (
+            isinstance(samples, Columns | HistogramColumns)
+            and samples.first_equal(names[1]) == names[0]
+        ):
+            return False
+        first, second = (self.column(name, censored).highest for name in names)
+        return not np.array_equal(first, second)
+
     def column(self, name: str, censored: Bools | None = None) -> SideColumn:
         """Return a measurement of all trials, or of the first trials if their flags are given."""
-        censored = self.samples["censored"] != 0 if censored is None else censored
-        values, is_bound = self.samples[name][: censored.size], censored
+        censored = self.values("censored") != 0 if censored is None else censored
+        values, is_bound = self.values(name)[: censored.size], censored
         most_ms = limit_ms(name, self.stop) if name in TIMES else np.inf
         if censored.any():
             source, is_exact, missing_ms = censoring(name, self.stop)
@@ -126,8 +158,8 @@ class SideColumn:
     def sample(self) -> Sample:
         """The values that are present, both in trial order and sorted."""
         own = self.present()
-        by_trial = own.highest
-        return Sample(by_trial, np.sort(by_trial), self.limit, order(own.values[own.is_bound]))
+        by_trial, bounds = (np.asarray(x, float) for x in (own.highest, own.values[own.is_bound]))
+        return Sample(by_trial, ascending(by_trial), self.limit, order(bounds))
 
     @property
     def observed(self) -> Observed:
@@ -147,7 +179,7 @@ class TwoSides:
         self.both = reference, other
         self._latest: dict[str, list[SideColumn]] = {}
         self._how: dict[str, Any] = {"paired": paired, "alpha": alpha}
-        flags: list[Bools] = [side.samples["censored"] != 0 for side in self.both]
+        flags: list[Bools] = [side.values("censored") != 0 for side in self.both]
         sizes = [x.size for x in flags]
         self.trials = min(sizes)
         if not self.trials:
@@ -168,7 +200,7 @@ class TwoSides:
         first, second = (side.samples for side in self.both)
         return all(
             np.array_equal(self._values(0, name), self._values(1, name), equal_nan=True)
-            for name in first
+            for name in sorted(first, key=TIMES.__contains__)  # Counts are faster to compare.
             if name in second
         )
 
@@ -234,18 +266,18 @@ class TwoSides:
         return [x.up_to(min(y.limit for y in both)) for x in both]
 
     def _has(self, name: str) -> bool:
-        if name == "followed_ms":
-            return all(side.stop.on == "followed" for side in self.both)
+        if name in ("followed_ms", "committed_ms"):
+            return all(is_event(name, side.stop) for side in self.both)
         if self._outlasted:
             return name in ("election_ms", "detect_ms")
         return name in (*TIMES, *COUNTS)
 
     def _values(self, i: int, name: str) -> Floats:
-        return self.both[i].samples[name][: self._sizes[i]]
+        return self.both[i].values(name)[: self._sizes[i]]
 
     def _goes_on(self, i: int) -> Bools:
         """Return a mask of the trials that had not ended by the horizon."""
-        name = "followed_ms" if self.both[i].stop.on == "followed" else "election_ms"
+        name = own if (own := f"{self.both[i].stop.on}_ms") in TIMES else "election_ms"
         return self._censored[i] | ~(self._values(i, name) <= self.horizon_ms)
 
     @cached_property
@@ -262,13 +294,10 @@ class TwoSides:
         The two measurements are equal if trials end with the first leader. If both are 0, a cluster
         that began with a leader had no outage, which is a result of its own.
         """
-        if not any(self._values(i, "election_ms").any() for i in range(2)):
+        if any(map(Trials.has_outages_of_its_own, self.both, self._censored)):
             return False
-        for side, flags in zip(self.both, self._censored, strict=True):
-            first, second = (side.column(x, flags) for x in ("election_ms", "unavailable_ms"))
-            if not np.array_equal(first.highest, second.highest):
-                return False
-        return True
+        is_lasting = self.both[0].stop.lasting_ms is not None
+        return not is_lasting or any(self._values(i, "election_ms").any() for i in range(2))
 
     def _difference(self, metric: str) -> Difference | None:
         """Like `find`, but never replace a mean by the restricted mean, or vice versa."""

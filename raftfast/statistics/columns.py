@@ -183,11 +183,22 @@ class Columns(_Arrays):
 
         if name not in COLUMNS:
             raise KeyError(name)
-        out = self.integers(name, 0, self.trials, "f8")
-        out[out < 0] = np.nan
-        if name in TIMES:
-            out /= NS_PER_MS
+        out, column = np.empty(self.trials), COLUMNS.index(name)
+        for there, _, packed in self._pieces(0, out.size):
+            part = np.divide(packed[column], NS_PER_MS if name in TIMES else 1, out=out[there])
+            part[part < 0] = np.nan
         return out
+
+    def compact(self, name: str) -> NDArray[Any]:
+        """Return a column as small integers if it has a count for each trial, or else as floats."""
+        import numpy as np
+
+        if name in TIMES:
+            return self[name]
+        chunks = (packed[COLUMNS.index(name)] for _, packed in self._chunks.values())
+        kinds = {smallest(x, x) if isinstance(x, int) else x.dtype.str for x in chunks}
+        counts = self.integers(name, 0, self.trials, np.result_type("i1", *kinds).str)
+        return counts if counts.min(initial=0) >= 0 else self[name]
 
     def __iter__(self) -> Iterator[str]:
         return iter(COLUMNS)

@@ -116,10 +116,10 @@ def rate_difference(
     Both intervals have a positive width even if the event never occurred. The ratio has no
     interval.
     """
-    hits = int(reference.sum()), int(other.sum())
+    hits = int(np.count_nonzero(reference)), int(np.count_nonzero(other))
     if paired:
-        only = int(np.sum(other & ~reference)), int(np.sum(reference & ~other))
-        interval = balance(*only, reference.size, alpha)
+        both = int(np.count_nonzero(reference & other))
+        interval = balance(hits[1] - both, hits[0] - both, reference.size, alpha)
         ends, p, testable = interval.ci95, interval.p, interval.testable
     else:
         sizes = reference.size, other.size

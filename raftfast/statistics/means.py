@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 import numpy as np
 from numpy.typing import NDArray
@@ -22,12 +22,33 @@ from .differences import (
     unchanged,
     z_of,
 )
+from .summary import Ordered, ascending
 
 _LOG_RATIO_MAX = 20.0
 """A hazard ratio with a larger logarithm counts as infinite."""
 
 _ROUNDING = 1e-14
 """A standard error smaller than this fraction of the means is treated as rounding error."""
+
+_BLOCK = 1 << 15
+"""The number of values whose intermediate results fit into the CPU's cache."""
+
+
+def _sums(terms: Callable[..., Iterable[Floats]], *samples: Floats) -> Floats:
+    """Return the sum of each array that `terms` computes from the samples, block by block.
+
+    The samples are halved as in numpy's pairwise summation, so the blocks do not change the sums.
+    """
+    if (size := samples[0].size) <= _BLOCK:
+        return np.array([x.sum() for x in terms(*(np.asarray(x, float) for x in samples))])
+    half = size // 16 * 8
+    return _sums(terms, *(x[:half] for x in samples)) + _sums(terms, *(x[half:] for x in samples))
+
+
+def _squares(values: Floats) -> float:
+    """Return the sum of the squared distances from the mean."""
+    mean = values.mean()
+    return float(_sums(lambda x: [np.square(x - mean)], values)[0])
 
 
 def mean_difference(
@@ -62,13 +83,15 @@ def mean_difference(
     if min(reference.size, other.size) < 2:
         return Difference(*means, means[1] - means[0], UNKNOWN, 1.0, ratio)
     if paired:
-        away = reference - means[0], other - means[1]
-        df = float(reference.size - 1)
-        scale = reference.size * df
-        spreads = tuple(float((x * y).sum()) / scale for x, y in (away[:1] * 2, away[1:] * 2, away))
-        apart = other - reference
-        difference = float(apart.mean())
-        error = math.sqrt(float(apart.var()) / df)
+        size, df = reference.size, float(reference.size - 1)
+        difference = float(_sums(lambda x, y: [y - x], reference, other)[0]) / size
+
+        def products(x: Floats, y: Floats) -> Iterable[Floats]:
+            away, other_away = x - means[0], y - means[1]
+            return away**2, other_away**2, away * other_away, (y - x - difference) ** 2
+
+        *sums, apart = _sums(products, reference, other).tolist()
+        spreads, error = tuple(x / (size * df) for x in sums), math.sqrt(apart / size / df)
     else:
         errors, df = _welch(reference, other)
         if also_pooled:
@@ -105,7 +128,7 @@ def same_sign_chance(size: int, other_size: int, *, paired: bool) -> float:
 
 def _welch(*samples: Floats) -> tuple[list[float], float]:
     """Return the variance of each mean, and the degrees of freedom of their sum (Satterthwaite)."""
-    errors = [float(x.var(ddof=1)) / x.size for x in samples]
+    errors = [_squares(x) / (x.size - 1) / x.size for x in samples]
     total = sum(errors)
     if not total:
         return errors, float(min(x.size for x in samples) - 1)
@@ -232,10 +255,11 @@ def superiority(
     have different spreads (Biom. J. 42 (2000) 17-25; in R: lawstat::brunner.munzel.test).
     """
     if paired:
-        ups, downs = int(np.sum(other < reference)), int(np.sum(other > reference))
+        ups, downs = (int(np.count_nonzero(x)) for x in (other < reference, other > reference))
         return balance(ups, downs, reference.size, alpha).scaled(0.5, 0.5)
-    first, second = np.sort(reference), np.sort(other)
-    over, under = _placements(second, first), 1 - _placements(first, second)
+    first, second = ascending(reference), ascending(other)
+    over, under = _placements(second, first), _placements(first, second)
+    np.subtract(1, under, out=under)
     chance = float(over.mean())
     if min(reference.size, other.size) < 2:
         return Difference(0.5, chance, chance - 0.5, UNKNOWN, 1.0, 2 * chance)
@@ -252,10 +276,11 @@ def superiority(
     return Difference(0.5, chance, chance - 0.5, (low, high), p, 2 * chance, ratios)
 
 
-def _placements(ascending: Floats, values: Floats) -> Floats:
-    """Return the fraction of `ascending` that is below each value, counting ties as one half."""
-    below = np.searchsorted(ascending, values, "left")
-    return np.asarray((below + np.searchsorted(ascending, values, "right")) / (2 * ascending.size))
+def _placements(others: Floats, values: Floats) -> Floats:
+    """Return the fraction of `others` below each value, with ties as one half. Both are sorted."""
+    distinct, counts = Ordered(values).value_counts()
+    twice = others.searchsorted(distinct, "left") + others.searchsorted(distinct, "right")
+    return np.repeat(twice / (2 * others.size), counts)
 
 
 def log_rank(

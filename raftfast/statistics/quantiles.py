@@ -207,8 +207,12 @@ def _correlation(reference: Sample, other: Sample, share: float) -> float:
     ranks = np.clip(np.rint((size - 1) * share + _CUTS * spread).astype(int), 0, size - 1)
     sides = reference, other
     cuts = [side.ascending[ranks] for side in sides]
+    # Nearly all pairs lie below all cuts or above them, and so cannot be discordant.
+    is_near = (reference.by_trial > cuts[0][0]) | (other.by_trial > cuts[1][0])
+    is_near &= (reference.by_trial <= cuts[0][-1]) | (other.by_trial <= cuts[1][-1])
     passed, passed_other = (
-        np.searchsorted(cut, side.by_trial) for cut, side in zip(cuts, sides, strict=True)
+        np.searchsorted(cut, side.by_trial.compress(is_near))
+        for cut, side in zip(cuts, sides, strict=True)
     )
     below, below_other = (
         np.searchsorted(side.ascending, cut, "right") for cut, side in zip(cuts, sides, strict=True)

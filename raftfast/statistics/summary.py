@@ -90,6 +90,11 @@ class Ordered:
         return np.where(entries > 0, self.cumulative[entries - 1], 0)
 
 
+def ascending(values: Floats) -> Floats:
+    """Return the values sorted. Values from histograms are sorted already, and need no copy."""
+    return values if (values[:-1] <= values[1:]).all() else np.sort(values)
+
+
 def repeated(value: float, count: int) -> Ordered:
     return Ordered(np.array([value]), np.array([count])) if count else Ordered(np.empty(0))
 

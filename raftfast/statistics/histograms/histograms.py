@@ -139,6 +139,11 @@ class Histograms:
         The units are those of `Columns`. Values that share a bin are replaced by its centre, so
         that they tie in a comparison, and neither sample wrongly appears smaller.
         """
+        values, counts = self.value_counts(name)
+        return values.repeat(counts)
+
+    def value_counts(self, name: str) -> tuple[Floats, Ints]:
+        """Return the values of `column` without their repetitions, and how often each occurs."""
         series = 2 * COLUMNS.index(name)
         start, end = self.bounds[series], self.bounds[series + 2]
         bins, counts = self.keys[start:end] % constants.HISTOGRAM_BINS, self.counts[start:end]
@@ -152,7 +157,7 @@ class Histograms:
             values[bins == 0] = np.nan
             order = np.lexsort((bins == 0, self.keys[start:end] // constants.HISTOGRAM_BINS))
             values, counts = values[order], counts[order]
-        return values.repeat(counts)
+        return values, counts
 
     def samples(self) -> dict[str, Floats]:
         """Return each `column`. The values are within 0.05 % of `Result.samples`, but sorted."""

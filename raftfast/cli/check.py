@@ -124,9 +124,9 @@ def command(
     """Run the scenarios of a check file, and test their metrics against thresholds.
 
     If a scenario has the same digest as in the baseline, its results have not changed at all.
-    Otherwise, a threshold is breached if the whole 95 % interval of the change lies beyond it. The
-    interval is widened to allow for the number of metrics. The status "undecided" means that more
-    trials are needed, and does not fail the check.
+    Otherwise, a threshold is breached if a statistical test shows that the change lies beyond it.
+    The tests allow for the number of thresholds in the check. The status "undecided" means that
+    more trials are needed, and does not fail the check.
 
     \b
     "election_ms.p99" = "<= +5%"    at most 5 % above the baseline

@@ -183,7 +183,7 @@ def test_weak_evidence_is_a_gap(levels, words):
     assert words in str(verdict)
 
 
-@pytest.mark.follows("with its interval, add --verbose", "Times are {}. For one benchmark")
+@pytest.mark.follows("with its interval, add --verbose", "For one benchmark in full")
 def test_single_files_keep_their_exit_code_but_name_the_noise():
     folder("a", tool=autosave)
     lines = {

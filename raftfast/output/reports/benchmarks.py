@@ -23,6 +23,7 @@ from .fit import ChangesReport, FitReport
 _WORDS = {"higher": "slower", "lower": "faster", "same": "same", "undecided": "undecided"}
 _OF_FAILURES = {"higher": "more failures", "lower": "fewer failures"}
 _OF_STALLS = {"higher": "less stable", "lower": "more stable", "same": "same"}
+_IN_FULL = "For one benchmark in full, add --column NAME."
 _NAMED = 5
 
 
@@ -118,7 +119,7 @@ class BenchmarksReport(Report):
                 if not side.sample.seen:
                     yield f"Every run of {name} failed in {side.path}."
         yield from self._not_compared()
-        yield "Times are medians in ms. For one benchmark in full, add --column NAME."
+        yield f"Times are medians in ms. {_IN_FULL}"
 
     def _not_compared(self) -> Iterator[str]:
         for path, names in self.unmatched.items():
@@ -154,7 +155,7 @@ class ToolsReport(BenchmarksReport):
 
     def _method(self) -> Iterator[str]:
         times = joined([f"{name}s" for name in self._statistics()], "or")
-        yield f"Times are {times}. For one benchmark in full, add --column NAME."
+        yield f"Times are {times}. {_IN_FULL}"
 
 
 class FoldersReport(ToolsReport):

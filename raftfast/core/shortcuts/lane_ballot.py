@@ -107,6 +107,15 @@ class LaneBallot:
             self.way_back[self.cell(rival, self.voter(rival, i))] = self.batch.times[i]
 
     @inline
+    def misses_a_rival(self, rivals: int, rival: int) -> Mask:
+        """Return whether a request from `rival` to another rival is lost, or its response."""
+        is_lost = every(0) != 0
+        for i in range(rivals - 1):
+            cell = self.cell(rival, self.voter(rival, i))
+            is_lost |= self.asked_at[cell] + self.way_back[cell] >= LATE
+        return is_lost & (self.sent_at[rival] < LATE)
+
+    @inline
     def earlier_responses(self, rivals: int, rival: int, slot: int) -> Ints:
         """Return how many other rivals a server responds to before it responds to `rival`."""
         asked_at = self.asked_at[self.cell(rival, slot)]

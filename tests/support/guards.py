@@ -98,6 +98,12 @@ _OTHERS = {
         "config.jitter_window": "0",
         "config.has_history": "0",
     },
+    "lane_election.count_learner_expiries": {
+        "self.knows_next_timeout": "1",
+        "self.servers.free_running": "0",
+    },
+    "lane_heartbeats.__init__": {"config.unchecked_heartbeats": "LATE"},
+    "lane_timeouts.shortest_by_formula": {"config.awaits_followers": "0"},
     "lane_timeouts.longest_election_ns": {"config.free_running": "0", "self.has_formula": "0"},
 }
 

@@ -12,6 +12,7 @@ from raftfast.scenarios.schema import Quirk
 from raftfast.scenarios.timer_policies import ALWAYS_REDRAW, TIMER_EVENTS
 
 QUIRKS = get_args(Quirk)
+STOP_RULES = ["leader", "leader", "followed"]
 STRATEGIES = [
     "fixed", "exponential-backoff", "linear-backoff", "quick-retry", "adaptive", "slots", "by-log",
     "escape", "escape", "phi-accrual",
@@ -97,7 +98,7 @@ def _unsupported(rng: random.Random, nodes: int) -> dict:
 def election(rng: random.Random) -> dict:
     """The tables of a scenario whose trials end with the first leader."""
     choice = rng.choice
-    nodes = choice([2, 3, 3, 4, 5, 5, 5, 6, 7, 9, choice([10, 16, 17])])
+    nodes = choice([2, 3, 3, 4, 5, 5, 5, 6, 7, 9, choice([10, 17, 31, 32])])
     scale_ms = choice([1, 1, 5, 10, 20, 60, 300])
     links = [
         {"from": 0, "to": [*range(1, min(nodes, 3))], "latency_ms": distribution(rng, scale_ms),
@@ -116,6 +117,7 @@ def election(rng: random.Random) -> dict:
         "cluster.nodes": (1, nodes),
         "cluster.quorum": (0.1, choice([nodes, nodes - 1, nodes // 2 + 1])),
         "cluster.down": (0.15, [rng.randrange(nodes)]),
+        "cluster.learners": (0.15, rng.sample(range(nodes), choice([1, 2]))),
         "cluster.leader": (0.08, rng.randrange(nodes)),
         "scenario.kind": (1, choice(["cold-start", "leader-crash"])),
         "scenario.crash_phase": (0.2, "synchronised"),
@@ -134,6 +136,9 @@ def election(rng: random.Random) -> dict:
         "protocol.quirks": (0.2, rng.sample(QUIRKS, choice([1, 2]))),
         "protocol.repoll_ms": (0.1, choice([10, 40, 500])),
         "protocol.outdated_wait_ms": (0.05, 300),
+        "protocol.check_quorum": (0.15, choice([True, "periodic"])),
+        "protocol.check_quorum_ms": (0.15, choice([5, 60, 110])),
+        "timeouts.heartbeat_ms": (0.15, choice([2, 10, 20])),
         "protocol.catch_up_ms": (0.05, 2000),
         "timeouts.timer": (
             0.4,
@@ -148,7 +153,7 @@ def election(rng: random.Random) -> dict:
         "timeouts.backoff": (0.1, choice(["rejections", "failures", "lost-elections"])),
         "timeouts.first_ms": (0.05, [10, 20]),
         "stop.limit_ms": (1, choice([170, 300, 1200, *[5000, 20_000] * 6])),
-        "stop.on": (1, "leader"),
+        "stop.on": (1, choice(STOP_RULES)),
         "clients.lease": (0.2, choice(["kubernetes", "patroni", "pd", "cockroachdb"])),
     }
     if rng.random() < 0.25:
@@ -179,6 +184,7 @@ def close_election(rng: random.Random, name: str | None = None, quirk: str | Non
     quirks = {*own.protocol.quirks, quirk or choice(QUIRKS), *rng.sample(QUIRKS, choice([0, 2]))}
     keys = {
         "cluster.nodes": (0.8, choice([3, 4, 5, 6, 7, 9])),
+        "cluster.learners": (0.2, rng.sample(range(4), choice([1, 2]))),
         "scenario.kind": (1, choice(["cold-start", "leader-crash"])),
         "network.latency_ms": (1, choice([scale_ms, distribution(rng, scale_ms)])),
         "network.loss": (0.35, choice([0.02, 0.1])),
@@ -193,7 +199,7 @@ def close_election(rng: random.Random, name: str | None = None, quirk: str | Non
         "timeouts.tick_ms": (0.3, own.timeouts.heartbeat_ms),
         "timeouts.strategy": (0.2, choice(["uniform_ms / 2", "low_ms * (0.8 + u)", "slots"])),
         "stop.limit_ms": (1, high_ms * choice([1, 5, 5, 5])),
-        "stop.on": (1, "leader"),
+        "stop.on": (1, choice(STOP_RULES)),
     }
     return _drawn(rng, name, keys)
 

@@ -21,7 +21,7 @@ class LaneRules:
         self.needed = config.quorum - 1
         self.rejections = config.nodes + 1
         if config.steps_down_on_rejection:
-            self.rejections = config.nodes - config.quorum + 1
+            self.rejections = config.voters - config.quorum + 1
         self.silent_refusals = config.silent_refusals
         self.starting_until = config.starting_until
         self.sticky_ns = config.sticky_ns

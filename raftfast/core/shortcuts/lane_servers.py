@@ -23,10 +23,12 @@ class LaneServers:
         self.batch = self.links.batch
         self.timeouts = LaneTimeouts(self.start.rng, config)
         self.slots = self.start.slots
+        self.members = self.start.members
         self.tick_ns = config.tick_ns
         self.free_running = config.free_running
         self.pre_vote = config.pre_vote
         self.pre_vote_redraws = config.pre_vote_redraws
+        self.learner_redraws = config.redraw_on & ON_CAMPAIGN_SKIPPED
 
         self.id: list[Ints] = [0] * LANE_SERVERS
         self.due: list[Ints] = [0] * LANE_SERVERS  # when the server campaigns next
@@ -45,26 +47,26 @@ class LaneServers:
     def start_trials(self) -> None:
         """Start the trials that `rng` has selected."""
         self.start.choose_servers(self.id, self.heard)
-        for slot in range(self.slots):
+        for slot in range(self.members):
             self.pre_campaigns[slot] = every(0)
             self.pre_vote_responses[slot] = every(0)
         self.is_unsure = every(0) != 0
         if self.free_running:
             self.draw_first_timeouts()
             self.draw_timeouts(1)
-            for slot in range(self.slots):
+            for slot in range(self.members):
                 self.start_free_running(slot)
             return
         self.draw_timeouts(0)
         if self.tick_ns > 0:
             self.start.count_from_ticks(self.id, self.heard)
-        for slot in range(self.slots):
+        for slot in range(self.members):
             self.due[slot] = self.heard[slot] + self.timeout_ns[slot]
 
     @inline
     def set_keys(self, purpose: int, ordinal: int) -> None:
         """Prepare a batch of one random number for each server, by slot."""
-        for slot in range(self.slots):
+        for slot in range(self.members):
             self.batch.keys[slot] = server_keys(purpose, self.id[slot])
             self.batch.ordinals[slot] = every(ordinal)
 
@@ -76,20 +78,20 @@ class LaneServers:
             return
         # With the same range in every lane, this is faster than `LaneTimeouts.begin`.
         self.set_keys(DRAW_ELECTION, ordinal)
-        self.batch.uniform(self.timeouts.low, self.timeouts.span, self.slots)
-        for slot in range(self.slots):
+        self.batch.uniform(self.timeouts.low, self.timeouts.span, self.members)
+        for slot in range(self.members):
             self.timeout_ns[slot] = self.timeouts.in_ns(self.batch.times[slot])
 
     def draw_by_formula(self, ordinal: int) -> None:
         """Do the work of `draw_timeouts` with a formula."""
         zero = every(0)
-        for slot in range(self.slots):
+        for slot in range(self.members):
             self.timeouts.begin(slot, self.id[slot], zero != 0, every(ordinal), zero)
             if self.timeouts.has_history:
                 term = every(self.start.crash)
                 self.timeouts.describe_history(slot, self.heard[slot], term, zero, zero)
-        self.timeouts.finish(self.slots)
-        for slot in range(self.slots):
+        self.timeouts.finish(self.members)
+        for slot in range(self.members):
             self.timeout_ns[slot] = self.timeouts.drawn_ns[slot]
 
     @inline
@@ -97,7 +99,7 @@ class LaneServers:
         """Store in `due` when the free-running timers of servers that boot first expire."""
         if not self.start.crash:
             self.draw_timeouts(0)
-            for slot in range(self.slots):
+            for slot in range(self.members):
                 self.due[slot] = self.timeout_ns[slot]
 
     @inline
@@ -129,6 +131,19 @@ class LaneServers:
         self.timeouts.begin(0, self.id[0], every(0) == 0, lost, lost)
         self.timeouts.finish(1)
         return self.due[0] + self.timeouts.drawn_ns[0]
+
+    @inline
+    def next_learner_timeout(self, slot: int, expiries: int) -> Ints:
+        """Return a learner's timeout after its timer has expired at `due` and `expiries` - 1 times
+        since."""
+        if not self.learner_redraws:
+            return self.timeout_ns[slot]
+        ordinal = every(expiries)
+        if self.free_running:
+            ordinal += ones(self.idle_expiry[slot] < LATE)
+        self.timeouts.begin(0, self.id[slot], every(0) != 0, ordinal, every(0))
+        self.timeouts.finish(1)
+        return self.timeouts.drawn_ns[0]
 
     @inline
     def lose_pre_campaign(self, loses: Mask, due: Ints) -> None:

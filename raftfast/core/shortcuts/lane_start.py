@@ -13,8 +13,8 @@ from .lane_links import LaneLinks
 class LaneStart:
     """Finds the running servers and the start of their timers, for the trials that `rng` selects.
 
-    Each running server has a *slot*, which is its index in the arrays. The slots are in the order
-    of the servers' ids.
+    Each running server has a *slot*, which is its index in the arrays. The voters have the first
+    `slots` slots, in the order of their ids, and the learners have the others up to `members`.
     """
 
     def __init__(self, links: LaneLinks, config: LaneConfig) -> None:
@@ -22,7 +22,8 @@ class LaneStart:
         self.batch = self.links.batch
         self.rng = self.links.rng
         self.slots = len(config.running) - config.crash
-        self.running = integers(config.running)
+        self.members = self.slots + len(config.learners)
+        self.running = integers(config.running + config.learners)
         self.leader_slot = config.leader_slot
         self.crash = config.crash
         self.synchronised = config.synchronised
@@ -51,29 +52,29 @@ class LaneStart:
             span = every(self.heartbeat_ns)
             broadcast = -self.rng.below(server_keys(DRAW_CRASH, zero), zero, span)
         self.broadcast = broadcast
-        for slot in range(self.slots):
+        for slot in range(self.members):
             running = self.running[slot]
             ids[slot] = pick(leader_slot > slot, running, self.running[slot + self.crash])
             contact[slot] = broadcast
         if self.crash and not self.synchronised:
-            for slot in range(self.slots):
+            for slot in range(self.members):
                 self.links.address(
                     slot, DRAW_BROADCAST, PACKET_APPEND_REQUEST, leader, ids[slot], zero
                 )
-            self.links.draw_latencies(self.slots)
-            for slot in range(self.slots):
+            self.links.draw_latencies(self.members)
+            for slot in range(self.members):
                 contact[slot] += self.batch.times[slot]
 
     @inline
     def count_from_ticks(self, ids: list[Ints], contact: list[Ints]) -> None:
         """Move each `contact` back to the preceding tick, from which timeouts and leases count."""
         tick_ns = self.tick_ns
-        for slot in range(self.slots):
+        for slot in range(self.members):
             phase_of = pick(every(self.tick_aligned) != 0, 0, ids[slot])
             self.batch.keys[slot] = server_keys(DRAW_TICK_PHASE, phase_of)
             self.batch.ordinals[slot] = every(0)
-        self.batch.uniform(0, tick_ns, self.slots)
-        for slot in range(self.slots):
+        self.batch.uniform(0, tick_ns, self.members)
+        for slot in range(self.members):
             heard = contact[slot]
             tick = self.broadcast + self.batch.times[slot]
             self.first_tick[slot] = tick

@@ -66,6 +66,8 @@ class LaneTimeouts:
         bounds.set_times(INPUT_CAMPAIGN_MS, 0, config.limit_ns)
         bounds.set_times(INPUT_PREVIOUS_MS, 0, DURATION_MAX_NS)
         bounds.set_times(INPUT_GAP_MS, config.heartbeat_ns, config.heartbeat_ns)
+        if config.awaits_followers:
+            bounds.set_times(INPUT_GAP_MS, 0, config.heartbeat_ns + config.limit_ns)
         ends_ns = [end * self.unit_ns for end in config.timeout_ranges[:4]]
         as_follower = bounds.shortest_ns(0, ends_ns[0], ends_ns[1])
         return min(as_follower, bounds.shortest_ns(1, ends_ns[2], ends_ns[3]))

@@ -119,7 +119,7 @@ def incidents(times_s: Iterable[float]) -> list[tuple[float, float]]:
     return spans
 
 
-def _labels(data: ClusterData, ids: Iterable[str]) -> tuple[str, ...]:
+def labels_of(data: ClusterData, ids: Iterable[str]) -> tuple[str, ...]:
     labels = {member.id: member.label for member in data.members}
     return tuple(labels.get(id_, id_) for id_ in ids)
 
@@ -135,7 +135,7 @@ def _shutdowns(data: ClusterData) -> Iterator[Finding]:
     }  # fmt: skip
     if worst.end_s > worst.start_s:
         evidence["longest_ms"] = 1000 * (worst.end_s - worst.start_s)
-    members = () if worst.is_majority else _labels(data, worst.members)
+    members = () if worst.is_majority else labels_of(data, worst.members)
     yield Finding("stopped", members, evidence, error=worst.error)
 
 
@@ -151,7 +151,7 @@ def _leader_errors(data: ClusterData) -> Iterator[Finding]:
     if groups:
         same, total = max(groups.values(), key=len), sum(map(len, groups.values()))
         evidence = {"count": len(same), "total": total, "last_s": max(x.at_s for x in same)}
-        members = _labels(data, sorted({x.member for x in same}))
+        members = labels_of(data, sorted({x.member for x in same}))
         yield Finding("leader error", members, evidence, error=same[0].error)
 
 
@@ -164,7 +164,7 @@ def _outages(data: ClusterData) -> Iterator[Finding]:
         if total_s := sum(x.end_s - x.start_s for x in group):
             longest_s, start_s = max((x.end_s - x.start_s, x.start_s) for x in group)
             evidence.update(total_ms=1000 * total_s, longest_ms=1000 * longest_s, start_s=start_s)
-        yield Finding("no leader", _labels(data, members), evidence)
+        yield Finding("no leader", labels_of(data, members), evidence)
 
 
 def _lost_pings(links: Sequence[PingedHost]) -> Iterator[Finding]:
@@ -186,7 +186,7 @@ def _lost_leaders(data: ClusterData) -> Iterator[Finding]:
     is_frequent = len(crashes_s) * MONTH_DAYS > _CRASHES_PER_MONTH * days > 0
     if is_frequent and len(incidents(crashes_s)) >= _CRASHES_MIN:
         yield Finding("crashes", (), {"count": len(crashes_s), "days": days})
-    if count := changes(data.elections)["quorum"]:
+    if count := changes(data.elections)["quorum"] + (data.vacancy == "quorum"):
         yield Finding("lost quorum", (), {"count": count, "days": days})
     if data.expired_leases:
         yield Finding("expired leases", (), {"count": data.expired_leases, "days": days})
@@ -278,7 +278,7 @@ def _rejoins(data: ClusterData) -> Iterator[Finding]:
         evidence = {"count": returned.total(), "total": sum(data.needless)}
         if data.version or data.lease_ms:
             evidence["has_flag"] = int(version_numbers(data.version or "") >= (3, 4))
-        yield Finding("no pre-vote", _labels(data, returned), evidence)
+        yield Finding("no pre-vote", labels_of(data, returned), evidence)
 
 
 def _outlier(counts: Sequence[int], times: Sequence[float], chance: float) -> int | None:

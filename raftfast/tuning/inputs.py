@@ -429,4 +429,4 @@ def _against_shorter(data: ClusterData) -> Reason | None:
         return "hidden"
     if data.stalls_from == "metrics" and data.leader is None and not data.has_only_counters:
         return "unknown change"  # The last leader has vanished from the metrics.
-    return "unknown change" if data.needless[1] else None
+    return "unknown change" if data.needless[1] or data.vacancy else None

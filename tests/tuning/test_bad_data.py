@@ -32,7 +32,7 @@ PING = "PING b (10.0.0.2) 56(84) bytes\n64 bytes from 10.0.0.2: icmp_seq=1 ttl=6
 
 HISTORY = "5 stalls; first, stall, transfer, restart, transfer; "
 """The answer to the whole logs of a cluster."""
-LEADERS_HISTORY = "4 stalls; first, stall, transfer, restart; "
+LEADERS_HISTORY = "4 stalls; first, stall, transfer, restart, unknown; "
 """The answer to the log of one member."""
 
 

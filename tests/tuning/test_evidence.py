@@ -219,32 +219,6 @@ def test_a_small_gain_is_not_worth_a_restart():
 
 
 @pytest.mark.parametrize(
-    ("old", "cause"),
-    [
-        ([(5, (
-        "peer has newer term, stopping replication"
-        )), (5, "entering follower state")], "rejoin"),
-        ([(40, "initial configuration"), (40, "entering follower state")], "restart"),
-        ([(12, "peer has newer term, stopping replication")], "unknown"),
-        ([(5, "failed to contact quorum of nodes, stepping down")], "quorum"),
-    ],
-)  # fmt: skip
-def test_why_a_leader_of_hashicorp_raft_was_replaced(tmp_path, old, cause):
-    """Meanwhile, a follower is restarted, and takes over."""
-    logs = {
-        "a": [(-9 * DAY_S, "entering leader state"), *old],
-        "b": [(0, "initial configuration"), (0, "entering follower state")],
-    }
-    logs["b"].append((10, "entering leader state"))
-    for name, lines in logs.items():
-        (tmp_path / f"{name}.log").write_text("".join(
-            f"{datetime.fromtimestamp(START_S + at_s, UTC).isoformat()} [INFO] storage.raft: {x}\n"
-            for at_s, x in [*lines, (9 * DAY_S, "starting snapshot")]
-        ))  # fmt: skip
-    assert read_cluster([tmp_path]).elections[-1].cause == cause
-
-
-@pytest.mark.parametrize(
     "line",
     [
         "N | etcdserver: removed member {} from cluster 1c45a069f3a1d796",

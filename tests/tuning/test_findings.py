@@ -85,7 +85,7 @@ def test_an_incident_ends_after_a_quiet_hour_or_after_six_hours():
 
 
 def test_only_elections_under_the_current_timeout_are_evidence():
-    now = elections("stall", "stall", "unknown", "connection", "unknown", "rejoin", "restart")
+    now = elections("stall", "stall", "unknown", "unknown", "unknown", "rejoin", "restart")
     cluster = replace(data(()), elections=now + elections("stall", "unknown", timeout_ms=500))
     changed = replace(cluster, timeout_changed=True, share_at_timeout=0.25)
     assert evidence_of(changed) == Evidence(

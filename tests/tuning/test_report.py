@@ -27,7 +27,7 @@ OPTIONS = {
 DATA = ClusterData(
     (Member("1", "a", 8), Member("2", None, 8)), "1", None, "etcd-3.5", 100, 1000, ((0.0,),), None,
     40, tuple(Stall(3600 * i, ms, "1", "fsync") for i, ms in enumerate([1700, 300, 1300], 1)), 200,
-    tuple(Election(3600, 2, "1", "2", x, 1000) for x in ("stall", "stall", "connection")), 8, 7, (),
+    tuple(Election(3600, 2, "1", "2", x, 1000) for x in ("stall", "stall", "unknown")), 8, 7, (),
 )  # fmt: skip
 
 
@@ -76,7 +76,7 @@ def test_lost_leases_limit_the_timeout():
         ("stalls", 1, "cause 6.0 ... of 9 s, the longest ... leave 3.0 a month. 1 other election"),
         ("stalls", 5, "would leave 3.0 a month. election-timeout |"),
         ("leases", 5, "Stalls of 1.3 to 1.7 s caused 2 elections."),
-        ("unexplained", 1, "In 1 election, connections ... broke. In 7 days of logs"),
+        ("unexplained", 1, "avoids these elections. In 7 days of logs"),
         ("misfit", 1, "It gives 6.0 needless elections a month ... the logs show 13 a month"),
         ("counters", 1, "The counters show 13 leader changes a month and 0 late heartbeats"),
         ("incident", 1, "began on 1970-01-01 at 01:00 UTC"),
@@ -95,7 +95,7 @@ def test_json_has_what_was_observed():
     assert found["observed"] == {
         "days": 7, "members": ["a", "2"], "stalls": 3, "stall_ms": [1700, 300, 1300], "notes": (),
         "settings": OPTIONS[1000].settings, "syncs_per_s": 40,
-        "elections": {"stall": 2, "connection": 1}, "round_trip_ms": ((0,),),
+        "elections": {"stall": 2, "unknown": 1}, "round_trip_ms": ((0,),),
         "stalls_of_unknown_length": 5, "stall_lengths": "estimated", "hides_elections": False,
     }  # fmt: skip
     assert [found[x]["failover_ms"] for x in ("recommended", "present")] == [600, 1200]

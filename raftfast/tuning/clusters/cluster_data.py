@@ -9,9 +9,11 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Literal
 
-Cause = Literal[
-    "first", "transfer", "restart", "stall", "rejoin", "quorum", "connection", "error", "unknown"
-]
+Cause = Literal["first", "transfer", "restart", "stall", "rejoin", "quorum", "error", "unknown"]
+FIRST_TERM = 2
+"""The term of a new cluster's first election. The members of a new cluster begin in term 1."""
+OPENING_S = 120.0
+"""If logs begin with the start of the members, an election this soon replaces no known leader."""
 HEARTBEAT_MS = 100.0
 _PERCENTILE_COUNT = 10_000
 
@@ -86,23 +88,25 @@ class Election:
 
     - "first": The cluster is new, or the logs begin with its start.
     - "transfer": The leader handed over its leadership, on request or while shutting down.
-    - "restart": One or more members had stopped.
+    - "restart": The leader had stopped.
     - "stall": A logged stall was long enough to cause the election.
     - "rejoin": A follower came back with a higher term.
     - "quorum": The leader stepped down because it had lost contact with a majority.
-    - "connection": Members lost their connection to a leader that kept running.
     - "error": The leader logged an error, such as a failed write, and stepped down.
-    - "unknown": No other cause applies. The cause may be an unlogged stall or the network.
+    - "unknown": The data prove none of these causes.
     """
     timeout_ms: float
     """The election timeout in ms at the time of the election, or an assumed value if unknown."""
     returned: str | None = None
     """The id of the follower that came back, if the cause is "rejoin"."""
+    doubt: Literal["no log", "paused or cut off"] | None = None
+    """Why logs leave the cause unknown: no log of the old leader shows the end of its term, or its
+    log shows only that it did not stop."""
 
     @property
     def is_unexplained(self) -> bool:
         """Whether the election was needless and was not caused by a logged stall."""
-        return self.cause in ("rejoin", "quorum", "connection", "error", "unknown")
+        return self.cause in ("rejoin", "quorum", "error", "unknown")
 
 
 @dataclass(frozen=True)
@@ -153,10 +157,10 @@ def needless(elections: Sequence[Election]) -> tuple[int, int]:
 
 
 def changes(elections: Sequence[Election]) -> dict[str, int]:
-    """Count the changes of leader by cause. A broken connection does not show why it broke."""
+    """Count the changes of leader by cause."""
     count: Counter[str] = Counter(election.cause for election in elections)
-    known = {cause: count[cause] for cause in ("stall", "restart", "transfer", "rejoin", "quorum")}
-    return {**known, "unknown": count["unknown"] + count["connection"], "error": count["error"]}
+    causes = ("stall", "restart", "transfer", "rejoin", "quorum", "unknown", "error")
+    return {cause: count[cause] for cause in causes}
 
 
 @dataclass(frozen=True)
@@ -250,6 +254,8 @@ class ClusterData:
         lost_leases: The number of times that a Kubernetes controller logged the loss of its lease.
         shutdowns: The periods in which a majority, or every member with a log, had stopped.
         leader_errors: The errors that leaders logged as they stepped down or crashed.
+        vacancy: The reason why the last leader's term ended, if the logs show no successor.
+        lacks_winners: Whether only the winner logs an election, and some members have no log.
     """
 
     members: tuple[Member, ...]
@@ -286,6 +292,8 @@ class ClusterData:
     lost_leases: int = 0
     shutdowns: tuple[Shutdown, ...] = ()
     leader_errors: tuple[LoggedFailure, ...] = ()
+    vacancy: Cause | None = None
+    lacks_winners: bool = False
 
     @property
     def interval_ms(self) -> float:

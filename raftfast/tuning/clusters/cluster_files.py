@@ -24,7 +24,8 @@ from .cluster_data import ClusterData, Histogram
 from .etcd_log import EtcdLog
 from .etcd_metrics import FSYNC, LEADERS, Page, PageReader, pages_of, series_in
 from .etcd_summary import EtcdSummary
-from .hashicorp_log import HashicorpLog, summarise
+from .hashicorp_log import HashicorpLog
+from .hashicorp_summary import summarise
 from .log_exports import line_for_each
 from .log_times import LogClock
 
@@ -64,6 +65,10 @@ class _OtherFileError(InputError):
     """The error for a file that contains no data about a cluster."""
 
 
+class _NoRaftLinesError(_OtherFileError):
+    """The error for a text without lines about Raft, which may be the log of a quiet member."""
+
+
 def read_cluster(
     paths: Iterable[FilePath] = (),
     prometheus: str | None = None,
@@ -90,6 +95,8 @@ def read_files(paths: Iterable[FilePath], prometheus: str | None, since_days: fl
         announce(Reading("Prometheus", files.add_pages("Prometheus", pages)))
     files.check()
     files.notes += [f"{path} is empty." for path in files.empty]
+    for path in files.quiet:
+        files.notes.append(f"{path} has no Raft lines that raftfast knows, and was left out.")
     return files
 
 
@@ -106,6 +113,8 @@ class Files:
     _clusters: list[tuple[str, set[str]]] = field(default_factory=list)
     """The name and member ids of each file that lists all the members of its cluster."""
     empty: list[str] = field(default_factory=list)
+    quiet: dict[str, InputError] = field(default_factory=dict)
+    """The files without lines about Raft, each with the error to raise if no other file has any."""
 
     @property
     def system(self) -> str | None:
@@ -134,10 +143,14 @@ class Files:
             try:
                 used += self._read(source)
                 check_input(source.path)
-            except _OtherFileError:
-                if source.is_named:
+            except _OtherFileError as error:
+                if not source.is_named:
+                    others.append(os.path.relpath(source.name, path))
+                elif isinstance(error, _NoRaftLinesError):
+                    check_input(source.path)
+                    self.quiet[source.name] = error
+                else:
                     raise
-                others.append(os.path.relpath(source.name, path))
         if not used and (others or os.path.isdir(path)):
             problem = (
                 f"contains no etcd log or /metrics page ({counted(len(others), 'other file')})"
@@ -241,7 +254,7 @@ class Files:
     def _add_log(self, log: EtcdLog, start: bytes) -> None:
         path = log.source
         if not log.is_etcd:
-            raise _OtherFileError(_other(path, start), source=path)
+            raise _other(path, start)
         if log.unread > max(_FEW, _FEW_SHARE * log.read):
             raise InputError(_unread(log), source=path)
         if log.unread > 1:  # The first or last line may be cut off.
@@ -260,6 +273,8 @@ class Files:
                 problem = f"is a log of {str(log.system).title()}, but other files are not"
                 raise InputError(f"{problem}; give the files of one cluster", source=log.source)
         if not self.logs and not self.pages and not self.hashicorp_logs:
+            if self.quiet:
+                raise next(iter(self.quiet.values()))
             if self.empty:
                 raise InputError(f"{_EMPTY}; {_WANTED}", source=self.empty[0])
             raise InputError("no logs or metrics found; give the logs or metrics of all members")
@@ -291,20 +306,23 @@ def _unread(log: EtcdLog) -> str:
     )
 
 
-def _other(path: str, block: bytes) -> str:
+def _other(path: str, block: bytes) -> _OtherFileError:
     if path.endswith(".toml"):
-        return "a scenario must be the only file"
+        return _OtherFileError("a scenario must be the only file", source=path)
     if re.match(rb"\s*<[!a-zA-Z]", block):
-        return f"is a web page, perhaps a login or an error; {_WANTED}"
+        return _OtherFileError(
+            f"is a web page, perhaps a login or an error; {_WANTED}", source=path
+        )
     text = f"{os.path.basename(path)} {block.decode(errors='replace')}".lower()
     system = next((name for name, marks in _UNREAD.items() if re.search(marks, text)), None)
     command = f"raftfast tune {system or 'PRESET'} --stalls 1/day --stall-ms 200..2000"
     if system is None and re.search(r"raft\.node: |became leader at term", text):
         problem = "has no etcd log lines, only lines of its Raft library, which others use too"
-        return f'{problem}; give the unfiltered log, with the field "caller", or use: {command}'
+        remedy = f'give the unfiltered log, with the field "caller", or use: {command}'
+        return _OtherFileError(f"{problem}; {remedy}", source=path)
     problem = f"is from {system}, whose logs raftfast cannot read; give your estimate of the stalls"
     problem = problem if system else f"has no etcd log lines; {_WANTED}. For other systems"
-    return f"{problem}: {command}"
+    return _NoRaftLinesError(f"{problem}: {command}", source=path)
 
 
 class MixedFile:

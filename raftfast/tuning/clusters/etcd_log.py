@@ -23,7 +23,8 @@ _MARKS = (
     b" became leader at term ",
     b"candidate at term ",
     b" is starting a new election",
-    b"Resp message with higher term",
+    b" message with higher term",
+    b"] ignored Msg",
     b"newRaft ",
     b"received MsgTimeoutNow",
     b"to transfer leadership to",
@@ -32,8 +33,6 @@ _MARKS = (
     b"exceeded the ",
     b"slow fdatasync",
     b"sync duration of ",
-    b"lost TCP streaming",
-    b"lost the TCP streaming",
     b"starting an etcd server",
     b"starting etcd server",
     b"starting server... [",
@@ -89,9 +88,14 @@ _RAFT = re.compile(
     rb"|newRaft %(id)s \[.*term: (\d{1,19}), commit"
     rb"|\b%(id)s \[term (\d{1,19})\] (?:received MsgTimeoutNow|starts to transfer)" % {b"id": _HEX}
 )
-_CAMPAIGN = re.compile(
-    rb"\b%(id)s became (pre-)?candidate at term (\d{1,19})"
-    rb"|Resp message with higher term from %(id)s \[term: (\d{1,19})\]" % {b"id": _HEX}
+_CAMPAIGN = re.compile(rb"\b" + _HEX + rb" became (pre-)?candidate at term (\d{1,19})")
+_HIGHER_TERM = re.compile(
+    rb"\b%(id)s \[term: (\d{1,19})\] received a (\w+) message with higher term "
+    rb"from %(id)s \[term: (\d{1,19})\]" % {b"id": _HEX}
+)
+_IGNORED_VOTE = re.compile(
+    rb"\b%(id)s \[[^\]]*\] ignored Msg(Pre)?Vote from %(id)s \[[^\]]*\] at term (\d{1,19})"
+    % {b"id": _HEX}
 )
 # Patterns that identify programs that embed etcd, by their name in the journal or by their own log
 # lines.
@@ -120,7 +124,6 @@ _INTERVAL = re.compile(
 _TIMEOUT = re.compile(rb"election[-_]timeout" + _VALUE + rb"|election = (\w+)")
 _SLOW_SYNC = re.compile(rb"slow fdatasync|sync duration of ")
 _SYNC = re.compile(rb"\btook" + _VALUE + rb"|sync duration of ([^,]+),")
-_LOST_PEER = re.compile(rb"remote-peer-id\W{1,8}" + _HEX + rb"\b|connection with peer " + _HEX)
 _FAILED_PROBE = re.compile(
     rb"unhealthy status.*remote-peer-id\W{1,8}%(id)s\b|for peer %(id)s could not connect"
     % {b"id": _HEX}
@@ -163,21 +166,25 @@ _MICRO = re.compile(rb"(?<=\d)(?:" + _ESCAPED + rb")+(?=s)")
 class RaftEvent:
     """A log line in which a member reports its term or its leader."""
 
-    kind: Literal["elected", "lost", "led", "started", "transfer"]
-    """The type of the event. "led" means that the member itself became leader."""
+    kind: Literal["elected", "lost", "led", "started", "transfer", "request", "response", "asked"]
+    """The type of the event. "led" means that the member itself became leader. "request" and
+    "response" are messages from `peer` with a higher term. "asked" means that the member ignored a
+    vote request from `peer`, because it had a leader."""
     at_s: float
     member: str
     term: int
     leader: str | None = None
     """The id of the current leader or, if the kind is "lost", of the leader that was lost."""
     old_leader: str | None = None
+    peer: str | None = None
+    peer_term: int = 0
 
 
 @dataclass(frozen=True)
 class LoggedCampaign:
-    """A member's campaign for a term, as shown by its own log or by a response that it sent."""
+    """A member's campaign for a term, or its request for pre-votes in a term."""
 
-    kind: Literal["pre-vote", "vote", "response"]
+    kind: Literal["pre-vote", "vote"]
     member: str
     term: int
 
@@ -215,8 +222,6 @@ class EtcdLog:
     campaigns_s: list[tuple[float, str]] = field(default_factory=list)
     """The Unix time and the candidate's id for each campaign."""
     pauses: list[Pause] = field(default_factory=list)
-    lost_peers: list[tuple[float, str]] = field(default_factory=list)
-    """The Unix time and the peer's id for each broken connection to another member."""
     failed_probes: list[tuple[float, str]] = field(default_factory=list)
     """The Unix time and the peer's id for each report that a peer is unreachable."""
     voters: tuple[float, frozenset[str]] | None = None
@@ -296,7 +301,6 @@ class EtcdLog:
             self._cover(settled(at_s))
         self.raft = [replace(event, at_s=settled(event.at_s)) for event in self.raft]
         self.pauses = [replace(pause, end_s=settled(pause.end_s)) for pause in self.pauses]
-        self.lost_peers = [(settled(at_s), peer) for at_s, peer in self.lost_peers]
         self.failed_probes = [(settled(at_s), peer) for at_s, peer in self.failed_probes]
         self.step_downs = [(settled(at_s), member) for at_s, member in self.step_downs]
         self.campaigns_s = [(settled(at_s), member) for at_s, member in self.campaigns_s]
@@ -369,7 +373,7 @@ class EtcdLog:
     def _add_line(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
         if b"heartbeat on time" in line:
             return self._add_late_heartbeat(entry, line, at_s)
-        if event := _raft_event(line, at_s):
+        if event := _raft_event(line, at_s) or _higher_term(line, at_s):
             self.own_ids.add(event.member)
             self.other_ids |= {id_ for id_ in (event.leader, event.old_leader) if id_}
             self._writers[entry.writer] = event.member
@@ -386,8 +390,6 @@ class EtcdLog:
             self.expiries_s.append(at_s)
         elif _SLOW_SYNC.search(line) and (took_ms := _duration(_SYNC, line)):
             self._add_pause("fsync", entry, at_s, took_ms)
-        elif b" TCP streaming" in line and (peer := _LOST_PEER.search(line)):
-            self.lost_peers.append((at_s, _id(peer)))
         elif match := _VOTERS.search(line):
             voters = _voters(match)
             if not self.voters or at_s >= self.voters[0]:
@@ -431,15 +433,17 @@ class EtcdLog:
         if match := _NEW_ELECTION.search(line):
             self.campaigns_s.append((at_s, _id(match)))
             self.own_ids.add(_id(match))
-        if not (match := _CAMPAIGN.search(line)):
-            return
-        if match[1]:
+        if match := _IGNORED_VOTE.search(line):
+            member, peer, term = match[1].decode(), match[3].decode(), int(match[4])
+            if match[2]:
+                self.campaigns.add(LoggedCampaign("pre-vote", peer, term))
+            else:
+                self.raft.append(RaftEvent("asked", at_s, member, term, peer=peer))
+        elif match := _CAMPAIGN.search(line):
             kind: Literal["pre-vote", "vote"] = "pre-vote" if match[2] else "vote"
             self.campaigns.add(LoggedCampaign(kind, match[1].decode(), int(match[3])))
             self.campaigns_s.append((at_s, match[1].decode()))
             self.own_ids.add(match[1].decode())
-        else:
-            self.campaigns.add(LoggedCampaign("response", match[4].decode(), int(match[5])))
 
     def _add_absence(self, line: bytes, at_s: float) -> None:
         if peer := _FAILED_PROBE.search(line):
@@ -473,6 +477,14 @@ def _voters(match: re.Match[bytes]) -> frozenset[str]:
     if own in ids or any(re.search(rb"[a-f]", id_) for id_ in ids):
         return frozenset(id_.decode() for id_ in ids)
     return frozenset(f"{int(id_):x}" for id_ in ids)
+
+
+def _higher_term(line: bytes, at_s: float) -> RaftEvent | None:
+    if match := _HIGHER_TERM.search(line):
+        kind: Literal["request", "response"] = "response" if b"Resp" in match[3] else "request"
+        member, peer = match[1].decode(), match[4].decode()
+        return RaftEvent(kind, at_s, member, int(match[2]), peer=peer, peer_term=int(match[5]))
+    return None
 
 
 def _raft_event(line: bytes, at_s: float) -> RaftEvent | None:

@@ -21,9 +21,9 @@ from .cluster_data import (
     Member,
     Outage,
     Shutdown,
-    Stall,
     needless,
 )
+from .etcd_causes import EtcdCauses
 from .etcd_log import EtcdLog, Pause
 from .etcd_metrics import HAS_LEADER, LATE, LEADERS, MEMBER, STARTED, Page
 from .etcd_settings import EtcdSettings, preset_of, version_numbers
@@ -43,7 +43,16 @@ from .outages import (
     outages,
 )
 from .process_log import ProcessEvent
-from .shutdowns import Downtime, Events, as_outages, crashes, overlapping, shutdowns, with_files
+from .shutdowns import (
+    Downtime,
+    Events,
+    as_outages,
+    crashes,
+    downtimes,
+    overlapping,
+    shutdowns,
+    with_files,
+)
 from .term_history import TermHistory
 
 _BEFORE_START_S = 3600
@@ -113,6 +122,7 @@ class EtcdSummary:
                 self.ids |= log.own_ids
         self._name_writers()
         self._size = max(len(known), len(self.ids))
+        self._voters = self._size if self.is_size_known else max(self._size, MEMBERS_MIN)
         self.covered = self._covered()
 
     def _name_writers(self) -> None:
@@ -176,14 +186,16 @@ class EtcdSummary:
         pauses = [*self._pauses()]
         stalls = timeline.stalls(pauses)
         members = [with_logs(x, timeline, self.covered, pauses, stalls) for x in self._members()]
-        timeouts, elections = self._elections(timeline, stalls, interval_ms, current_ms)
+        events = self._process_events()
+        causes = EtcdCauses(
+            timeline, self.logs, stalls, downtimes(events), self._voters, interval_ms
+        )
+        timeouts, elections = self._elections(causes, interval_ms, current_ms)
         logged = Spans(chain(*self.covered.values()))
         leader, days = timeline.leader_at(math.inf), _days(logged.spans)
         leader_days = timeline.leader_seconds(self.covered) / DAY_S
-        events = self._process_events()
         found, stopped = self._outages(elections, events, current_ms)
         errors = _leader_errors(events, timeline)
-        elections = _after_crashes(elections, errors)
         quiet_s = logged.end_s - Spans(self.covered.get(leader or "", ())).end_s
         if leader_days and quiet_s < COLLECTED_S and not found:
             leader_days += quiet_s / DAY_S  # A healthy leader logs little.
@@ -241,6 +253,7 @@ class EtcdSummary:
             shutdowns=stopped,
             leader_errors=errors,
             lost_leases=len(exits.spans),
+            vacancy=None if history else causes.vacancy(),
         )
         return replace(data, notes=(*data.notes, *self._missing(data)))
 
@@ -248,11 +261,10 @@ class EtcdSummary:
         self, elections: Sequence[Election], events: Events, timeout_ms: float
     ) -> tuple[tuple[Outage, ...], tuple[Shutdown, ...]]:
         """Return the outages and shutdowns in the logs, and the others that only metrics show."""
-        size = self._size
+        size, voters = self._size, self._voters
         covered = {x: Spans(spans) for x, spans in self.covered.items() if x not in self.removed}
         pages = [x for x in self.all_pages if x.member not in self.removed]
         logged = [*outages(self._signs(), covered, size, timeout_ms)]
-        voters = size if self.is_size_known else max(size, MEMBERS_MIN)
         stopped = shutdowns(events, voters, timeout_ms, logged)
         series = by_member([page for page in pages if page.has_history])
         downs = (Downtime(*span, x) for x in series for span in down_periods(series[x]))
@@ -273,13 +285,12 @@ class EtcdSummary:
     def _signs(self) -> Iterator[Sign]:
         for log in self.logs:
             yield from (Sign(at_s, member, "lacks") for at_s, member in log.campaigns_s)
-            yield from (
-                Sign(x.at_s, x.member, _SIGNS[x.kind]) for x in log.raft if x.kind in _SIGNS
-            )
+            events = [x for x in log.raft if x.kind in _SIGNS]
+            yield from (Sign(x.at_s, x.member, _SIGNS[x.kind]) for x in events)
             if len(log.own_ids) != 1 or not log.span:
                 continue
             # Filtering a log for "leader" removes the campaigns between these two lines.
-            for lost, found in pairwise(() if log.campaigns_s else log.raft):
+            for lost, found in pairwise(() if log.campaigns_s else events):
                 if (
                     lost.kind == "lost"
                     and _SIGNS.get(found.kind) == "found"
@@ -309,7 +320,7 @@ class EtcdSummary:
         return {member: own for member, own in events.items() if member not in self.removed}
 
     def _elections(
-        self, timeline: TermHistory, stalls: Sequence[Stall], interval_ms: float, current_ms: float
+        self, causes: EtcdCauses, interval_ms: float, current_ms: float
     ) -> tuple[list[tuple[float, float]], tuple[Election, ...]]:
         """Return the timeouts, each with the Unix time from which it applied, and the elections."""
         # While members differ, the one with the shortest timeout campaigns first.
@@ -319,14 +330,14 @@ class EtcdSummary:
             logged.append((at_s, min(by_writer.values())))
         first_s = min((log.span[0] for log in self.logs if log.span), default=0.0)
         timeouts = logged or [(first_s, current_ms)]
-        elections = timeline.elections(stalls, interval_ms, timeouts, self.covered)
+        elections = causes.elections(timeouts)
         default_ms = self.settings.assumed_election_ms(interval_ms)
         if timeouts[0][1] == default_ms or (logged and logged[0][0] < first_s + _BEFORE_START_S):
             return timeouts, elections
         # No line shows the timeout at the start of the logs. Try the default, which the cluster
         # probably had before the timeout was changed.
         earlier = [(first_s, default_ms), *logged]
-        by_default = timeline.elections(stalls, interval_ms, earlier, self.covered)
+        by_default = causes.elections(earlier)
         if not logged and needless(by_default)[0] <= needless(elections)[0]:
             return timeouts, elections
         self.notes.append(
@@ -403,26 +414,14 @@ class EtcdSummary:
         return tuple(sorted(members, key=lambda member: (member.name or "", member.id)))
 
     def _timeline(self) -> TermHistory:
-        histories = defaultdict(list)
-        for log in self.logs:
-            for event in log.raft:
-                histories[event.member].append(event)
         leaders = [page.member for page in self.pages if page.leads]
         for log in self.logs:
             if len(log.own_ids) == 1 and log.of_leader:
                 leaders += log.own_ids
         return TermHistory(
-            # Remove duplicates, because the same file may be given under both its old and its
-            # rotated name. Sort by term first, because the files can be in any order and clocks can
-            # be adjusted, while terms only increase.
-            [
-                sorted(dict.fromkeys(events), key=lambda event: (event.term, event.at_s))
-                for events in histories.values()
-            ],
-            [lost for log in self.logs for lost in log.lost_peers],
+            (event for log in self.logs for event in log.raft),
+            (campaign for log in self.logs for campaign in log.campaigns),
             leaders[0] if leaders else None,
-            {campaign for log in self.logs for campaign in log.campaigns},
-            (down for log in self.logs for down in log.step_downs),
         )
 
     def _pauses(self) -> Iterator[Pause]:
@@ -474,19 +473,6 @@ class EtcdSummary:
 def _leader_errors(events: Events, timeline: TermHistory) -> tuple[LoggedFailure, ...]:
     own = (x for x in crashes(events) if timeline.leader_at(x.start_s) == x.member)
     return tuple(LoggedFailure(x.start_s, x.member, x.error) for x in own)
-
-
-def _after_crashes(
-    elections: Iterable[Election], errors: Iterable[LoggedFailure]
-) -> tuple[Election, ...]:
-    """Give the cause "restart" to unexplained elections that followed the crash of a leader."""
-    crashed = Spans((x.at_s, x.at_s + GAP_S) for x in errors)
-    return tuple(
-        replace(x, cause="restart")
-        if x.cause in ("connection", "unknown") and crashed.has(x.at_s)
-        else x
-        for x in elections
-    )
 
 
 def _share_with(timeouts: Sequence[tuple[float, float]], least_ms: float, logged: Spans) -> float:

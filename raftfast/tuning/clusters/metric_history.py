@@ -19,6 +19,7 @@ from ...statistics.counts import binomial_tail
 from .cluster_data import Cause, Election, Stall, needless
 from .etcd_metrics import Page
 from .member_series import MemberSeries, Spans, Step, by_member
+from .outages import MEMBERS_MIN
 from .stall_lengths import Counts, lengths_ms
 
 LONGER = 2
@@ -237,8 +238,10 @@ def _elections(series: Members, watched: Spans, election_ms: float) -> tuple[Ele
         following = bisect_left(led, (at_s, ""))
         new = led[following][1] if following < len(led) else ""
         elections.append(Election(at_s, number, old, new, cause, election_ms))
-    # If the leaders are known, the remaining restarts were those of followers.
-    restarts = 0 if steps else sum(len(sery.starts) - 1 for sery in series.values())
+    # If the leaders are unknown, only a restart of every member is certain to include the leader.
+    restarts = 0
+    if not steps and len(series) >= MEMBERS_MIN:
+        restarts = min(len(own.starts) - 1 for own in series.values())
     last_s = watched.spans[-1][1]
     for number in range(len(elections) + 1, _counted(series, watched) + 1):
         restarts -= 1

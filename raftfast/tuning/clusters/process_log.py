@@ -134,7 +134,7 @@ class ProcessLog:
                 # A timestamp in whole seconds must not put a start before the preceding exit.
                 if self._events and self._events[-1].at_s // 1 == time.at_s:
                     time = time._replace(at_s=self._events[-1].at_s)
-            host = _host(line)
+            host = host_of(line)
             if own := _MEMBER.search(text):
                 self._members[host] = own[1].decode()
                 event = event._replace(term=int(own[2]))
@@ -212,7 +212,7 @@ def quote(line: bytes, start: int = 0) -> str:
     return shorten(without_login(" ".join(words)), _QUOTE_MAX)
 
 
-def _host(line: bytes) -> str:
+def host_of(line: bytes) -> str:
     if prefix := _JOURNAL.match(line):
         return prefix[2].decode()
     match = _HOST.search(line, 0, _TEXT_MAX)

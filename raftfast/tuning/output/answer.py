@@ -271,11 +271,7 @@ def _stalls(advice: Recommendation) -> str:
 
 
 def _unexplained(advice: Recommendation) -> str:
-    text = f"{_keep(advice)}: nothing shows that a longer timeout avoids these elections."
-    causes = [election.cause for election in advice.data.elections] if advice.data else []
-    if broken := causes.count("connection"):
-        text += f" In {counted(broken, 'election')}, connections to a running leader broke."
-    return text
+    return f"{_keep(advice)}: nothing shows that a longer timeout avoids these elections."
 
 
 def _chance(advice: Recommendation) -> str:

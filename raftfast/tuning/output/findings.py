@@ -10,7 +10,7 @@ from typing import NamedTuple
 from ..._util.units import DAY_S
 from ..._util.wording import counted, duration, joined, time, time_range
 from ..clusters.cluster_data import ClusterData, Stall, changes
-from ..findings import SYNC_P99_MS, TRIP_P99_MS, Finding
+from ..findings import SYNC_P99_MS, TRIP_P99_MS, Finding, labels_of
 
 _FASTER_DISK = "Move the data to a faster disk, or to one that nothing else writes to."
 _CAUSES = {
@@ -206,10 +206,35 @@ def account(data: ClusterData) -> str:
         return text + shown if counts else text
     if data.stall_threshold_ms is None or data.days is None:
         return ""
-    if (data.outages or data.shutdowns) and not counts:
+    if data.lacks_winners and not counts:
+        return f"In {period_of(data.days)}, these logs show no change of leader."
+    if (data.outages or data.shutdowns or data.vacancy) and not counts:
         return f"In {period_of(data.days)} of {data.stalls_from}, no new leader took over."
     happened = f"changed {causes}" if counts else "did not change"
     return f"In {period_of(data.days)} of {data.stalls_from}, the leader {happened}."
+
+
+def open_questions(data: ClusterData) -> list[str]:
+    """Return sentences on what the logs do not show about the changes of leader."""
+    texts = []
+    if count := sum(x.doubt == "paused or cut off" for x in data.elections):
+        texts.append(
+            f"In {counted(count, 'unexplained change')}, the leader may have been paused or cut "
+            "off; its log does not show which."
+        )
+    if leaders := [x.old_leader for x in data.elections if x.doubt == "no log"]:
+        names = sorted(labels_of(data, {x for x in leaders if x}))
+        if None in leaders:
+            names.append("any other member that led" if names else "the member that led")
+        texts.append(
+            f"To explain {counted(len(leaders), 'change')}, add the complete log of "
+            f"{joined(names)} from before and after the election."
+        )
+    if data.vacancy and not data.lacks_leader:
+        texts.append("The last leader's term ended, and the logs show no successor.")
+    if data.lacks_winners:
+        texts.append("Members without a log may have won further elections.")
+    return texts
 
 
 _RHYTHMS = ((DAY_S, 900, "%H:%M UTC"), (3_600, 90, "minute %M of the hour"))

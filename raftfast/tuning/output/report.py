@@ -17,7 +17,7 @@ from ..findings import Finding
 from ..places import PROFILES
 from ..recommendation import Option, Recommendation
 from .answer import answer, days
-from .findings import account, diagnosis
+from .findings import account, diagnosis, open_questions
 from .remarks import basis, check, current_settings, remarks
 
 _NAME_MAX = 30
@@ -56,7 +56,7 @@ class TuningReport(Report):
         def entry(option: Option) -> dict[str, Any]:
             return {"settings": dict(option.settings), **advice.expected(option)}
 
-        notes = [] if data is None else [*basis(advice, data), *data.notes]
+        notes = [] if data is None else [*basis(advice, data), *data.notes, *open_questions(data)]
         return {
             "preset": advice.preset,
             "reached": advice.reached,
@@ -117,7 +117,9 @@ def _causes(advice: Recommendation) -> list[str]:
     # Omit an outage that only repeats the shutdown.
     lengths_ms = [x.evidence.get("longest_ms") for x in outages if x.kind == "stopped"]
     outages = [x for x in outages if x.evidence.get("total_ms", 0) not in lengths_ms]
-    changed = account(advice.data) if advice.data and not advice.cluster.is_too_small else ""
+    changed = ""
+    if advice.data and not advice.cluster.is_too_small:
+        changed = " ".join([account(advice.data), *open_questions(advice.data)])
     return [*_paragraphs(outages), *filter(None, [changed]), *_paragraphs(others)]
 
 

@@ -1,4 +1,4 @@
-"""Why a leader was replaced, at the edge of each rule. Times are in seconds."""
+"""Changes of leader that the recordings of test_known_faults.py lack. Times are in seconds."""
 
 from datetime import UTC, datetime
 
@@ -6,58 +6,129 @@ import pytest
 
 from raftfast.tuning.clusters.cluster_data import Stall
 from raftfast.tuning.clusters.cluster_files import read_cluster
-from raftfast.tuning.clusters.etcd_log import LoggedCampaign, RaftEvent
+from raftfast.tuning.clusters.etcd_log import RaftEvent
 from raftfast.tuning.clusters.term_history import TermHistory
+from raftfast.tuning.findings import findings
+from raftfast.tuning.inputs import evidence_of
 
 
-def stall(end_s, length_ms, leader="a"):
-    return {"stalls": [Stall(end_s, length_ms, leader, "heartbeats")]}
+def etcd(folder, lines):
+    """Read lines of the members a, b and c, after a has won term 2 at time 0."""
+    lines = sorted([*wins(0, "a", 2), *lines], key=lambda line: line[0])
+    for at_s, member, text in lines:
+        at = datetime.fromtimestamp(1.7e9 + at_s, UTC)
+        with open(folder / member, "a", encoding="utf-8") as log:
+            log.write(f"{at:%Y-%m-%d %H:%M:%S.%f} I | raft: {text}\n")
+    return read_cluster([folder])
 
 
-@pytest.mark.parametrize(
-    ("facts", "causes"),
-    [
-        (stall(100, 1900), "stall"), (stall(100, 1899), "unknown"),
-        (stall(100, 3000, "c"), "unknown"),
-        (stall(95, 3000), "stall"), (stall(94.9, 3000), "unknown"),
-        (stall(131, 30_000), "stall"), (stall(131.1, 30_000), "unknown"),
-        ({"lost": [(95, "a")]}, "connection"), ({"lost": [(94.9, "a"), (99, "c")]}, "unknown"),
-        ({"lost": [(101, "a")]}, "connection"), ({"lost": [(101.1, "a")]}, "unknown"),
-        ({"more": [RaftEvent("started", 900, "a", 5)]}, "restart"),
-        ({"more": [RaftEvent("started", 900, "c", 5)]}, "unknown"),
-        ({"more": [RaftEvent("started", 97, "c", 5)]}, "restart"),
-        ({"more": [RaftEvent("transfer", 99, "a", 7)], **stall(100, 3000)}, "transfer"),
-        ({"more": [RaftEvent("elected", 160, "a", 8, "b")], **stall(160, 3000)}, "stall"),
-        ({"downs": [(104.9, "a")]}, "quorum"), ({"downs": [(105.1, "a")]}, "unknown quorum"),
-        ({"downs": [(99, "a")], **stall(100, 3000)}, "stall"),
-        ({"campaigns": [("response", "c", 7)]}, "rejoin"),
-        ({"campaigns": [("vote", "c", 6), ("vote", "c", 7), ("vote", "b", 8)]}, "rejoin"),
-        ({"campaigns": [("vote", "c", 5), ("vote", "c", 6), ("pre-vote", "c", 7)]}, "unknown"),
-        ({"campaigns": [("response", "c", 7), ("vote", "b", 6)]}, "unknown"),
-    ],
-)  # fmt: skip
-def test_a_cause_lies_within_two_timeouts_and_a_second(facts, causes):
-    """b replaces a at 100 s. The timeout has been 2 s since 50 s."""
-    seen = [RaftEvent("elected", 10, "b", 5, "a"), RaftEvent("elected", 100, "b", 8, "b")]
-    campaigns = [LoggedCampaign(*x) for x in facts.get("campaigns", ())]
-    history = TermHistory(
-        [seen, facts.get("more", [])],
-        facts.get("lost", []),
-        None,
-        campaigns,
-        facts.get("downs", ()),
-    )
-    timeouts, covered = [(0, 500), (50, 2000), (200, 9000)], {"a": [(0, 999)]}
-    _, *later = history.elections(facts.get("stalls", []), 100, timeouts, covered)
-    assert [x.cause for x in later] == causes.split()
+def node(at_s, member, text, term):
+    return [(at_s, member, f"raft.node: {member} {text} at term {term}")]
+
+
+def wins(at_s, leader, term, members="abc"):
+    return [line for x in members for line in node(at_s, x, f"elected leader {leader}", term)]
+
+
+def starts(at_s, member, term):
+    return [(at_s, member, f"newRaft {member} [peers: [], term: {term}, commit: 1]")]
+
+
+def steps_down(at_s, term):
+    line = at_s, "a", "a stepped down to follower since quorum is not active"
+    return [line, *node(at_s, "a", "lost leader a", term)]
+
+
+def stalls(end_s, length_ms, member="a"):
+    excess = f"exceeded the 100ms timeout for {length_ms - 200}ms"
+    return [(end_s, member, f"failed to send out heartbeat on time ({excess})")]
+
+
+def higher(message, term):
+    text = f"a [term: 2] received a {message} message with higher term from c [term: {term}]"
+    return [(99, "a", text)]
+
+
+def ignores(message, peer):
+    return [(98, "a", f"a [logterm: 2] ignored {message} from {peer} [logterm: 2] at term 2")]
+
+
+def transfers(at_s):
+    return [(at_s, "a", "a [term 2] starts to transfer leadership to b")]
+
+
+RESPONSE = higher("MsgAppResp", 3)
+BEFORE_AN_ELECTION = {
+    "a stall as long as the timeout": (stalls(100, 900), "stall"),
+    "a shorter stall": (stalls(100, 899), "unknown"),
+    "a stall of another member": (stalls(100, 3000, "c"), "unknown"),
+    "a stall that the leader survived": (stalls(96, 3000), "unknown"),
+    "a stall and a step-down": (stalls(99, 3000) + steps_down(99, 2), "stall"),
+    "a restart of the leader": (starts(99, "a", 2), "restart"),
+    "a restart of a follower": (starts(99, "c", 2), "unknown"),
+    "a restart after a gap in the log": (starts(99, "a", 4), "unknown"),
+    "a restart after a step-down": (steps_down(90, 2) + starts(99, "a", 2), "quorum"),
+    "a transfer": (transfers(99), "transfer"),
+    "an abandoned transfer": (transfers(90), "unknown"),
+    "a restarted follower's higher term": (starts(98, "c", 2) + RESPONSE, "rejoin"),
+    "a higher term while the other follower starts": (starts(98, "b", 2) + RESPONSE, "unknown"),
+    "a higher term after the other follower timed out": (
+        node(98, "b", "lost leader a", 3) + RESPONSE,
+        "unknown",
+    ),
+    "a higher term after both asked for votes": (ignores("MsgVote", "b") + RESPONSE, "unknown"),
+    "a higher term after a pre-vote": (ignores("MsgPreVote", "c") + RESPONSE, "unknown"),
+    "a response from the winner's term": (higher("MsgAppResp", 5), "unknown"),
+    "a vote request for the next term": (higher("MsgVote", 3), "unknown"),
+    "a vote request that skips a term": (higher("MsgVote", 4), "rejoin"),
+    "an old etcd calls a candidate its leader": (
+        RESPONSE + node(99, "a", "changed leader from a to c", 3),
+        "rejoin",
+    ),
+    "a follower finds the same leader again": (
+        node(50, "c", "lost leader a", 2) + wins(51, "a", 2, "c"),
+        "unknown",
+    ),
+}
+
+
+@pytest.mark.parametrize("case", BEFORE_AN_ELECTION)
+def test_one_won_term_is_one_change_with_the_cause_that_its_lines_prove(tmp_path, case):
+    lines, cause = BEFORE_AN_ELECTION[case]
+    data = etcd(tmp_path, lines + wins(100, "b", 5))
+    assert [x.cause for x in data.elections] == ["first", cause]
+
+
+def test_each_quick_step_down_counts_once(tmp_path):
+    lines = []
+    for term in range(2, 50):
+        lines += steps_down(2 * term, term) + wins(2 * term + 1, "a", term + 1)
+    assert [x.cause for x in etcd(tmp_path, lines).elections[1:]] == ["quorum"] * 48
+
+
+def test_a_stall_explains_only_the_end_of_its_own_term(tmp_path):
+    data = etcd(tmp_path, stalls(99, 3000) + wins(100, "a", 3) + wins(101, "b", 4))
+    assert [x.cause for x in data.elections] == ["first", "stall", "unknown"]
+
+
+def test_a_step_down_without_a_successor_is_no_change_but_rules_out_a_shorter_timeout(tmp_path):
+    data = etcd(tmp_path, steps_down(100, 2))
+    assert [x.cause for x in data.elections] == ["first"]
+    assert [x.kind for x in findings(data, None)] == ["lost quorum"]
+    assert evidence_of(data).against_shorter == "unknown change"
+
+
+def test_time_as_leader_counts_only_where_the_leader_has_a_log():
+    events = [RaftEvent("elected", 10, "b", 5, "a"), RaftEvent("elected", 100, "b", 8, "b")]
+    history = TermHistory(events, [], None)
     assert history.leader_seconds({"a": [(30, 60), (90, 500)], "b": [(0, 107)]}) == 47
 
 
-def test_a_member_loses_its_leader_alone_unless_a_stall_ends_within_five_seconds():
+@pytest.mark.parametrize(("end_s", "losses"), [(94, 1), (95, 0), (105, 0), (106, 1)])
+def test_a_member_loses_its_leader_alone_unless_a_stall_ends_within_five_seconds(end_s, losses):
     kinds = [("elected", 0), ("lost", 99), ("elected", 100), ("elected", 300)]
-    history = TermHistory([[RaftEvent(*x, "b", 5, "a") for x in kinds]], [], None, [])
-    losses = [history.lone_losses("b", **stall(end_s, 900)) for end_s in (94, 95, 105, 106)]
-    assert losses == [1, 0, 0, 1]
+    history = TermHistory([RaftEvent(*x, "b", 5, "a") for x in kinds], [], None)
+    assert history.lone_losses("b", [Stall(end_s, 900, "a", "heartbeats")]) == losses
 
 
 def vault(folder, *logs, **options):
@@ -90,14 +161,13 @@ def test_only_late_lease_checks_are_stalls_and_the_shortest_bounds_the_timeout(t
     assert (raised.election_ms, raised.share_at_timeout, raised.timeout_changed) == (7000, 0, True)
 
 
-@pytest.mark.parametrize(
-    ("at_s", "line", "cause"),
-    [
-        (881, "transferring leadership", "transfer"), (879, "transferring leadership", "unknown"),
-        (4599, "initial configuration", "restart"), (4601, "initial configuration", "unknown"),
-    ],
-)  # fmt: skip
-def test_a_cause_in_hashicorp_raft_lies_close_to_the_election(tmp_path, at_s, line, cause):
-    start, leads, end = (0, "initial configuration"), "entering leader state", (9000, "snapshot")
-    data = vault(tmp_path, [start, (5, leads), (at_s, line), end], [start, (1000, leads), end])
-    assert [x.cause for x in data.elections] == ["first", cause]
+@pytest.mark.parametrize(("ms", "cause"), [(520, "quorum"), (560, "unknown"), (700, "stall")])
+def test_a_slightly_late_lease_check_proves_neither_cause(tmp_path, ms, cause):
+    lines = [silent(0, "a", ms), (0, "failed to contact quorum"), (2, "entering leader state")]
+    assert [x.cause for x in vault(tmp_path, lines).elections] == [cause]
+
+
+def test_a_failed_commit_explains_a_change_although_the_log_lacks_the_election(tmp_path):
+    old = [(0, "[ERROR] failed to commit logs"), (0, "entering follower state")]
+    data = vault(tmp_path, old, [(7, "entering leader state")])
+    assert [x.cause for x in data.elections] == ["error"]

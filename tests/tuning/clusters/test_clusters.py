@@ -227,7 +227,6 @@ def test_logs_of_followers_tell_elections_but_no_stalls(tmp_path: Path) -> None:
     ]
     data = read_cluster([write(tmp_path / "log", *lines)])
     assert [(e.term, e.old_leader, e.new_leader, e.cause) for e in data.elections] == [
-        (5, None, B, "unknown"),
         (7, B, C, "unknown"),
         (8, C, B, "unknown"),
     ]
@@ -241,24 +240,6 @@ def test_who_is_told_of_a_leader_at_its_start_has_seen_no_election(tmp_path: Pat
         raft("10:00:01", f"raft.node: {A} elected leader {B} at term 8"),
     ]
     assert read_cluster([write(tmp_path / "log", *lines)]).elections == ()
-
-
-def test_a_crash_is_known_from_the_broken_connections(tmp_path: Path) -> None:
-    lost = f"W | rafthttp: lost the TCP streaming connection with peer {B} (stream Message reader)"
-    lines = [
-        raft("10:00:00", f"raft.node: {A} elected leader {B} at term 5"),
-        f"2026-12-17 11:00:00.100000 {lost}",
-        raft("11:00:01", f"raft.node: {A} lost leader {B} at term 5"),
-        raft("11:00:01", f"raft.node: {A} elected leader {C} at term 6"),
-    ]
-    data = read_cluster([write(tmp_path / "log", *lines)])
-    assert [election.cause for election in data.elections] == ["unknown", "restart"]
-    # If the log of the old leader goes on without a new start, it ran.
-    log = write(
-        tmp_path / "b", raft("09:00:00", f"{B} became leader at term 5"), raft("12:00:00", f"{B} x")
-    )
-    data = read_cluster([write(tmp_path / "log", *lines), log])
-    assert [election.cause for election in data.elections][-1] == "connection"
 
 
 def test_settings_that_no_log_tells_are_unknown(tmp_path: Path) -> None:

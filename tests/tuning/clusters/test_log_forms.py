@@ -473,10 +473,10 @@ def test_the_time_of_a_line_in_a_file_from_the_second_of_march(line, utc):
 def test_every_kind_of_event_in_a_journal_gets_its_year(tmp_path: Path) -> None:
     text = """\
 Dec 01 10:00:00 a etcd[1]: raft.node: a1 elected leader b2 at term 2
-Dec 02 10:00:00 a etcd[1]: lost the TCP streaming connection with peer b2 (reader)
+Dec 02 10:00:00 a etcd[1]: a1 [term 2] received MsgTimeoutNow from b2
 Dec 02 10:00:01 a etcd[1]: raft.node: a1 changed leader from b2 to a1 at term 3
 Dec 03 10:00:00 a etcd[1]: a1 stepped down to follower since quorum is not active
 Dec 03 10:00:01 a etcd[1]: raft.node: a1 elected leader c3 at term 4
 """
     data = read_cluster([write(tmp_path / "log", text)])
-    assert [x.cause for x in data.elections] == ["first", "restart", "quorum"]
+    assert [x.cause for x in data.elections] == ["first", "transfer", "quorum"]

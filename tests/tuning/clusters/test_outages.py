@@ -219,8 +219,9 @@ def test_outages_of_hashicorp_raft(tmp_path, system):
         "peer s3 has newer term, stopping replication",
     ],
 )
-def test_a_follower_with_a_newer_term_is_named(tmp_path, system, line):
-    a = [(0, line), (0.01, line), (0.02, FOLLOWER), (66, LEADER), (120, line), (126, LEADER)]
-    files = hashicorp(tmp_path, system, a=a, b=[(6, LEADER), (60, line), (60, FOLLOWER)])
-    assert [(x.cause, x.returned) for x in read_cluster(files).elections] == [("rejoin", "s3")] * 3
-    assert [x.returned for x in read_cluster(files[1:]).elections] == [None, "s3"]
+def test_a_follower_with_a_newer_term_is_named_if_it_was_unreachable(tmp_path, system, line):
+    missed = (-0.9 if system == "nomad" else -4, "failed to contact: server-id=s3 time=2.5s")
+    deposed = [(0, line), (0.01, line), (0.02, FOLLOWER), (3, LEADER)]
+    for lines, expected in ([missed], ("rejoin", "s3")), ([], ("unknown", None)):
+        files = hashicorp(tmp_path, system, a=[*lines, *deposed])
+        assert [(x.cause, x.returned) for x in read_cluster(files).elections] == [expected]

@@ -273,8 +273,7 @@ def test_the_error_of_a_crashed_leader_is_quoted(tmp_path, system, member, how):
     cluster.run(DAY_S, others)
     data, is_quoted = cluster.read(), (member, how) == (0, "panic")
     assert [x.error for x in findings(data, None)] == [f"panic: {FULL}"] * is_quoted
-    if system == "etcd" and is_quoted:
-        assert data.elections[-1].cause == "restart"
+    assert data.elections[-1].cause == ("restart" if member == 0 else "unknown")
 
 
 @pytest.mark.parametrize("system", LOGGERS)
@@ -284,7 +283,7 @@ def test_the_error_of_a_crashed_leader_is_quoted(tmp_path, system, member, how):
         (0, 0, "failed to store", True),
         (0, 5, "failed to store", False),
         (2, 0, "failed to store", False),
-        (2, 0, "failed to commit logs", True),
+        (0, 0, "failed to commit logs", True),
         (0, 0, "failed to heartbeat to", False),
     ],
 )
@@ -300,11 +299,13 @@ def test_an_error_explains_a_step_down(tmp_path, system, member, before_s, text,
 
 
 @pytest.mark.parametrize(
-    ("line", "cause"), [("failed to contact quorum", "quorum"), ("leadership transfer", "transfer")]
+    ("line", "cause"),
+    [("failed to contact quorum", "quorum"), ("transferred leadership", "transfer")],
 )
 def test_a_step_down_with_a_known_cause_and_an_error_counts_once(tmp_path, line, cause):
     cluster = Cluster(tmp_path, "consul")
     cluster.log(0, 0, "failed to establish leadership", "error", "agent.server")
+    cluster.log(0, 0, "failed to contact: server-id=b time=2.5s")
     cluster.log(0, 0, line)
     cluster.elect(0.5, 1)
     data = cluster.read()

@@ -1,0 +1,201 @@
+"""Finds the log line that proves why a leader of etcd was replaced.
+
+The proof is nearly always in the old leader's own log: the first line after its election that shows
+it in another role. What other members did at about that time proves nothing.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from operator import attrgetter
+
+from .cluster_data import FIRST_TERM, OPENING_S, Cause, Election, Stall
+from .etcd_log import EtcdLog, RaftEvent
+from .outages import GAP_S
+from .shutdowns import Downtime
+from .term_history import Succession, TermHistory
+
+_CLOCKS_S = 1.0
+"""The assumed error of a timestamp in seconds. Some logs have no fractions of a second."""
+_end_s, _term = attrgetter("end_s"), attrgetter("term")
+
+
+class EtcdCauses:
+    """Explains the changes of leader in a cluster of `size` members.
+
+    `stalls` are sorted by end time. Lists are searched by bisection, because a flapping cluster has
+    thousands of elections a day.
+    """
+
+    def __init__(
+        self,
+        history: TermHistory,
+        logs: Sequence[EtcdLog],
+        stalls: Sequence[Stall],
+        downtimes: Iterable[Downtime],
+        size: int,
+        heartbeat_ms: float,
+    ) -> None:
+        self._history, self._size, self._heartbeat_ms = history, size, heartbeat_ms
+        self._stalls = stalls
+        self._longest_s = max((stall.length_ms for stall in stalls), default=0.0) / 1000
+        self._began_s = min((log.span[0] for log in logs if log.span), default=0.0)
+        self._campaigns = sorted({x for log in logs for x in log.campaigns}, key=_term)
+        self._step_downs = sorted({x for log in logs for x in log.step_downs})
+        self._downtimes: defaultdict[str | None, list[Downtime]] = defaultdict(list)
+        for downtime in sorted(downtimes):
+            self._downtimes[downtime.member].append(downtime)
+
+    def elections(self, timeouts: Sequence[tuple[float, float]]) -> tuple[Election, ...]:
+        """Return the elections. `timeouts` pairs Unix times with the timeout in ms from then on."""
+
+        def timeout_at(at_s: float) -> float:
+            return timeouts[max(0, bisect_right(timeouts, (at_s, math.inf)) - 1)][1]
+
+        elections = []
+        unmatched = dict.fromkeys(self._step_downs)
+        for change in self._history.successions():
+            timeout_ms = timeout_at(change.at_s)
+            step_downs = (x for x in self._step_downs_in(change, timeout_ms) if x in unmatched)
+            if step_down := next(step_downs, None):
+                del unmatched[step_down]
+            elections.append(self._election(change, timeout_ms, has_stepped_down=bool(step_down)))
+        # A log without info lines shows no terms, but each step-down in it has ended one.
+        for at_s, member in unmatched:
+            if member not in self._history.members:
+                elections.append(Election(at_s, 0, member, "", "quorum", timeout_at(at_s)))
+        return tuple(elections)
+
+    def vacancy(self) -> Cause | None:
+        """Return why the last leader stepped down, if the logs show no successor."""
+        if not (end := self._history.last_step_down()):
+            return None
+        own_s = (at_s for at_s, member in self._step_downs if member == end.member)
+        return "quorum" if any(abs(end.at_s - x) <= _CLOCKS_S for x in own_s) else "unknown"
+
+    def _election(
+        self, change: Succession, timeout_ms: float, *, has_stepped_down: bool
+    ) -> Election:
+        old, end = change.old_leader, change.end
+        election = Election(change.at_s, change.term, old, change.leader, "unknown", timeout_ms)
+        cause: Cause
+        if self._is_first(change):
+            cause = "first"
+        elif self._was_transferred(change, timeout_ms):
+            cause = "transfer"
+        elif self._had_stopped(change) and not has_stepped_down:
+            cause = "restart"
+        elif self._had_stalled(change, timeout_ms):
+            cause = "stall"
+        elif has_stepped_down:
+            cause = "quorum"
+        elif returned := self._returned(change):
+            return replace(election, cause="rejoin", returned=returned)
+        else:
+            kept_running = end is not None and end.kind != "started"
+            return replace(election, doubt="paused or cut off" if kept_running else "no log")
+        return replace(election, cause=cause)
+
+    def _step_downs_in(self, change: Succession, timeout_ms: float) -> list[tuple[float, str]]:
+        """Return the step-downs that can belong to the old leader's term."""
+        # A leader that is cut off may step down after the others have replaced it.
+        until_s = min(change.ended_s + _reaction_s(timeout_ms), change.led_again_s)
+        first = bisect_left(self._step_downs, change.since_s, key=lambda x: x[0])
+        last = bisect_right(self._step_downs, until_s, key=lambda x: x[0])
+        return [x for x in self._step_downs[first:last] if change.old_leader in (x[1], None)]
+
+    def _is_first(self, change: Succession) -> bool:
+        """Return whether the cluster is new, or the logs begin with the start of its members."""
+        if change.old_leader:
+            return False
+        starts = _opening_starts(change)
+        if change.term <= FIRST_TERM or any(x.term == 0 for x in starts):
+            return True
+        has_exit = any(own[0].start_s < change.at_s for own in self._downtimes.values())
+        return bool(starts) and not has_exit and change.at_s < self._began_s + OPENING_S
+
+    def _was_transferred(self, change: Succession, timeout_ms: float) -> bool:
+        for events in change.events.values():
+            transfers = [x for x in events if x.kind == "transfer" and x.term < change.term]
+            if transfers:
+                # etcd abandons a transfer that has not raised the term within a timeout.
+                last = transfers[-1]
+                raised_s = next((x.at_s for x in events if x.term > last.term), change.at_s)
+                if raised_s - last.at_s <= timeout_ms / 1000 + _CLOCKS_S:
+                    return True
+        return False
+
+    def _had_stopped(self, change: Succession) -> bool:
+        if not change.old_leader:  # Whichever member led, it is among those that started.
+            return len(_opening_starts(change)) >= self._size
+        if end := change.end:
+            if end.kind != "started":
+                return False
+            # A member starts in the last term that it knew.
+            if end.term < change.term and change.old_term in (end.term, None):
+                return True
+        own = self._downtimes.get(change.old_leader, [])
+        count = bisect_right(own, change.at_s + _CLOCKS_S, key=lambda x: x.start_s)
+        return count > 0 and own[count - 1].end_s > max(change.since_s, change.at_s - GAP_S)
+
+    def _had_stalled(self, change: Succession, timeout_ms: float) -> bool:
+        """Return whether the old leader's term ended with a stall that outlasted the timeout."""
+        until_s = change.ended_s + _CLOCKS_S
+        first = bisect_left(self._stalls, change.ended_s - _reaction_s(timeout_ms), key=_end_s)
+        last = bisect_right(self._stalls, until_s + self._longest_s, key=_end_s)
+        return any(
+            stall.leader == change.old_leader
+            and stall.length_ms + self._heartbeat_ms >= timeout_ms
+            and change.since_s - _CLOCKS_S <= stall.start_s <= until_s
+            for stall in self._stalls[first:last]
+        )
+
+    def _returned(self, change: Succession) -> str | None:
+        """Return the follower whose higher term deposed a leader that still had its majority."""
+        end = change.end
+        if end is None or end.kind == "started":
+            return None
+        old_term = end.term if end.kind in ("response", "request") else change.old_term
+        if old_term is None:
+            return None
+        first, last = (bisect_left(self._campaigns, x, key=_term) for x in (old_term, change.term))
+        campaigns = self._campaigns[first:last]
+        if end.kind in ("response", "request"):
+            # A request for the very next term is an ordinary election, and so is a term that
+            # somebody won.
+            lowest = old_term + (1 if end.kind == "response" else 2)
+            follower = end.peer if lowest <= end.peer_term < change.term else None
+        else:
+            failed = [x.member for x in campaigns if x.kind == "vote" and x.term > old_term]
+            follower = failed[0] if len(failed) > 1 and len({*failed}) == 1 else None
+        # With pre-vote, a member raises its term only if a majority has lost the leader.
+        has_pre_vote = any(x.kind == "pre-vote" and x.member == follower for x in campaigns)
+        if has_pre_vote or follower == change.old_leader:
+            return None
+        return follower if len({follower, *_leaderless(change, end)}) <= self._size // 2 else None
+
+
+def _reaction_s(timeout_ms: float) -> float:
+    """Return the time within which a member notices that its leader or its majority is silent."""
+    return 2 * timeout_ms / 1000 + _CLOCKS_S
+
+
+def _opening_starts(change: Succession) -> list[RaftEvent]:
+    """Return each member's first event if all of these are starts before the election."""
+    firsts = [events[0] for events in change.events.values() if events]
+    return firsts if all(x.kind == "started" and x.term < change.term for x in firsts) else []
+
+
+def _leaderless(change: Succession, end: RaftEvent) -> set[str | None]:
+    """Return the followers that had lost the old leader before its term ended."""
+    own = change.events[end.member]
+    members = {x.peer for x in own if x.kind == "asked" and x.term < change.term}
+    for member, events in change.events.items():
+        earlier = [x for x in events if x.at_s < end.at_s and (x.leader or x.kind == "started")]
+        if earlier and (earlier[-1].kind in ("lost", "started") or earlier[-1].term == change.term):
+            members.add(member)
+    return members

@@ -1,0 +1,284 @@
+"""Reconstructs the leaders of a hashicorp/raft cluster, and finds why each was replaced.
+
+Only the winner logs an election, and only a leader's own log shows how its term ended.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise, takewhile
+
+from .cluster_data import FIRST_TERM, OPENING_S, Cause, Election, LoggedFailure, Stall
+from .hashicorp_log import FOLLOWER_TIMEOUTS, LATE, ServerEvent
+from .hashicorp_servers import ServerHistory
+from .outages import GAP_S
+
+_STEP_DOWN_S = 1.0
+"""The lines about one step-down lie within this many seconds of each other."""
+_JITTER_MS = 100.0
+"""A busy machine can delay a lease check by this much, so such a delay proves no stall."""
+_ROLES = ("leader", "follower", "campaign", "lost", "start", "exit")
+_ONLY_OF_LEADERS = ("quorum", "newer", "transferred", "failed commit")
+"""The events that end a term, and prove that their writer led even if its election is missing."""
+
+
+@dataclass(frozen=True)
+class _Leadership:
+    """One term of a leader. Its election or its end is None if the logs do not show it."""
+
+    server: ServerHistory
+    won: ServerEvent | None
+    end: ServerEvent | None
+    ended_on: ServerHistory | None = None
+    """The log with the end, if that is another file which does not name its server."""
+
+    def last_lines(self) -> list[ServerEvent]:
+        """Return the events that the leader logged as its term ended."""
+        if self.end is None:
+            return []
+        server, end_s = self.ended_on or self.server, self.end.at_s
+        lines = server.between(end_s - _STEP_DOWN_S, end_s + _STEP_DOWN_S)
+        # Leave out the lines about the server's previous term and its next term.
+        index = lines.index(self.end)
+        before = takewhile(lambda event: event.kind != "leader", reversed(lines[:index]))
+        after = takewhile(lambda event: event.kind != "leader", lines[index:])
+        return [*reversed([*before]), *after]
+
+
+def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
+    won: ServerEvent | None = None
+    end: ServerEvent | None = None
+    term = 0
+    for event in server.events:
+        if won and event.kind in (*_ROLES, *_ONLY_OF_LEADERS):
+            yield _Leadership(server, won, None if event.kind == "leader" else event)
+            won, end = None, event
+        elif event.kind in _ONLY_OF_LEADERS:
+            # Responses to a deposed leader's requests can arrive long after its step-down.
+            echo_s = _STEP_DOWN_S if event.kind == "quorum" else GAP_S
+            if end is None or event.at_s > end.at_s + echo_s:
+                yield _Leadership(server, None, event)
+                end = event
+        if event.kind == "campaign":
+            term = event.term
+        elif event.kind == "leader":
+            won, term = event._replace(term=term), 0
+    if won:
+        yield _Leadership(server, won, None)
+
+
+def _in_order(servers: Sequence[ServerHistory]) -> list[_Leadership]:
+    """Return the terms of all leaders, by their numbers if the logs have them, or else by time."""
+    found = [x for server in servers for x in _leaderships(server)]
+    wins = sorted(((x.won, x) for x in found if x.won), key=lambda pair: pair[0].at_s)
+    times_s = [won.at_s for won, _ in wins]
+    if len({won.term for won, _ in wins} - {0}) == len(wins):
+        wins.sort(key=lambda pair: pair[0].term)
+    # Each group has an elected leader, and then the later terms whose election no log shows.
+    groups: list[list[_Leadership]] = [[], *([x] for _, x in wins)]
+    ends = ((x.end.at_s, x) for x in found if x.end and not x.won)
+    for at_s, ended in sorted(ends, key=lambda pair: pair[0]):
+        index = bisect_right(times_s, at_s)
+        if index and not any(x.end for x in groups[index - 1]):
+            # A paused leader steps down only after its successor has been elected.
+            won, successor = wins[index - 1]
+            led_before = ended.server.has_info and ended.server.first_s < won.at_s
+            if successor.server is not ended.server and (led_before or at_s < won.at_s + GAP_S):
+                index -= 1
+        group = groups[index]
+        if group and not group[-1].end:  # The log was rotated during this term.
+            group[-1] = replace(group[-1], end=ended.end, ended_on=ended.server)
+        else:
+            group.append(ended)
+    return [x for group in groups for x in group]
+
+
+class HashicorpCauses:
+    """Explains the changes of leader in a cluster of `size` servers."""
+
+    def __init__(
+        self,
+        servers: Sequence[ServerHistory],
+        stalls: Sequence[Stall],
+        size: int,
+        timeout_ms: float,
+        lease_ms: float,
+    ) -> None:
+        self._servers, self._size = servers, size
+        self._timeout_ms, self._lease_ms = timeout_ms, lease_ms
+        self._patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000
+        self._stalls_s = {stall.end_s for stall in stalls}
+        self._terms = _in_order(servers)
+
+    def elections(self) -> tuple[Election, ...]:
+        elections = []
+        for old, new in pairwise([None, *self._terms, None]):
+            if old and new and new.won and self._is_successor(old, new.server, new.won):
+                elections.append(_won_by(self._ending(old), new.server, new.won))
+                continue
+            if old and old.end and (new or self._was_replaced(old)):
+                elections.append(self._ending(old))
+            if new and new.won:
+                election = self._after_unseen_term(new.server, new.won, is_earliest=old is None)
+                elections.append(_won_by(election, new.server, new.won))
+        return tuple(elections)
+
+    def vacancy(self) -> Cause | None:
+        """Return why the last leader's term ended, if the logs show no successor."""
+        for last in self._terms[-1:]:
+            if last.end and not self._was_replaced(last):
+                return self._ending(last).cause
+        return None
+
+    def leader_errors(self) -> Iterator[LoggedFailure]:
+        """Yield the errors that leaders logged just before they stepped down."""
+        for term in self._terms:
+            name = (term.ended_on or term.server).name
+            yield from (LoggedFailure(x.at_s, name, x.error) for x in term.last_lines() if x.error)
+
+    def _shows_all_winners(self, at_s: float) -> bool:
+        # Quiet servers log nothing, so the end of a log does not show where its coverage ends.
+        return sum(x.has_info and x.first_s <= at_s + GAP_S for x in self._servers) >= self._size
+
+    def _search(self, server: ServerHistory, until_s: float) -> list[ServerEvent]:
+        """Return a server's changes of role since it last had a leader, the latest first."""
+        search: list[ServerEvent] = []
+        for event in server.before(until_s):
+            was_down = bool(search) and search[-1].kind == "start"
+            is_recent = (search[-1].at_s if search else until_s) - event.at_s <= self._patience_s
+            if event.kind not in _ROLES or (event.kind == "leader" and event.at_s == until_s):
+                continue
+            if event.kind == "leader":
+                break
+            if not (is_recent or (was_down and event.kind in ("campaign", "exit"))):
+                break
+            search.append(event)
+            if event.kind == "lost" and event.peer:
+                break
+        return search
+
+    def _is_successor(self, old: _Leadership, winner: ServerHistory, won: ServerEvent) -> bool:
+        """Return whether an election followed a term, with no sign of another leader in between."""
+        if old.won and old.won.term and won.term == old.won.term + 1:
+            return True
+        if old.end and self._shows_all_winners(old.end.at_s):
+            return True
+        search = self._search(winner, won.at_s)
+        if (lost := _lost_leader(search)) and any(lost in x.addresses for x in self._servers):
+            return True
+        if lost and old.server.addresses:
+            return False
+        # A server that is quiet for longer than its timer allows has a leader.
+        since_s = search[-1].at_s if search else won.at_s
+        return old.end is None or since_s <= old.end.at_s + self._patience_s
+
+    def _was_replaced(self, last: _Leadership) -> bool:
+        """Return whether the last known leader went on to follow a server that has no log."""
+        server = last.ended_on or last.server
+        if last.end is None or self._shows_all_winners(last.end.at_s):
+            return False
+        later = [x for x in server.between(last.end.at_s, server.last_s) if x.kind in _ROLES]
+        if not later and not server.has_info:
+            return True
+        roles = pairwise([last.end, *later, ServerEvent(server.last_s, "end")])
+        return any(
+            b.at_s - a.at_s > self._patience_s and a.kind != "exit" and b.kind != "start"
+            for a, b in roles
+        )
+
+    def _after_unseen_term(
+        self, winner: ServerHistory, won: ServerEvent, *, is_earliest: bool
+    ) -> Election:
+        """Explain an election although no log has a line about the previous leader's term."""
+        lost = _lost_leader(self._search(winner, won.at_s))
+        old = next((x for x in self._servers if lost in x.addresses), None)
+        election = self._unexplained(won.at_s, old.name if old else lost)
+        if not is_earliest:
+            return replace(election, doubt="no log")
+        if old and old.first_s <= won.at_s:
+            return self._ending(_Leadership(old, None, _first_role(old)))
+        logged = [x for x in self._servers if x.first_s <= won.at_s + OPENING_S]
+        kinds = {role.kind if (role := _first_role(x)) else None for x in logged}
+        is_opening = won.at_s < min(x.first_s for x in logged) + OPENING_S and len(logged) > 1
+        if 0 < won.term <= FIRST_TERM or (is_opening and kinds == {"start"} and not lost):
+            return replace(election, cause="first")
+        if kinds <= {"start", "exit"} and len(logged) >= self._size:
+            return replace(election, cause="restart")  # Whichever server led, it has stopped.
+        return replace(election, doubt="no log")
+
+    def _unexplained(self, at_s: float, old_leader: str | None) -> Election:
+        return Election(at_s, 0, old_leader, "", "unknown", self._timeout_ms)
+
+    def _ending(self, term: _Leadership) -> Election:
+        """Return the change of leader that ended a term, without its winner."""
+        server, end = term.ended_on or term.server, term.end
+        if end is None:
+            return replace(self._unexplained(server.last_s, server.name), doubt="no log")
+        election = self._unexplained(end.at_s, server.name)
+        lines = term.last_lines()
+        kinds = {x.kind for x in lines}
+        cause: Cause | None = None
+        if "quorum" in kinds and end.kind != "exit":
+            cause = self._why_lease_expired(lines)
+        elif kinds & {"transferring", "transferred"}:
+            cause = "transfer"
+        elif end.kind in ("start", "exit"):
+            cause = "restart"
+        elif "newer" in kinds:
+            if returned := self._returned(server, [x for x in lines if x.kind == "newer"]):
+                return replace(election, cause="rejoin", returned=returned)
+        elif kinds & {"error", "failed commit"}:
+            cause = "error"
+        if cause is None:
+            return replace(election, doubt="paused or cut off")
+        return replace(election, cause=cause)
+
+    def _why_lease_expired(self, lines: Sequence[ServerEvent]) -> Cause | None:
+        """A check that ran on time proves that the leader was running, and a late one a stall."""
+        check = takewhile(lambda event: event.kind != "quorum", lines)
+        contacts = [x for x in check if x.kind == "contact"]
+        if not contacts:
+            return None
+        # The follower that fell silent last has cost the majority.
+        last = min({x.peer: x for x in contacts}.values(), key=lambda x: x.silent_ms)
+        if last.silent_ms <= LATE * self._lease_ms:
+            return "quorum"
+        is_late = last.silent_ms > self._lease_ms + _JITTER_MS
+        return "stall" if is_late and any(x.at_s in self._stalls_s for x in contacts) else None
+
+    def _returned(self, leader: ServerHistory, newer: Sequence[ServerEvent]) -> str | None:
+        """Return the follower that raised its term while the running leader could not reach it.
+
+        A leader that wakes from a pause also finds a newer term, so that line alone is no proof.
+        """
+        first = newer[0]
+        names = {first.peer, first.peer_address} - {""}
+        campaigned_s, others = first.at_s, 0
+        for server in self._servers:
+            search = self._search(server, first.at_s) if server is not leader else []
+            if campaigns_s := [x.at_s for x in search if x.kind == "campaign"]:
+                others += 1
+                if names & server.addresses:
+                    campaigned_s = campaigns_s[-1]
+        if max(others, len({x.peer for x in newer})) > self._size // 2:
+            return None
+        # The follower had heard nothing for at least a timeout before it campaigned.
+        meanwhile = leader.between(
+            campaigned_s - self._timeout_ms / 1000, first.at_s - self._lease_ms / 2000
+        )
+        missed = (x.peer for x in meanwhile if x.kind in ("contact", "unreachable"))
+        return first.peer if names.intersection(missed) else None
+
+
+def _won_by(election: Election, winner: ServerHistory, won: ServerEvent) -> Election:
+    return replace(election, at_s=won.at_s, term=won.term, new_leader=winner.name)
+
+
+def _lost_leader(search: Sequence[ServerEvent]) -> str | None:
+    return next((x.peer for x in search if x.kind == "lost" and x.peer), None)
+
+
+def _first_role(server: ServerHistory) -> ServerEvent | None:
+    return next((x for x in server.events if x.kind in _ROLES), None)

@@ -1,0 +1,97 @@
+"""Sorts the events in hashicorp/raft logs by server.
+
+A server can have several files, and a file can have several servers. A server names its own address
+only when it changes its role, and only in logs in text format.
+"""
+
+from __future__ import annotations
+
+import os
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from operator import attrgetter
+
+from .hashicorp_log import AT_ONCE_S, HashicorpLog, ServerEvent
+
+_at_s = attrgetter("at_s")
+
+
+@dataclass
+class ServerHistory:
+    """The events of one server in order, and the period that its logs cover."""
+
+    name: str
+    events: list[ServerEvent]
+    addresses: set[str]
+    first_s: float
+    last_s: float
+    has_info: bool
+
+    def between(self, start_s: float, end_s: float) -> list[ServerEvent]:
+        first = bisect_left(self.events, start_s, key=_at_s)
+        return self.events[first : bisect_right(self.events, end_s, key=_at_s)]
+
+    def before(self, end_s: float) -> Iterator[ServerEvent]:
+        """Yield the events up to a Unix time, the latest first."""
+        count = bisect_right(self.events, end_s, key=_at_s)
+        return (self.events[index] for index in reversed(range(count)))
+
+    def is_continued_by(self, later: ServerHistory) -> bool:
+        """Return whether another file is a rotated log of this server, or repeats its lines."""
+        if later.first_s >= self.last_s and self.addresses & later.addresses:
+            return True
+        own = {x for x in self.events if x.kind in ("leader", "quorum", "newer")}
+        return not own.isdisjoint(later.events)
+
+    def extend(self, later: ServerHistory) -> None:
+        self.events = sorted(dict.fromkeys([*self.events, *later.events]), key=_at_s)
+        self.addresses |= later.addresses
+        self.last_s = max(self.last_s, later.last_s)
+        self.has_info = self.has_info and later.has_info
+
+
+def servers_of(logs: Sequence[HashicorpLog]) -> list[ServerHistory]:
+    parts = [part for log in logs if log.times_s for part in _in_file(log)]
+    servers: list[ServerHistory] = []
+    for part in sorted(parts, key=attrgetter("first_s")):
+        if known := next((x for x in servers if x.is_continued_by(part)), None):
+            known.extend(part)
+        else:
+            servers.append(part)
+    return servers
+
+
+def _in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
+    by_writer = defaultdict(list)
+    for event in log.events:
+        by_writer[event.host, event.part].append(event._replace(host="", part=0))
+    span = min(log.times_s), max(log.times_s)
+    is_joined = any(part for _, part in by_writer)
+    for (host, _), events in (by_writer or {("", 0): []}).items():
+        if is_joined:
+            span = events[0].at_s, events[-1].at_s
+        for address, own in _by_address(events).items():
+            name = address or host or os.path.basename(log.source)
+            yield ServerHistory(name, own, {x.address for x in own} - {""}, *span, log.has_info)
+
+
+def _by_address(events: list[ServerEvent]) -> dict[str, list[ServerEvent]]:
+    """Separate the servers whose lines were joined. The key is "" if there is only one server."""
+    # A single server can get another address when it starts, as a pod does.
+    marks = pairwise(x.address for x in events if x.address or x.kind == "start")
+    if not any(a and b and a != b for a, b in marks):
+        return {"": events}
+    # Keep only the lines that accompany a change of role, because any server may have written the
+    # others.
+    roles = [x for x in events if x.address]
+    by_address = defaultdict(list)
+    for event in events:
+        first = bisect_left(roles, event.at_s - AT_ONCE_S, key=_at_s)
+        near = roles[first : bisect_right(roles, event.at_s + AT_ONCE_S, key=_at_s)]
+        addresses = {event.address} if event.address else {x.address for x in near}
+        if len(addresses) == 1:
+            by_address[addresses.pop()].append(event)
+    return by_address

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, Literal
 
 from ..._util.units import DAY_MS, compound_ms
 from .cluster_data import HEARTBEAT_MS, Stall
 from .log_lines import LogEntry, entries, line_at, line_starts
-from .log_times import LogClock
+from .log_times import LogClock, Time
 from .process_log import ProcessLog
 
 _HEX = rb"([0-9a-f]{1,16})"
@@ -252,7 +252,9 @@ class EtcdLog:
     example: str = ""
     _writers: dict[bytes, str] = field(default_factory=dict)
     _previous_s: float = 0.0
-    _undated: tuple[float, float] | None = None
+    _samples: list[Time] = field(default_factory=list)
+    _postponed: list[LogEntry] = field(default_factory=list)
+    """The relevant messages from the first one whose date is known only at the end of the file."""
 
     def __post_init__(self) -> None:
         self.process = ProcessLog("etcd", self._clock)
@@ -291,25 +293,14 @@ class EtcdLog:
                     self._leave_out(match[0])
 
     def finish(self) -> None:
-        """Correct the order of events and add missing years. Call this after the last block."""
+        """Add missing years and correct the order of events. Call this after the last block."""
+        for time in self._samples:
+            self._cover(self._clock.settled(time))
+        for entry in self._postponed:
+            self._add_entry(entry)
+        self._postponed.clear()
         if self.raft and self.raft[0].term > self.raft[-1].term:
             self.raft.reverse()  # Log collectors export the latest line first.
-        if self._undated is None:
-            return
-        settled = self._clock.settled
-        for at_s in self._undated:
-            self._cover(settled(at_s))
-        self.raft = [replace(event, at_s=settled(event.at_s)) for event in self.raft]
-        self.pauses = [replace(pause, end_s=settled(pause.end_s)) for pause in self.pauses]
-        self.failed_probes = [(settled(at_s), peer) for at_s, peer in self.failed_probes]
-        self.step_downs = [(settled(at_s), member) for at_s, member in self.step_downs]
-        self.campaigns_s = [(settled(at_s), member) for at_s, member in self.campaigns_s]
-        self.lost_leases_s = [*map(settled, self.lost_leases_s)]
-        self.expiries_s = [*map(settled, self.expiries_s)]
-        if self.voters:
-            self.voters = (settled(self.voters[0]), self.voters[1])
-        for name, values in self.settings.items():
-            self.settings[name] = [(settled(at_s), value) for at_s, value in values]
 
     def _add_marked_lines(self, block: bytes) -> None:
         """Read the lines in one pass, because the clock infers missing years from their order."""
@@ -318,9 +309,16 @@ class EtcdLog:
         for at in sorted(own | of_process):
             if at in own:
                 for entry in entries(line_at(block, at), self._clock):
-                    self._add_entry(entry)
+                    self._add_or_postpone(entry)
             if at in of_process:
                 self.process.add(block, at)
+
+    def _add_or_postpone(self, entry: LogEntry) -> None:
+        if self._postponed or (entry.time and entry.time.scale != "unix"):
+            self._postponed.append(entry)
+            self.has_info = self.has_info or bool(_RAFT.search(entry.text))
+        else:
+            self._add_entry(entry)
 
     def _recognise(self, start: bytes) -> None:
         """Use the start of a block to detect the program, platform and host that wrote the log."""
@@ -340,26 +338,24 @@ class EtcdLog:
             if len(line) < _SAMPLE:  # A longer line holds many messages, which `add` reads anyway.
                 for entry in entries(line, self._clock):
                     if entry.time:
-                        self._cover(entry.time.at_s)
+                        self._samples.append(entry.time)
 
     def _cover(self, at_s: float) -> None:
-        if not self._clock.is_settled(at_s):
-            first_s, last_s = self._undated or (at_s, at_s)
-            self._undated = (min(first_s, at_s), max(last_s, at_s))
-        elif at_s > _ETCD_2_S:
+        if at_s > _ETCD_2_S:
             first_s, last_s = self.span or (at_s, at_s)
             self.span = (min(first_s, at_s), max(last_s, at_s))
 
     def _add_entry(self, entry: LogEntry) -> None:
         understood = False
+        # Controllers have their own format of time, so fall back on etcd's previous line.
+        at_s = self._clock.settled(entry.time) if entry.time else self._previous_s
         if _LOST_LEASE in entry.text:
-            # Controllers have their own format of time, so fall back on etcd's previous line.
-            self.lost_leases_s.append(entry.time.at_s if entry.time else self._previous_s)
+            self.lost_leases_s.append(at_s)
         elif entry.time:
-            self._previous_s = entry.time.at_s
-            self._cover(entry.time.at_s)
+            self._previous_s = at_s
+            self._cover(at_s)
             self.is_etcd = self.is_etcd or self.system == "pd" or bool(_ETCD.search(entry.text))
-            understood = self._add_line(entry, entry.text[:_LINE_MAX], entry.time.at_s)
+            understood = self._add_line(entry, entry.text[:_LINE_MAX], at_s)
         if told := _TELLING.findall(entry.text) or _PART.findall(entry.text)[:1]:
             self.read += understood
             # A line in an unknown format can contain several messages.

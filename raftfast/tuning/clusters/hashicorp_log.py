@@ -135,12 +135,12 @@ class HashicorpLog:
     def finish(self) -> None:
         """Add the year to timestamps that lack it. Call this after the last block."""
         settled = self._clock.settled
-        events = [x._replace(at_s=settled(time.at_s)) for time, x in self._unsettled]
+        events = [x._replace(at_s=settled(time)) for time, x in self._unsettled]
         self._unsettled.clear()
         steps_s = [b.at_s - a.at_s for a, b in pairwise(events)]
         if any(steps_s) and max(steps_s) <= 0:
             events.reverse()  # Log collectors export the latest line first.
-        self.times_s = [*(settled(x.at_s) for x in self._samples), *(x.at_s for x in events)]
+        self.times_s = [*map(settled, self._samples), *(x.at_s for x in events)]
         jumps = (b.at_s < a.at_s - _REWIND_S for a, b in pairwise(events))
         parts = [*accumulate(jumps, initial=0)]
         if parts[-1] and not events[0].host:  # Exits cannot be assigned to these parts.

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from datetime import UTC, datetime, timedelta
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from ..._util.units import DAY_S
+from .month_names import MonthNames
 
 _CLOCK = rb"(\d\d:\d\d:\d\d(?:[.,]\d+)?)"
 _DATED = rb"(\d{4}[-/.]\d\d[-/.]\d\d)[ T]" + _CLOCK + rb" ?(Z|[+-]\d\d:?\d\d)?"
@@ -42,10 +43,6 @@ _UNIX = re.compile(rb"(?<![\w.])(1\d{9}(?:\.\d+|\d{3}|\d{6}))(?![\w.])")
 _SINCE_BOOT = re.compile(rb"^\[ *(\d+\.\d{6})(?: *<[^>]*>)?\]")
 
 _START = 2**16
-_UNDATED_S = 1e11
-"""The offset in seconds that marks a timestamp whose year is not yet known."""
-_UPTIME_S = 2e11
-"""The offset in seconds that marks a timestamp that is still relative to the machine's boot."""
 
 
 class Time(NamedTuple):
@@ -54,6 +51,8 @@ class Time(NamedTuple):
     at_s: float
     exact: bool
     """Whether the time has fractions of a second."""
+    scale: Literal["unix", "guessed year", "since boot"] = "unix"
+    """What `at_s` is: a Unix time, a Unix time in a guessed year, or the machine's uptime."""
 
 
 class LogClock:
@@ -110,20 +109,16 @@ class LogClock:
             return self._without_year(match, line)
         if match := _SINCE_BOOT.match(line):
             self._uptime_s = max(self._uptime_s, float(match[1]))
-            return Time(_UPTIME_S + float(match[1]), True)
+            return Time(float(match[1]), True, "since boot")
         return next(filter(None, map(unix_time, _UNIX.findall(line))), None)
 
-    def is_settled(self, at_s: float) -> bool:
-        """Return whether a value from `read` is already a Unix time."""
-        return at_s < _UNDATED_S
-
-    def settled(self, at_s: float) -> float:
-        """Convert a value from `read` to a Unix time."""
-        if at_s > _UPTIME_S:
-            return self._until_s - self._uptime_s + at_s - _UPTIME_S
-        if self.is_settled(at_s):
-            return at_s
-        time = datetime.fromtimestamp(at_s - _UNDATED_S, UTC)
+    def settled(self, logged: Time) -> float:
+        """Convert a result of `read` to a Unix time."""
+        if logged.scale == "unix":
+            return logged.at_s
+        if logged.scale == "since boot":
+            return self._until_s - self._uptime_s + logged.at_s
+        time = datetime.fromtimestamp(logged.at_s, UTC)
         ahead = self._years_ahead
         if ahead is None:
             latest = self._latest or time
@@ -153,7 +148,7 @@ class LogClock:
         if self._years_ahead is None and (raft := _RAFT.search(line)) and (at := _dated(raft)):
             # Lines from the raft library include the year, which dates the whole file.
             self._years_ahead = round((time.timestamp() - at.at_s) / DAY_S / 365.25)
-        return Time(_UNDATED_S + time.timestamp(), b"." in match[3])
+        return Time(time.timestamp(), b"." in match[3], "guessed year")
 
 
 def unix_time(value: object) -> Time | None:
@@ -210,66 +205,3 @@ def _text(name: bytes) -> str:
         return name.decode()
     except UnicodeDecodeError:
         return name.decode("cp1252", "replace")
-
-
-# The month names come from the locales of the GNU C library. Languages that number their months
-# need no entry.
-_LANGUAGES = tuple(
-    tuple(names.split())
-    for names in (
-        "jan feb mar apr may jun jul aug sep oct nov dec",
-        "jan feb mär apr mai jun jul aug sep okt nov dez",
-        "jän feb mär apr mai jun jul aug sep okt nov dez",
-        "janv févr mars avril mai juin juil août sept oct nov déc",
-        "ene feb mar abr may jun jul ago sep oct nov dic",
-        "jan fev mar abr mai jun jul ago set out nov dez",
-        "gen feb mar apr mag giu lug ago set ott nov dic",
-        "jan feb mrt apr mei jun jul aug sep okt nov dec",
-        "sty lut mar kwi maj cze lip sie wrz paź lis gru",
-        "янв фев мар апр мая июн июл авг сен окт ноя дек",
-        "січ лют бер кві тра чер лип сер вер жов лис гру",
-        "led úno bře dub kvě čen čec srp zář říj lis pro",
-        "jan feb mar apr máj jún júl aug sep okt nov dec",
-        "jan feb mar apr maj jun jul aug sep okt nov dec",
-        "jan feb mars april mai juni juli aug sep okt nov des",
-        "tammi helmi maalis huhti touko kesä heinä elo syys loka marras joulu",
-        "jan febr márc ápr máj jún júl aug szept okt nov dec",
-        "ian feb mar apr mai iun iul aug sep oct nov dec",
-        "oca şub mar nis may haz tem ağu eyl eki kas ara",
-        "ιαν φεβ μαρ απρ μαΐ ιουν ιουλ αυγ σεπ οκτ νοε δεκ",
-        "яну фев мар апр май юни юли авг сеп окт ное дек",
-        "jan feb mar apr mei jun jul agu sep okt nov des",
-        "gen febr març abr maig juny jul ag set oct nov des",
-        "sij velj ožu tra svi lip srp kol ruj lis stu pro",
-        "ינו פבר מרץ אפר מאי יונ יול אוג ספט אוק נוב דצמ",
-        "ينا فبر مار أبر ماي يون يول أغس سبت أكت نوف ديس",
-    )
-)
-
-
-class MonthNames:
-    """Converts the month names in one file to numbers, assuming that the file uses one language."""
-
-    def __init__(self, latest: int) -> None:
-        """The first unknown name is assumed to mean `latest`, the month of the last change."""
-        self._latest = latest
-        self._language: tuple[str, ...] = ()
-        self._unknown: dict[str, int] = {}
-
-    def number(self, name: str) -> int:
-        """Return the number of a month, from 1 to 12.
-
-        Names in an unknown language get consecutive numbers in the order in which they appear, so
-        that the intervals between lines are still about right.
-        """
-        name = name.strip(" .").lower()
-        if digits := "".join(filter(str.isdecimal, name)):  # "12月"
-            return (int(digits) - 1) % 12 + 1
-        name = name.rpartition(" ")[2]  # Drop a leading weekday or "de".
-        for language in (self._language, *_LANGUAGES):
-            if name in language:
-                self._language = language
-                return language.index(name) + 1
-        if name not in self._unknown:
-            self._unknown[name] = (self._latest - 1 + len(self._unknown)) % 12 + 1
-        return self._unknown[name]

@@ -104,7 +104,7 @@ class ProcessLog:
         self._dialect = _ETCD if system == "etcd" else _HASHICORP
         unit = rb"(?<![\w-])(?:%s)(?:-server|-\d+|@[\w-]+)?" % _UNITS[system]
         self._supervisor = re.compile(_SUPERVISOR % {b"unit": unit})
-        self._events: list[ProcessEvent] = []
+        self._events: list[tuple[Time, ProcessEvent]] = []
         self._members: dict[str, str] = {}
 
     def wanted(self, block: bytes) -> set[int]:
@@ -132,20 +132,21 @@ class ProcessLog:
             if event.kind == "start":
                 event = event._replace(silent_s=self._silent_s(block, at + len(line)))
                 # A timestamp in whole seconds must not put a start before the preceding exit.
-                if self._events and self._events[-1].at_s // 1 == time.at_s:
-                    time = time._replace(at_s=self._events[-1].at_s)
+                previous, _ = self._events[-1] if self._events else (time, event)
+                if previous.at_s // 1 == time.at_s:
+                    time = time._replace(at_s=previous.at_s)
             host = host_of(line)
             if own := _MEMBER.search(text):
                 self._members[host] = own[1].decode()
                 event = event._replace(term=int(own[2]))
             member = self._members.get(host, "")
-            self._events.append(event._replace(at_s=time.at_s, host=host, member=member))
+            self._events.append((time, event._replace(host=host, member=member)))
 
     def events(self) -> list[ProcessEvent]:
         """Return the events with Unix times, without the exits of a journal's other programs."""
-        own = {"", *(event.program for event in self._events if event.kind != "exit")}
+        own = {"", *(event.program for _, event in self._events if event.kind != "exit")}
         settled = self._clock.settled
-        return [x._replace(at_s=settled(x.at_s)) for x in self._events if x.program in own]
+        return [x._replace(at_s=settled(time)) for time, x in self._events if x.program in own]
 
     def _event(self, text: bytes) -> ProcessEvent | None:
         """Return the undated event that a message reports, if any."""
@@ -197,7 +198,7 @@ class ProcessLog:
                 own, then, now = read(other), read(both[1]), read(prefix[1])
                 if own and then and now:
                     then_s = own.at_s if then.exact else own.at_s // 1
-                    return Time(max(own.at_s, then_s + now.at_s - then.at_s), now.exact)
+                    return Time(max(own.at_s, then_s + now.at_s - then.at_s), now.exact, own.scale)
         return None
 
 

@@ -224,11 +224,11 @@ def write(path: Path, content: str | bytes) -> Path:
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("form", FORMS)
-def test_the_form_does_not_matter(form: str, tmp_path: Path) -> None:
+def test_every_log_format_gives_the_same_history(form: str, tmp_path: Path) -> None:
     assert_history(write(tmp_path / "log", FORMS[form]))
 
 
-def test_a_log_and_its_journal_tell_the_same_once(tmp_path: Path) -> None:
+def test_events_in_both_a_log_and_its_journal_count_once(tmp_path: Path) -> None:
     """The journal has whole seconds."""
     log = write(tmp_path / "log", lines(own_time).replace(".000000", ".700000"))
     journal = write(tmp_path / "journal", syslog())
@@ -237,7 +237,7 @@ def test_a_log_and_its_journal_tell_the_same_once(tmp_path: Path) -> None:
     assert [(one.term, one.cause) for one in both.elections] == [(2, "first"), (3, "stall")]
 
 
-def test_late_heartbeats_alone_tell_how_many_members_there_are(tmp_path: Path) -> None:
+def test_late_heartbeats_alone_show_how_many_members_there_are(tmp_path: Path) -> None:
     kept = "".join(line for line in syslog().splitlines(True) if "heartbeat on time" in line)
     data = read_cluster([write(tmp_path / "grep.log", kept)])
     assert (len(data.members), len(data.stalls)) == (3, 3)
@@ -266,12 +266,12 @@ def packed(kind: str, log: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("kind", ["zip", "tar.bz2", "zip in tar"])
-def test_archives(kind: str, tmp_path: Path) -> None:
+def test_logs_in_archives_are_read(kind: str, tmp_path: Path) -> None:
     log = FORMS["short-iso"].encode()
     assert_history(write(tmp_path / "logs", packed(kind, log)))
 
 
-def test_folders(tmp_path: Path) -> None:
+def test_logs_in_folders_are_read(tmp_path: Path) -> None:
     folder = tmp_path / "must-gather" / "pods" / "etcd-a"
     folder.mkdir(parents=True)
     write(folder / "current.log.bz2", bz2.compress(FORMS["containerd"].encode()))
@@ -280,7 +280,7 @@ def test_folders(tmp_path: Path) -> None:
     assert_history(tmp_path)
 
 
-def test_the_year_is_that_of_the_last_winter(tmp_path: Path) -> None:
+def test_a_log_without_years_can_span_new_year(tmp_path: Path) -> None:
     """The log was copied a year later, on a day that it covers."""
     text = "".join(x for x in syslog().splitlines(True) if "raft2026" not in x)
     log = write(tmp_path / "log", text.replace("Dec  ", "Jan  ").replace("Nov ", "Dec "))
@@ -321,7 +321,7 @@ def test_etcd_2_writes_its_heartbeat_interval_only_at_the_start(tmp_path: Path) 
     assert (data.version, data.preset, data.election_ms) == ("2.3.0", "etcd-3.4", 3000)
 
 
-def test_only_the_lines_about_leaders(tmp_path: Path) -> None:
+def test_a_log_that_was_filtered_for_leader_shows_its_elections(tmp_path: Path) -> None:
     """What `docker logs etcd | grep leader` leaves of a follower with etcd 3.6."""
     line = (
         '{{"level":"info","ts":"2026-12-0{}T10:00:00Z","logger":"raft","caller":"{}","msg":"{}"}}\n'
@@ -465,9 +465,9 @@ def test_noon_and_midnight_on_a_clock_with_twelve_hours(twelve, hour):
 )
 def test_the_time_of_a_line_in_a_file_from_the_second_of_march(line, utc):
     clock = LogClock(datetime(2026, 3, 2, 10, tzinfo=UTC).timestamp())
-    at_s, exact = clock.read(line.encode())
+    time = clock.read(line.encode())
     expected_s = datetime.fromisoformat(f"{utc}Z").timestamp()
-    assert (clock.settled(at_s), exact) == (expected_s, "." in utc)
+    assert (clock.settled(time), time.exact) == (expected_s, "." in utc)
 
 
 def test_every_kind_of_event_in_a_journal_gets_its_year(tmp_path: Path) -> None:

@@ -136,7 +136,13 @@ def test_following_the_advice_is_stable(tmp_path, source, seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("shares", [(0.8, 0.1, 0.1), (1 / 3, 1 / 3, 1 / 3)])
+@pytest.mark.parametrize(
+    "shares",
+    [
+        pytest.param((0.8, 0.1, 0.1), id="one member mostly leads"),
+        pytest.param((1 / 3, 1 / 3, 1 / 3), id="all lead equally"),
+    ],
+)
 def test_equal_members_are_rarely_blamed(tmp_path, shares):
     assert sum(bool(trials.blamed(seed, tmp_path, shares)) for seed in range(20)) <= 1
 

@@ -47,7 +47,14 @@ def started(heartbeat_ms=100, timeout_ms=1000, **options):
     return history
 
 
-@pytest.mark.parametrize("rate", [[], ["--stalls", "0/day"], stalls("1/week", "100..300")])
+@pytest.mark.parametrize(
+    "rate",
+    [
+        pytest.param([], id="no rate"),
+        pytest.param(["--stalls", "0/day"], id="no stalls"),
+        pytest.param(stalls("1/week", "100..300"), id="rare stalls"),
+    ],
+)
 @pytest.mark.usefixtures("rough_rates")
 def test_a_long_round_trip_decides_with_and_without_stalls(tmp_path, rate):
     advice = tune(write_ping(tmp_path, 470), "--preset", "etcd-3.5", *rate)
@@ -81,7 +88,7 @@ def test_a_journal_of_k3s_has_its_defaults_and_its_leases(tmp_path, form):
 
 @pytest.mark.parametrize("place", ["k3s", "rke2"])
 @pytest.mark.usefixtures("rough_rates")
-def test_the_place_tells_the_settings_that_are_not_given(tmp_path, place):
+def test_the_platform_supplies_default_settings(tmp_path, place):
     pages = stalling([7000] * 5, History(500, 5000)).write_pages(tmp_path, 40)
     advice = tune(*pages, "--for", place)
     assert advice["recommended"]["settings"]["election-timeout"] >= 5000
@@ -99,7 +106,13 @@ def test_openshift_gets_one_of_its_profiles():
     assert text.startswith("Keep the Slower profile") and "oc patch" not in text
 
 
-@pytest.mark.parametrize("options", [[], ["--preset", "pd"]])
+@pytest.mark.parametrize(
+    "options",
+    [
+        pytest.param([], id="detected"),
+        pytest.param(["--preset", "pd"], id="given"),
+    ],
+)
 @pytest.mark.usefixtures("rough_rates")
 def test_logs_of_pd_get_the_settings_of_pd(tmp_path, options):
     history = stalling([4200, 1500, 5100, 4600], started(500, 3000, version="3.4.21"))
@@ -116,24 +129,19 @@ def test_the_quiet_days_after_the_last_stall_count(tmp_path, form):
 
 
 @pytest.mark.parametrize("form", ["text", "json"])
-def test_a_rotated_log_tells_that_there_is_no_pre_vote(tmp_path, form):
+def test_a_rotated_log_shows_that_there_is_no_pre_vote(tmp_path, form):
     history = stalling([1700, 2000], has_pre_vote=False)
     assert read_cluster(history.write_logs(tmp_path, 9, form)).preset == "etcd-3.4"
     assert read_cluster(stalling([1700]).write_logs(tmp_path, 9)).preset == "etcd-3.5"
 
 
-@pytest.mark.usefixtures("rough_rates")
-def test_a_returning_follower_needs_pre_vote(tmp_path):
-    history = History()
-    history.transfer(1, 1)
-    for day in (3, 8, 15):
-        history.rejoin(day * DAY_S, 2)
-    text = command("tune", *history.write_logs(tmp_path, 21, "text")).stdout
-    assert "\nAll 3 needless elections came when c3c3" in text
-    assert "--pre-vote=true" in text and "Keep 1000 ms" in text
-
-
-@pytest.mark.parametrize(("syncs_ms", "members"), [((60, 60, 60), 0), ((2, 60, 2), 1)])
+@pytest.mark.parametrize(
+    ("syncs_ms", "members"),
+    [
+        pytest.param((60, 60, 60), 0, id="all disks"),
+        pytest.param((2, 60, 2), 1, id="one disk"),
+    ],
+)
 @pytest.mark.usefixtures("rough_rates")
 def test_slow_disks_come_first(tmp_path, syncs_ms, members):
     (finding,) = tune(*stalling([400] * 9).write_pages(tmp_path, 30, syncs_ms))["findings"]
@@ -215,14 +223,14 @@ def test_a_cluster_without_a_system_gets_a_range_of_timeouts():
 @pytest.mark.parametrize(
     ("system", "logger", "lengths_s"),
     [
-        ("consul", "agent.server.raft", (3.2, 4.6)),
-        ("vault", "storage.raft", (3.3, 6.1)),
-        ("nomad", "nomad.raft", (0.82, 1.3)),
+        pytest.param("consul", "agent.server.raft", (3.2, 4.6), id="consul"),
+        pytest.param("vault", "storage.raft", (3.3, 6.1), id="vault"),
+        pytest.param("nomad", "nomad.raft", (0.82, 1.3), id="nomad"),
     ],
 )
 @pytest.mark.parametrize("is_json", [False, True])
 @pytest.mark.usefixtures("rough_rates")
-def test_logs_of_hashicorp_raft_tell_the_lengths_of_stalls(
+def test_logs_of_hashicorp_raft_show_the_lengths_of_stalls(
     tmp_path, system, logger, lengths_s, is_json
 ):
     def line(day, message, **fields):

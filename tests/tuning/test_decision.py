@@ -117,42 +117,103 @@ def constant(timeout_ms: int) -> float:
 @pytest.mark.parametrize(
     ("present_ms", "evidence", "expected"),
     [
-        (1000, Evidence(), (2000, "longer")),
-        (1000, Evidence(days=30, by_stalls=9), (2000, "longer")),
-        (1000, Evidence(days=30, others=9, shows_trouble=False), (1000, "unexplained")),
-        (1500, Evidence(days=30, shows_trouble=False), (1500, "keep")),
-        (1000, Evidence(days=30, shows_trouble=False), (1000, "misfit")),
-        (2500, Evidence(days=30, by_stalls=12), (2500, "misfit")),
-        (1000, Evidence(days=30, hides_elections=True), (2000, "longer")),
-        (4000, Evidence(days=30, hides_elections=True), (4000, "hidden")),
-        (1000, Evidence(days=30, by_stalls=9, incidents=1), (1000, "incident")),
-        (1000, Evidence(days=3, shows_trouble=False), (1000, "few days")),
-        (2500, Evidence(), (2500, "keep")),
-        (4000, Evidence(), (2000, "shorter")),
-        (4000, Evidence(days=30), (2000, "shorter")),
-        (4000, Evidence(days=3), (4000, "few days")),
-        (4000, Evidence(days=30, against_shorter="cause"), (4000, "cause")),
-        (3500, Evidence(days=30, is_changed=True), (3500, "changed")),
-        (1500, Evidence(days=60, by_stalls=2, share=0.5, is_changed=True), (1500, "changed")),
-        (1500, Evidence(days=60, by_stalls=5, share=0.5, is_changed=True), (2000, "longer")),
-        (2500, Evidence(days=30, by_stalls=2), (2500, "chance")),
-        (1000, Evidence(days=0.01, by_stalls=2, is_incident=True), (1000, "incident")),
-        (1000, Evidence(days=0), (1000, "no rate")),
-        (3000, Evidence(days=13.1), (2000, "shorter")),
-        (3000, Evidence(days=13), (3000, "few days")),
-        (2900, Evidence(), (2900, "keep")),
-        (1990, Evidence(), (1990, "keep")),  # 1.5 % above the limit
-        (1980, Evidence(), (2300, "longer")),  # A change must save a third.
-        (1000, Evidence(days=3.5, by_stalls=1, incidents=2), (1400, "longer")),  # 3.5 a month
-        (1000, Evidence(days=2), (1000, "few days")),
-        (1000, Evidence(days=2, by_stalls=1), (1100, "longer")),
-        (4000, Evidence(days=30, is_changed=True), (2000, "shorter")),
-        (1300, Evidence(days=60, share=0.1, is_changed=True), (2000, "longer")),
-        (1400, Evidence(days=60, share=0.1, is_changed=True), (1400, "changed")),
-        (2500, Evidence(days=30, by_stalls=1, others=1), (2500, "chance")),
+        pytest.param(1000, Evidence(), (2000, "longer"), id="given stalls"),
+        pytest.param(1000, Evidence(days=30, by_stalls=9), (2000, "longer"), id="observed stalls"),
+        pytest.param(
+            1000,
+            Evidence(days=30, others=9, shows_trouble=False),
+            (1000, "unexplained"),
+            id="elections without stalls",
+        ),
+        pytest.param(
+            1500, Evidence(days=30, shows_trouble=False), (1500, "keep"), id="quiet month"
+        ),
+        pytest.param(
+            1000, Evidence(days=30, shows_trouble=False), (1000, "misfit"), id="too few elections"
+        ),
+        pytest.param(
+            2500, Evidence(days=30, by_stalls=12), (2500, "misfit"), id="too many elections"
+        ),
+        pytest.param(
+            1000, Evidence(days=30, hides_elections=True), (2000, "longer"), id="hidden, too short"
+        ),
+        pytest.param(
+            4000, Evidence(days=30, hides_elections=True), (4000, "hidden"), id="hidden, too long"
+        ),
+        pytest.param(
+            1000, Evidence(days=30, by_stalls=9, incidents=1), (1000, "incident"), id="one incident"
+        ),
+        pytest.param(
+            1000, Evidence(days=3, shows_trouble=False), (1000, "few days"), id="three quiet days"
+        ),
+        pytest.param(2500, Evidence(), (2500, "keep"), id="small gain"),
+        pytest.param(4000, Evidence(), (2000, "shorter"), id="large gain"),
+        pytest.param(4000, Evidence(days=30), (2000, "shorter"), id="large gain in a month"),
+        pytest.param(4000, Evidence(days=3), (4000, "few days"), id="large gain in three days"),
+        pytest.param(
+            4000, Evidence(days=30, against_shorter="cause"), (4000, "cause"), id="open finding"
+        ),
+        pytest.param(
+            3500, Evidence(days=30, is_changed=True), (3500, "changed"), id="recent change"
+        ),
+        pytest.param(
+            1500,
+            Evidence(days=60, by_stalls=2, share=0.5, is_changed=True),
+            (1500, "changed"),
+            id="few since a change",
+        ),
+        pytest.param(
+            1500,
+            Evidence(days=60, by_stalls=5, share=0.5, is_changed=True),
+            (2000, "longer"),
+            id="many since a change",
+        ),
+        pytest.param(2500, Evidence(days=30, by_stalls=2), (2500, "chance"), id="bad luck"),
+        pytest.param(
+            1000,
+            Evidence(days=0.01, by_stalls=2, is_incident=True),
+            (1000, "incident"),
+            id="excerpt",
+        ),
+        pytest.param(1000, Evidence(days=0), (1000, "no rate"), id="no days"),
+        pytest.param(3000, Evidence(days=13.1), (2000, "shorter"), id="just enough days"),
+        pytest.param(3000, Evidence(days=13), (3000, "few days"), id="just too few days"),
+        pytest.param(2900, Evidence(), (2900, "keep"), id="gain under a third"),
+        pytest.param(1990, Evidence(), (1990, "keep"), id="1.5 % above the limit"),
+        pytest.param(1980, Evidence(), (2300, "longer"), id="a change must save a third"),
+        pytest.param(
+            1000,
+            Evidence(days=3.5, by_stalls=1, incidents=2),
+            (1400, "longer"),
+            id="two early incidents",
+        ),
+        pytest.param(1000, Evidence(days=2), (1000, "few days"), id="two days"),
+        pytest.param(
+            1000, Evidence(days=2, by_stalls=1), (1100, "longer"), id="two days, one election"
+        ),
+        pytest.param(
+            4000, Evidence(days=30, is_changed=True), (2000, "shorter"), id="halved after a change"
+        ),
+        pytest.param(
+            1300,
+            Evidence(days=60, share=0.1, is_changed=True),
+            (2000, "longer"),
+            id="far off after a change",
+        ),
+        pytest.param(
+            1400,
+            Evidence(days=60, share=0.1, is_changed=True),
+            (1400, "changed"),
+            id="near after a change",
+        ),
+        pytest.param(
+            2500, Evidence(days=30, by_stalls=1, others=1), (2500, "chance"), id="mixed bad luck"
+        ),
     ],
 )
-def test_situations(present_ms: int, evidence: Evidence, expected: tuple[int, str]):
+def test_the_decision_follows_from_the_timeout_and_the_evidence(
+    present_ms: int, evidence: Evidence, expected: tuple[int, str]
+):
     assert decided(constant, present_ms, 1, evidence) == expected
 
 
@@ -174,16 +235,18 @@ def test_stalls_that_no_timeout_survives():
 @pytest.mark.parametrize(
     ("ends_s", "words"),
     [
-        (
+        pytest.param(
             [86_400 * day + 14_400 + 7 * day for day in range(6)],
             "All 6 longest stalls .* 04:00 UTC.",
+            id="daily",
         ),
-        (
+        pytest.param(
             [3_600 * hour + 300 for hour in (1, 2, 5, 9, 30)],
             ".* minute 05 of the hour.",
+            id="hourly",
         ),
-        ([14_400 + 10 * i for i in range(9)], ""),  # one bad moment
-        ([86_400 * day + 20_011 * day**2 for day in range(8)], ""),
+        pytest.param([14_400 + 10 * i for i in range(9)], "", id="one burst"),
+        pytest.param([86_400 * day + 20_011 * day**2 for day in range(8)], "", id="irregular"),
     ],
 )
 def test_stalls_at_the_same_time_each_day_are_pointed_out(ends_s, words):

@@ -140,7 +140,7 @@ def test_a_link_with_a_long_tail_prevents_a_shorter_timeout(tmp_path):
 
 
 @pytest.mark.parametrize("form", ["logs", "warnings"])
-def test_a_leader_that_is_cut_off(tmp_path, form):
+def test_a_lost_quorum_is_reported_and_keeps_the_timeout(tmp_path, form):
     history = started()
     for day in range(1, 11):
         history.cut_off(2 * day * DAY_S)
@@ -161,7 +161,13 @@ def test_crashes_come_first_and_set_the_rate(tmp_path):
     assert tune(*files, "--crashes", "2/month")["crashes"]["source"] == "given"
 
 
-@pytest.mark.parametrize("background_ms", [[], [300, 500, 900, 700]])
+@pytest.mark.parametrize(
+    "background_ms",
+    [
+        pytest.param([], id="alone"),
+        pytest.param([300, 500, 900, 700], id="among short stalls"),
+    ],
+)
 def test_one_bad_quarter_of_an_hour_is_no_rate(tmp_path, background_ms):
     history = stalling(background_ms, started())
     for minute in range(10):
@@ -178,7 +184,7 @@ def test_long_stalls_without_elections_contradict_the_timeout(tmp_path):
     assert (advice["reason"], is_kept(advice), advice["reached"]) == ("misfit", True, False)
 
 
-def test_half_a_rollout(tmp_path):
+def test_members_with_different_timeouts_are_reported(tmp_path):
     history = started()
     history.restart(3600, 2, **{"election-timeout": "2500ms"})
     advice = tune(*stalling([1500, 2100, 1800], history).write_logs(tmp_path, 20))
@@ -194,7 +200,7 @@ def test_a_flag_is_advised_only_where_it_exists(tmp_path, version, has_flag):
     assert ("--pre-vote" in finding["remedy"]) == has_flag
 
 
-def test_the_lease_of_pd(tmp_path):
+def test_expired_leases_of_pd_are_counted_and_its_lease_can_be_set(tmp_path):
     history = started(500, 3000)
     for day in range(1, 19):
         history._log(0, day * DAY_S, "no longer a leader because lease has expired, pd leader")
@@ -241,7 +247,7 @@ def test_a_removed_member_is_not_counted(tmp_path, line):
     ("kept", "expected"),
     [("fsync", "too slow: the median"), ("leader", "up to 1 new"), ("etcd_server", "up to 1 new")],
 )
-def test_pages_that_were_filtered(tmp_path, kept, expected):
+def test_filtered_metrics_pages_are_still_read(tmp_path, kept, expected):
     pages = [*map(Path, started().write_pages(tmp_path, 30, (60, 60, 60)))]
     for page in pages:
         page.write_text("".join(x for x in page.read_text().splitlines(True) if kept in x))
@@ -249,7 +255,7 @@ def test_pages_that_were_filtered(tmp_path, kept, expected):
         assert expected in text(*given) and is_kept(tune(*given))
 
 
-def test_a_single_server(tmp_path):
+def test_a_single_server_gets_findings_but_no_failover_time(tmp_path):
     history = started()
     history.slow_sync(DAY_S, 0, 4000)
     log = Path(history.write_logs(tmp_path, 9)[0])
@@ -275,7 +281,7 @@ def test_another_system_gets_a_command_that_works(tmp_path, line, system):
 
 
 @pytest.mark.slow
-def test_seed_jobs_and_strategy():
+def test_the_seed_and_the_strategy_change_the_result_but_jobs_do_not():
     given = ["etcd-3.5", *stalls("1/day", "200..2000")]
     plain = tune(*given, "-j", "1")
     assert tune(*given, "-j", "2") == plain

@@ -23,7 +23,7 @@ def rates(advice):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("options", [*OPTIONS, stalls("1/day", "100..200")])
+@pytest.mark.parametrize("options", [*OPTIONS, stalls("1/day", "100..200")], ids=" ".join)
 def test_an_outage_prevents_a_shorter_timeout(tmp_path, options):
     history = started(timeout_ms=2000)
     for member in (1, 2):
@@ -49,7 +49,7 @@ def test_an_outage_comes_first_in_every_format(tmp_path):
     assert "no leader" in repr(advice) and first in advice._repr_html_()
 
 
-@pytest.mark.parametrize("options", OPTIONS)
+@pytest.mark.parametrize("options", OPTIONS, ids=" ".join)
 @pytest.mark.parametrize("write", [History.write_logs, History.write_pages])
 def test_a_few_quiet_minutes_give_no_rate(tmp_path, write, options):
     advice = tune(*write(started(), tmp_path, 0.002), *options)
@@ -94,7 +94,12 @@ def test_stalls_without_elections_rule_out_a_timeout(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("lengths_ms", "is_asked"), [([2500], True), ([1400] * 3, True), ([1400] * 2, False)]
+    ("lengths_ms", "is_asked"),
+    [
+        pytest.param([2500], True, id="one very long stall"),
+        pytest.param([1400] * 3, True, id="three long stalls"),
+        pytest.param([1400] * 2, False, id="two long stalls"),
+    ],
 )
 def test_a_doubtful_default_is_not_assumed(tmp_path, lengths_ms, is_asked):
     files = stalling(lengths_ms, History(timeout_ms=5000)).write_logs(tmp_path, 20)
@@ -102,7 +107,13 @@ def test_a_doubtful_default_is_not_assumed(tmp_path, lengths_ms, is_asked):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("form", "options"), [("k3s", []), ("rke2", ["--lost-leases", "1/year"])])
+@pytest.mark.parametrize(
+    ("form", "options"),
+    [
+        pytest.param("k3s", [], id="k3s"),
+        pytest.param("rke2", ["--lost-leases", "1/year"], id="rke2 with a limit"),
+    ],
+)
 def test_logged_losses_of_leases_replace_the_simulated_rate(tmp_path, form, options):
     files = started(500, 5000).write_logs(tmp_path, 20, form)
     lines = Path(files[1]).read_text().splitlines()

@@ -106,24 +106,67 @@ def test_json_has_what_was_observed():
 @pytest.mark.parametrize(
     ("kind", "more", "expected"),
     [
-        ("slow disk", {}, "The disk of a is ... median sync takes 11 ms ... percentile about 190"),
-        ("slow syncs", {"others": 2}, "7 syncs, 5 of them on a, took"),
-        ("no leader", {"is_ongoing": 1}, "a had no leader when the metrics were read"),
-        (
+        pytest.param(
+            "slow disk",
+            {},
+            "The disk of a is ... median sync takes 11 ms ... percentile about 190",
+            id="slow disk",
+        ),
+        pytest.param(
+            "slow syncs",
+            {"others": 2},
+            "7 syncs, 5 of them on a, took",
+            id="slow syncs of several members",
+        ),
+        pytest.param(
+            "no leader",
+            {"is_ongoing": 1},
+            "a had no leader when the metrics were read",
+            id="ongoing outage",
+        ),
+        pytest.param(
             "no leader",
             {"is_ongoing": 0, "total_ms": 9000, "start_s": 60},
             "7 times, for 9 s ... 3 s",
+            id="past outages",
         ),
-        ("slow syncs", {}, "7 syncs on a took 2 to 3 s"),
-        ("slow syncs", {"is_bound": 1}, "took over 2 s, the longest over 3 s"),
-        ("member stalls", {"share": 0.3}, "7 of the 9 stalls, but led for only 30 %"),
-        ("members differ", {}, "of a is 2000 ms, not 3000 ms"),
-        ("slow link", {}, "is about 190 ms"),
-        ("crashes", {"days": 0.5}, "7 times in 12 h."),
-        ("expired leases", {"count": 2, "days": 2.6}, "twice in 3 days"),
-        ("member loses leader", {"others": 2, "days": 1}, "7 times in 1 day, but at most 2 times"),
-        ("no pre-vote", {"has_flag": 1}, "7 of the 9 needless ... Start all members with"),
-        ("no pre-vote", {"has_flag": 0, "total": 7}, "All 7 needless ... Upgrade to a version"),
+        pytest.param("slow syncs", {}, "7 syncs on a took 2 to 3 s", id="slow syncs"),
+        pytest.param(
+            "slow syncs",
+            {"is_bound": 1},
+            "took over 2 s, the longest over 3 s",
+            id="slow syncs in a histogram",
+        ),
+        pytest.param(
+            "member stalls",
+            {"share": 0.3},
+            "7 of the 9 stalls, but led for only 30 %",
+            id="member stalls",
+        ),
+        pytest.param("members differ", {}, "of a is 2000 ms, not 3000 ms", id="members differ"),
+        pytest.param("slow link", {}, "is about 190 ms", id="slow link"),
+        pytest.param("crashes", {"days": 0.5}, "7 times in 12 h.", id="crashes"),
+        pytest.param(
+            "expired leases", {"count": 2, "days": 2.6}, "twice in 3 days", id="expired leases"
+        ),
+        pytest.param(
+            "member loses leader",
+            {"others": 2, "days": 1},
+            "7 times in 1 day, but at most 2 times",
+            id="member loses leader",
+        ),
+        pytest.param(
+            "no pre-vote",
+            {"has_flag": 1},
+            "7 of the 9 needless ... Start all members with",
+            id="pre-vote by a flag",
+        ),
+        pytest.param(
+            "no pre-vote",
+            {"has_flag": 0, "total": 7},
+            "All 7 needless ... Upgrade to a version",
+            id="pre-vote by an upgrade",
+        ),
     ],
 )
 def test_a_finding_has_its_evidence(kind, more, expected):

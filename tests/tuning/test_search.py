@@ -20,18 +20,47 @@ BEAT, TIMEOUT = "heartbeat-interval", "election-timeout"
 @pytest.mark.parametrize(
     ("system", "trip_ms", "values", "rules", "changes"),
     [
-        ("etcd-3.5", 0, (500, 10_000, 100), ("heartbeats", "search", None), {}),
-        ("etcd-3.5", 72, (800, 10_000, 100), ("round trips", "search", None), {}),
-        ("etcd-3.5", 123, (1300, 9880, 130), ("round trips", "search", "round trips"), {BEAT: 130}),
-        ("k3s", 0, (2500, 25_000, 500), ("heartbeats", "search", None), {}),
-        ("consul", 0, (1, 10, 1), ("system", "system", None), {}),
-        ("consul", 620, (7, 10, 1), ("round trips", "system", "round trips"), {}),
-        ("paper", 0, (150, 10_000, 10), ("present", "search", None), {}),
-        ("paper", 83, (830, 10_000, 10), ("round trips", "search", "round trips"),
-         {"timeouts.heartbeat_ms": 90}),
+        pytest.param(
+            "etcd-3.5", 0, (500, 10_000, 100), ("heartbeats", "search", None), {}, id="etcd"
+        ),
+        pytest.param(
+            "etcd-3.5",
+            72,
+            (800, 10_000, 100),
+            ("round trips", "search", None),
+            {},
+            id="etcd, distant",
+        ),
+        pytest.param(
+            "etcd-3.5",
+            123,
+            (1300, 9880, 130),
+            ("round trips", "search", "round trips"),
+            {BEAT: 130},
+            id="etcd, slower than a heartbeat",
+        ),
+        pytest.param("k3s", 0, (2500, 25_000, 500), ("heartbeats", "search", None), {}, id="k3s"),
+        pytest.param("consul", 0, (1, 10, 1), ("system", "system", None), {}, id="consul"),
+        pytest.param(
+            "consul",
+            620,
+            (7, 10, 1),
+            ("round trips", "system", "round trips"),
+            {},
+            id="consul, distant",
+        ),
+        pytest.param("paper", 0, (150, 10_000, 10), ("present", "search", None), {}, id="paper"),
+        pytest.param(
+            "paper",
+            83,
+            (830, 10_000, 10),
+            ("round trips", "search", "round trips"),
+            {"timeouts.heartbeat_ms": 90},
+            id="paper, distant",
+        ),
     ],
-)  # fmt: skip
-def test_the_range_of_the_search(system, trip_ms, values, rules, changes):
+)
+def test_the_system_and_the_round_trip_bound_the_search(system, trip_ms, values, rules, changes):
     x = Choices(Scenario.preset(system), trip_ms)
     assert (x.values[0], x.values[-1], x.values.step) == values
     assert ((x.lowest.rule, x.highest.rule, x.must_change), x.changes) == (rules, changes)
@@ -76,24 +105,77 @@ QUIET = Evidence(days=3, shows_trouble=False)
     ("now_ms", "lost", "options", "expected"),
     [
         # This goal tries 500, 600, 1000, 1700, 2800, 4500, 6900 and 10,000 ms.
-        (1000, 0, AVAILABLE, (2800, "chosen", None)),
-        (1700, 0, AVAILABLE, (1700, "chosen", None)),  # The gain would be 5 %.
-        (4000, 0, {**AVAILABLE, "crashes_per_month": 10}, (1000, "chosen", None)),
-        (1000, 0, {**AVAILABLE, "needless_per_month": 9, "evidence": Evidence(incidents=1)},
-         (1000, "chosen", None)),
+        pytest.param(1000, 0, AVAILABLE, (2800, "chosen", None), id="availability"),
+        pytest.param(1700, 0, AVAILABLE, (1700, "chosen", None), id="availability, gain of 5 %"),
+        pytest.param(
+            4000,
+            0,
+            {**AVAILABLE, "crashes_per_month": 10},
+            (1000, "chosen", None),
+            id="availability, many crashes",
+        ),
+        pytest.param(
+            1000,
+            0,
+            {**AVAILABLE, "needless_per_month": 9, "evidence": Evidence(incidents=1)},
+            (1000, "chosen", None),
+            id="availability, one incident",
+        ),
         # Leases move the timeout in steps of 15 %: 2000, 1700, 1400, 1200, or 2300, 2600.
-        (1000, lambda ms: ms / 1000, {"lost_leases_per_month": 1.4}, (1400, "leases", 2000)),
-        (1000, lambda ms: ms / 1000, {"lost_leases_per_month": 0.1}, (2000, "longer", None)),
-        (1000, lambda ms: 3000 / ms, {"lost_leases_per_month": 1.2},
-         (2600, "longer for leases", 2000)),
-        (1000, lambda ms: ms / 100, KUBERNETES, (1200, "leases", 2000)),
-        (1000, lambda ms: ms / 11_000, KUBERNETES, (2000, "longer", None)),  # One more a year.
-        (1100, lambda ms: (ms / 1100) ** 2, KUBERNETES, (1100, "leases", 2000)),
-        (8000, lambda ms: (ms / 4000) ** 4, {**KUBERNETES, "evidence": QUIET},
-         (4200, "leases", 8000)),
+        pytest.param(
+            1000,
+            lambda ms: ms / 1000,
+            {"lost_leases_per_month": 1.4},
+            (1400, "leases", 2000),
+            id="leases cap the timeout",
+        ),
+        pytest.param(
+            1000,
+            lambda ms: ms / 1000,
+            {"lost_leases_per_month": 0.1},
+            (2000, "longer", None),
+            id="unreachable limit on leases",
+        ),
+        pytest.param(
+            1000,
+            lambda ms: 3000 / ms,
+            {"lost_leases_per_month": 1.2},
+            (2600, "longer for leases", 2000),
+            id="leases need a longer timeout",
+        ),
+        pytest.param(
+            1000,
+            lambda ms: ms / 100,
+            KUBERNETES,
+            (1200, "leases", 2000),
+            id="Kubernetes caps the timeout",
+        ),
+        pytest.param(
+            1000,
+            lambda ms: ms / 11_000,
+            KUBERNETES,
+            (2000, "longer", None),
+            id="Kubernetes loses one more a year",
+        ),
+        pytest.param(
+            1100,
+            lambda ms: (ms / 1100) ** 2,
+            KUBERNETES,
+            (1100, "leases", 2000),
+            id="Kubernetes allows no change",
+        ),
+        pytest.param(
+            8000,
+            lambda ms: (ms / 4000) ** 4,
+            {**KUBERNETES, "evidence": QUIET},
+            (4200, "leases", 8000),
+            id="Kubernetes needs a shorter timeout",
+        ),
     ],
-)  # fmt: skip
-def test_goals_and_leases(advise, now_ms, lost, options, expected):
+)
+def test_the_goal_and_the_limit_on_lost_leases_move_the_timeout(
+    advise, now_ms, lost, options, expected
+):
     advice = advise(now_ms, lost or (lambda ms: None), **options)
     wanted_ms = advice.wanted and advice.wanted.timeout_ms
     assert (advice.best.timeout_ms, advice.reason, wanted_ms) == expected
@@ -102,14 +184,36 @@ def test_goals_and_leases(advise, now_ms, lost, options, expected):
 @pytest.mark.parametrize(
     ("now_ms", "options", "shown_ms", "verdicts"),
     [
-        (4500, {}, [1000, 2000, 4500, 8000], (True, True, False)),
-        (1000, {"needless_per_month": 100}, [500, 1000, 2000], (True, True, True)),
-        (1000, {"needless_per_month": 0.001}, [1000, 4800, 9700, 10_000], (False, False, False)),
-        (1000, {"evidence": Evidence(30, 6, 2)}, [1000, 2000, 4000, 8000], (False, True, False)),
-        (1000, {"evidence": Evidence(days=0)}, [1000], (False, True, False)),
+        pytest.param(4500, {}, [1000, 2000, 4500, 8000], (True, True, False), id="shorter"),
+        pytest.param(
+            1000,
+            {"needless_per_month": 100},
+            [500, 1000, 2000],
+            (True, True, True),
+            id="loose limit",
+        ),
+        pytest.param(
+            1000,
+            {"needless_per_month": 0.001},
+            [1000, 4800, 9700, 10_000],
+            (False, False, False),
+            id="unreachable limit",
+        ),
+        pytest.param(
+            1000,
+            {"evidence": Evidence(30, 6, 2)},
+            [1000, 2000, 4000, 8000],
+            (False, True, False),
+            id="unexplained elections",
+        ),
+        pytest.param(
+            1000, {"evidence": Evidence(days=0)}, [1000], (False, True, False), id="no rate"
+        ),
     ],
 )
-def test_the_alternatives_and_the_verdict(advise, now_ms, options, shown_ms, verdicts):
+def test_the_table_lists_alternatives_and_says_whether_the_limit_is_met(
+    advise, now_ms, options, shown_ms, verdicts
+):
     advice = advise(now_ms, **options)
     assert [row[TIMEOUT] for row in advice.rows()] == shown_ms
     assert (advice.reached, advice.is_possible, advice.is_shortest) == verdicts

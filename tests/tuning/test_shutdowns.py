@@ -38,10 +38,27 @@ def test_a_power_failure_gives_no_all_clear(tmp_path, timeout_ms):
 @pytest.mark.parametrize(
     ("members", "more", "expected"),
     [
-        ((), {"stopped": 2}, "At least 2 of the 3 members stopped for an unknown time"),
-        ((), {"is_ongoing": 1}, "UTC or later, and the logs show no recovery. No election"),
-        ((), {"longest_ms": 60_000}, "or later; the logs resume after 60 s."),
-        (("a",), {"count": 2}, "1 other shutdown. Add the logs of the other members"),
+        pytest.param(
+            (),
+            {"stopped": 2},
+            "At least 2 of the 3 members stopped for an unknown time",
+            id="unknown length",
+        ),
+        pytest.param(
+            (),
+            {"is_ongoing": 1},
+            "UTC or later, and the logs show no recovery. No election",
+            id="ongoing",
+        ),
+        pytest.param(
+            (), {"longest_ms": 60_000}, "or later; the logs resume after 60 s.", id="silent logs"
+        ),
+        pytest.param(
+            ("a",),
+            {"count": 2},
+            "1 other shutdown. Add the logs of the other members",
+            id="one member",
+        ),
     ],
 )
 def test_a_shutdown_claims_only_what_is_known(members, more, expected):

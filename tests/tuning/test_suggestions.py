@@ -26,39 +26,39 @@ def follow(pattern, *arguments, values=()):
 
 @pytest.mark.parametrize("preset", ["etcd", "consul", "paper"])
 @pytest.mark.follows("give it in the form -p")
-def test_the_current_timeout(tmp_path, preset):
+def test_the_suggestion_to_give_the_current_timeout_works(tmp_path, preset):
     follow(r"in the form (-p \S+)\.", preset, write_ping(tmp_path, 1))
 
 
 @pytest.mark.follows("with --stalls and --stall-ms", "needs --stalls and --stall-ms")
-def test_an_estimate_of_the_stalls(tmp_path):
+def test_the_suggestion_to_estimate_the_stalls_works(tmp_path):
     follow("with --stalls and --stall-ms", write_ping(tmp_path, 1), values=STALLS)
     follow("needs --stalls and --stall-ms", "consul", values=STALLS)
 
 
 @pytest.mark.follows("add --goal")
-def test_the_other_goal():
+def test_the_suggested_goal_works():
     follow(r"add (--goal \w+)", "etcd", *STALLS, "--crashes", "5/day")
 
 
 @pytest.mark.follows("add --for")
-def test_another_platform():
+def test_the_suggested_platform_works():
     follow(r"add (--for \w+)", "etcd", *STALLS)
 
 
 @pytest.mark.follows("try --lost-leases")
-def test_a_limit_on_lost_leases():
+def test_the_suggested_limit_on_lost_leases_works():
     cluster = ["etcd", "--clients", "kubernetes", *stalls("1/day", "200..9000")]
     follow(r"try (--lost-leases \S+)\.", *cluster, "--crashes", "1/week")
 
 
 @pytest.mark.follows("add --preset pd", "with -p lease=")
-def test_the_preset_of_pd(tmp_path):
+def test_the_suggested_preset_of_pd_works(tmp_path):
     follow(r"add (--preset \w+)", *started().write_logs(tmp_path, 0.1), "-p", "lease=5")
 
 
 @pytest.mark.follows("(-p cluster.nodes)")
-def test_the_number_of_members(tmp_path):
+def test_the_suggestion_to_give_the_number_of_members_works(tmp_path):
     log = History().write_logs(tmp_path, 0.1)[0]
     follow(r"\(-p cluster.nodes\)", log, values=["-p", "cluster.nodes=5"])
 

@@ -44,7 +44,7 @@ def data(
     )  # fmt: skip
 
 
-def test_rates_are_counted_and_continued():
+def test_stall_rates_are_counted_and_extrapolated():
     rate = of_cluster(data((200, 250, 320, 400, 500, 800)))
     assert rate.per_day(100) == pytest.approx(0.6)
     assert rate.per_day(310) == pytest.approx(0.4)
@@ -238,11 +238,13 @@ def test_a_scenario_of_another_system_is_tuned_by_its_own_setting(tmp_path: Path
 @pytest.mark.parametrize(
     ("arguments", "problem"),
     [
-        ([], "needs logs and metrics of a cluster, --preset, or --demo"),
-        (["--stalls", "1/day"], "must be given together"),
-        (["--needless", "often"], "must be a rate, such as 1/month"),
-        ([FILES[0], "--stall-ms", "200"], "must be given together"),
-        ([str(DATA / "nothing")], "nothing"),
+        pytest.param([], "needs logs and metrics of a cluster, --preset, or --demo", id="no input"),
+        pytest.param(["--stalls", "1/day"], "must be given together", id="rate without lengths"),
+        pytest.param(["--needless", "often"], "must be a rate, such as 1/month", id="invalid rate"),
+        pytest.param(
+            [FILES[0], "--stall-ms", "200"], "must be given together", id="lengths without rate"
+        ),
+        pytest.param([str(DATA / "nothing")], "nothing", id="missing file"),
     ],
 )
 def test_mistakes_are_one_line(arguments: list[str], problem: str):
@@ -252,7 +254,7 @@ def test_mistakes_are_one_line(arguments: list[str], problem: str):
     assert len(done.stderr.strip().splitlines()) == 1
 
 
-def test_choices_of_a_timeout_that_the_system_lengthens() -> None:
+def test_the_search_range_allows_for_time_that_the_system_adds() -> None:
     """braft adds 1 s to its setting, whose longest choice is the same whatever it is now."""
     scenario = Scenario.preset("braft")
     short, long = (Choices(scenario.replace(election_timeout_ms=ms)) for ms in (1000, 3000))
@@ -294,16 +296,38 @@ def test_the_round_trip_is_that_of_the_slowest_link_or_host(cluster_of, tmp_path
 @pytest.mark.parametrize(
     ("arguments", "problem"),
     [
-        ({"files": ETCD, "since_days": 0}, "must be above 0"),
-        ({"files": ETCD, "stall_ms": (9, 8)}, "two ascending times"),
-        ({"files": ETCD, "stalls_per_day": -1}, "0 or more"),
-        ({"files": ETCD, "lost_leases_per_month": -1}, "0 or more"),
-        ({"files": ETCD, "preset": "pd"}, "cannot be combined with preset"),
-        ({"files": FILES, "demo": True}, "cannot be combined with files"),
-        ({"files": ["a.toml", "b.toml"]}, "b.toml: is a second scenario"),
-        ({"files": ["a.toml", FILES[0]]}, "a.toml: can only be combined with the output of ping"),
-        ({"files": FILES[1], "preset": "consul"}, "does not match the files"),
-        ({"preset": "pd", "overrides": ["lease=0"]}, "whole number of seconds"),
+        pytest.param({"files": ETCD, "since_days": 0}, "must be above 0", id="no days"),
+        pytest.param(
+            {"files": ETCD, "stall_ms": (9, 8)}, "two ascending times", id="descending lengths"
+        ),
+        pytest.param({"files": ETCD, "stalls_per_day": -1}, "0 or more", id="negative stalls"),
+        pytest.param(
+            {"files": ETCD, "lost_leases_per_month": -1}, "0 or more", id="negative leases"
+        ),
+        pytest.param(
+            {"files": ETCD, "preset": "pd"},
+            "cannot be combined with preset",
+            id="scenario and preset",
+        ),
+        pytest.param(
+            {"files": FILES, "demo": True}, "cannot be combined with files", id="files and demo"
+        ),
+        pytest.param(
+            {"files": ["a.toml", "b.toml"]}, "b.toml: is a second scenario", id="two scenarios"
+        ),
+        pytest.param(
+            {"files": ["a.toml", FILES[0]]},
+            "a.toml: can only be combined with the output of ping",
+            id="scenario and log",
+        ),
+        pytest.param(
+            {"files": FILES[1], "preset": "consul"}, "does not match the files", id="wrong preset"
+        ),
+        pytest.param(
+            {"preset": "pd", "overrides": ["lease=0"]},
+            "whole number of seconds",
+            id="lease of zero",
+        ),
     ],
 )
 def test_wrong_arguments_are_refused(cluster_of, arguments, problem):

@@ -50,7 +50,7 @@ def assert_history(data: ClusterData) -> None:
 
 
 @pytest.mark.parametrize("version", LOGS)
-def test_logs_tell_the_history_of_a_cluster(version: str) -> None:
+def test_logs_show_the_history_of_a_cluster(version: str) -> None:
     data = read_cluster(LOGS[version])
     assert_history(data)
     assert [(member.name, member.id) for member in data.members] == [
@@ -65,7 +65,7 @@ def test_logs_tell_the_history_of_a_cluster(version: str) -> None:
     assert data.leader_days == pytest.approx(data.days, rel=0.2)
 
 
-def test_the_sample_data_tell_what_was_done() -> None:
+def test_the_demo_logs_show_the_pauses_that_were_injected() -> None:
     """validation/sample_data.py made these pauses. Those above two heartbeats are in the logs."""
     draw = random.Random("2 0").lognormvariate
     pauses_ms = [1000 * draw(math.log(0.4), 0.7) for _ in range(40)]
@@ -80,7 +80,7 @@ def test_the_sample_data_tell_what_was_done() -> None:
     assert data.leader_days == pytest.approx(30, abs=0.01)
 
 
-def test_metrics_tell_the_speed_of_disks_and_network() -> None:
+def test_metrics_show_the_speed_of_disks_and_network() -> None:
     data = read_cluster([*METRICS, *LOGS["3.5"]])
     assert data.fsyncs is not None
     assert sum(data.fsyncs.counts) == 1209
@@ -184,7 +184,7 @@ def raft(at: str, message: str) -> str:
     return f"raft2026/12/17 {at} INFO: {message}"
 
 
-def test_a_stall_has_a_line_for_each_peer(tmp_path: Path) -> None:
+def test_late_heartbeats_to_several_peers_count_as_one_stall(tmp_path: Path) -> None:
     log = write(
         tmp_path / "log",
         late("10:00:00.500", 300),
@@ -218,7 +218,7 @@ def test_only_slow_writes_of_leaders_are_stalls(tmp_path: Path) -> None:
     ]
 
 
-def test_logs_of_followers_tell_elections_but_no_stalls(tmp_path: Path) -> None:
+def test_logs_of_followers_show_elections_but_no_stalls(tmp_path: Path) -> None:
     lines = [
         raft("10:00:00", f"raft.node: {A} elected leader {B} at term 5"),
         raft("11:00:00", f"raft.node: {A} lost leader {B} at term 5"),
@@ -234,7 +234,7 @@ def test_logs_of_followers_tell_elections_but_no_stalls(tmp_path: Path) -> None:
     assert data.days == pytest.approx(2 / 24)
 
 
-def test_who_is_told_of_a_leader_at_its_start_has_seen_no_election(tmp_path: Path) -> None:
+def test_finding_a_leader_at_startup_is_no_election(tmp_path: Path) -> None:
     lines = [
         raft("10:00:00", f"newRaft {A} [peers: [], term: 5, commit: 9, applied: 0, lastindex: 9]"),
         raft("10:00:01", f"raft.node: {A} elected leader {B} at term 8"),
@@ -242,7 +242,7 @@ def test_who_is_told_of_a_leader_at_its_start_has_seen_no_election(tmp_path: Pat
     assert read_cluster([write(tmp_path / "log", *lines)]).elections == ()
 
 
-def test_settings_that_no_log_tells_are_unknown(tmp_path: Path) -> None:
+def test_settings_that_are_not_logged_stay_unknown(tmp_path: Path) -> None:
     data = read_cluster([write(tmp_path / "log", late("10:00:00.500", 300))])
     assert (data.heartbeat_ms, data.election_ms) == (100, None)
     assert "election-timeout" not in to_scenario(data)
@@ -258,7 +258,7 @@ def test_members_that_were_removed_are_not_counted(tmp_path: Path) -> None:
     assert {member.id for member in data.members} == {A, C}
 
 
-def test_metrics_alone(tmp_path: Path) -> None:
+def test_metrics_without_logs_give_the_version_and_the_syncs(tmp_path: Path) -> None:
     page = METRICS[1].read_text()
     earlier = re.sub(r"(?m)^(etcd_disk.*) \d+$", r"\1 1", page)
     data = read_cluster([write(tmp_path / "both", earlier + page), *METRICS])
@@ -267,7 +267,7 @@ def test_metrics_alone(tmp_path: Path) -> None:
     assert (data.stall_threshold_ms, data.days) == (None, None)
 
 
-def test_without_its_time_a_page_tells_no_rate(tmp_path: Path) -> None:
+def test_an_undated_metrics_page_gives_no_sync_rate(tmp_path: Path) -> None:
     page = re.sub(r"(?m)^go_.*\n", "", METRICS[1].read_text())
     file = write(tmp_path / "page", page)
     assert read_cluster([file]).fsyncs_per_s is None
@@ -275,7 +275,7 @@ def test_without_its_time_a_page_tells_no_rate(tmp_path: Path) -> None:
     assert read_cluster([file, LOGS["3.5"][1]]).fsyncs_per_s == pytest.approx(60, rel=0.5)
 
 
-def test_a_ping_stands_for_round_trips_without_metrics(tmp_path: Path) -> None:
+def test_ping_supplies_the_round_trips_if_metrics_are_missing(tmp_path: Path) -> None:
     ping = "64 bytes from 10.0.0.2: icmp_seq={} ttl=64 time={} ms"
     times = enumerate((2.1, 2.3, 90), 1)
     file = write(
@@ -287,7 +287,13 @@ def test_a_ping_stands_for_round_trips_without_metrics(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "files", [[*LOGS["3.5"], *METRICS], LOGS["3.4"], LOGS["3.5"][:1], METRICS[1:2]]
+    "files",
+    [
+        pytest.param([*LOGS["3.5"], *METRICS], id="logs and metrics"),
+        pytest.param(LOGS["3.4"], id="logs of etcd 3.4"),
+        pytest.param(LOGS["3.5"][:1], id="one log"),
+        pytest.param(METRICS[1:2], id="one page"),
+    ],
 )
 def test_scenarios_can_be_simulated(files: list[Path], tmp_path: Path) -> None:
     data = read_cluster(files)
@@ -341,7 +347,12 @@ def test_a_scenario_has_the_links_disks_and_stalls_of_the_cluster() -> None:
 
 @pytest.mark.parametrize(
     ("counts", "sum_s", "median_ms"),
-    [((2, 10, 10), 0.035, 3.5), ((2, 10, 10), 9, 2.75), ((5, 5, 10), 9, 2), ((1, 2, 10), 0, 4)],
+    [
+        pytest.param((2, 10, 10), 0.035, 3.5, id="mean in the bucket"),
+        pytest.param((2, 10, 10), 9, 2.75, id="mean above the bucket"),
+        pytest.param((5, 5, 10), 9, 2, id="median at a limit"),
+        pytest.param((1, 2, 10), 0, 4, id="median in the last bucket"),
+    ],
 )
 def test_the_median_round_trip_is_the_mean_if_that_is_in_its_bucket(counts, sum_s, median_ms):
     buckets = dict(zip((0.002, 0.004, math.inf), counts, strict=True))

@@ -96,7 +96,7 @@ def test_frequent_short_stalls_do_not_explain_transfers() -> None:
     assert [one.cause for one in found.elections] == ["unknown"]
 
 
-def test_what_a_counter_gained_after_a_restart_counts() -> None:
+def test_a_counter_that_a_restart_has_reset_still_counts() -> None:
     found = read(
         page("a", [5, 5, 5, 50], {*HOURS}, [0], (50,)), *(page(x, [], set(), [0]) for x in "bc")
     )
@@ -121,7 +121,7 @@ def test_elections_without_a_late_heartbeat_have_no_known_cause() -> None:
     assert [one.cause for one in found.elections] == ["unknown"]
 
 
-def test_slow_writes_tell_how_long_stalls_were() -> None:
+def test_slow_writes_show_how_long_stalls_were() -> None:
     def longest(slow: dict[float, int]) -> int:
         found = read(
             page("a", [*range(20)], {*HOURS}, [0], slow=slow),
@@ -144,7 +144,7 @@ def test_metrics_of_most_members_are_needed() -> None:
     assert read(page("b", [], set(), [0]), page("c", [], set(), [0])) is None
 
 
-def test_traces_tell_whether_stalls_have_an_end() -> None:
+def test_slow_scrapes_show_whether_stall_lengths_have_a_heavy_tail() -> None:
     """300 stalls of 0.2 to 1.8 s, of which 120 cost an election; 60 delayed a scrape."""
 
     def longest_ms(counts: Counts) -> float:
@@ -167,7 +167,7 @@ def test_traces_tell_whether_stalls_have_an_end() -> None:
     assert longest_ms(replace(counts, pings={**many, 204.8: 20.0, 409.6: 10.0})) > 3000
 
 
-def test_reads_of_leaders_and_pings_are_traces() -> None:
+def test_slow_scrapes_of_leaders_and_slow_pings_lengthen_the_estimated_stalls() -> None:
     """Members that start or follow are slow for other reasons."""
 
     def longest_ms(slow_hours: range, restarts: tuple[int, ...] = ()) -> float:
@@ -185,7 +185,7 @@ def test_reads_of_leaders_and_pings_are_traces() -> None:
     assert longest_ms(range(100, 101), restarts=(100,)) < 4000
 
 
-def test_a_member_that_is_down() -> None:
+def test_a_member_whose_metrics_stop_is_reported() -> None:
     leader, follower, down = (
         page("a", LATE_HOURS, {*HOURS}, [0]),
         page("b", [], set(), [0]),
@@ -221,10 +221,14 @@ def part(whole: Page, hours) -> Page:
 
 @pytest.mark.parametrize(
     ("last", "changes", "expected"),
-    [(84, [], (0.65, [1000])), (85, [], (1, [3000])), (72, [100, 150], (0.7, [1000, 3000, 3000])),
-     (72, [100, 150, 200], (1, [3000] * 4))],
-)  # fmt: skip
-def test_a_restart_of_all_within_a_day_dates_the_timeout_unless_elections_go_on(
+    [
+        pytest.param(84, [], (0.65, [1000]), id="within a day"),
+        pytest.param(85, [], (1, [3000]), id="over a day"),
+        pytest.param(72, [100, 150], (0.7, [1000, 3000, 3000]), id="two later elections"),
+        pytest.param(72, [100, 150, 200], (1, [3000] * 4), id="three later elections"),
+    ],
+)
+def test_a_rolling_restart_marks_the_change_of_timeout_unless_elections_continue(
     last, changes, expected
 ):
     first = {h for h in HOURS if sum(h >= x for x in (20, *changes)) % 2 == 0}

@@ -145,7 +145,7 @@ def assert_history(data: ClusterData) -> None:
     assert len(data.members) == 3
 
 
-def test_months_of_a_cluster_also_when_it_is_not_scraped_any_more(prometheus, monkeypatch):
+def test_the_history_is_read_even_after_scraping_has_stopped(prometheus, monkeypatch):
     monkeypatch.setattr(time, "time", lambda: END_S + 60)
     before = read_cluster(prometheus=f"{prometheus}/?job=prod")
     assert_history(before)
@@ -159,7 +159,9 @@ def test_months_of_a_cluster_also_when_it_is_not_scraped_any_more(prometheus, mo
 
 
 @pytest.mark.usefixtures("few_points")
-def test_since(prometheus: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_since_limits_the_period_that_is_read(
+    prometheus: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     data = read_cluster(prometheus=f"{prometheus}/?job=prod", since_days=2)
     assert data.leader_days == pytest.approx(2, rel=0.02)
     assert len(data.stalls) == pytest.approx(2 * STALLS / DAYS, abs=3)
@@ -170,13 +172,13 @@ def test_since(prometheus: str, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("few_points")
-def test_two_clusters_need_a_choice_also_by_the_address_of_a_page(prometheus: str) -> None:
+def test_one_of_two_clusters_must_be_selected_in_the_url(prometheus: str) -> None:
     with pytest.raises(InputError, match=r"choose one with \?job=prod or \?job=test"):
         read_cluster(prometheus=f"{prometheus}/graph?g0.expr=up&g0.tab=1")
 
 
 @pytest.mark.usefixtures("few_points")
-def test_the_settings_tell_how_long_stalls_were(prometheus: str) -> None:
+def test_the_settings_show_how_long_stalls_were(prometheus: str) -> None:
     address, present = (
         f"{prometheus}/?job=prod",
         {"heartbeat-interval": 50, "election-timeout": 500},
@@ -187,7 +189,7 @@ def test_the_settings_tell_how_long_stalls_were(prometheus: str) -> None:
     assert sum(ms > 500 * (1 + 1 / 3) for ms in lengths_ms) == pytest.approx(ELECTIONS, abs=1)
 
 
-def test_saved_answers(prometheus: str, tmp_path: Path) -> None:
+def test_saved_responses_of_prometheus_are_read(prometheus: str, tmp_path: Path) -> None:
     query = "%7Bjob=%22prod%22%7D"
     times = f"start={END_S - 5 * 86_400}&end={END_S}&step=3600"
     for path in (f"query?query={query}&time={END_S}", f"query_range?query={query}&{times}"):
@@ -267,7 +269,7 @@ def server(answer: Answer, tls: ssl.SSLContext | None = None) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("name", BAD)
-def test_bad_answers(name: str) -> None:
+def test_bad_responses_are_refused(name: str) -> None:
     answer, problem = BAD[name]
     with server(answer) as address, pytest.raises(InputError) as caught:
         read_cluster(prometheus=f"http://admin:{PASSWORD}@{address}")
@@ -335,7 +337,7 @@ def test_a_slow_server(monkeypatch: pytest.MonkeyPatch) -> None:
             read_cluster(prometheus=address)
 
 
-def test_nobody_listens() -> None:
+def test_a_refused_connection_is_an_error() -> None:
     address = f"http://admin:{PASSWORD}@127.0.0.1:{free_port()}"
     done = command("tune", "--prometheus", address)
     assert (done.returncode, done.stdout) == (2, "")
@@ -344,14 +346,14 @@ def test_nobody_listens() -> None:
 
 
 @pytest.mark.parametrize("address", ["localhost:9090", "ftp://127.0.0.1", "http://", "http://[::1"])
-def test_no_address(address: str) -> None:
+def test_an_invalid_address_is_refused(address: str) -> None:
     with pytest.raises(InputError, match="must be the address of a Prometheus"):
         read_cluster(prometheus=address)
 
 
 @pytest.mark.usefixtures("rough_rates")
 @pytest.mark.usefixtures("few_points")
-def test_the_password_is_in_no_answer(prometheus: str) -> None:
+def test_no_output_contains_the_password(prometheus: str) -> None:
     address = prometheus.replace("//", f"//admin:{PASSWORD}@")
     done = command(
         "tune", "--prometheus", f"{address}/?job=prod", "--since", "12h", "--format", "md"

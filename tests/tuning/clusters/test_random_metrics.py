@@ -77,7 +77,7 @@ def answer(rng, size, without=()):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(3))
-def test_the_rates_are_the_known_ones(tmp_path, seed):
+def test_rates_from_random_metrics_match_the_true_rates(tmp_path, seed):
     rng = random.Random(seed)
     size = rng.choice([3, 3, 5])
     (tmp_path / "answer.json").write_text(answer(rng, size))

@@ -221,7 +221,13 @@ def test_a_brief_shutdown_counts_only_with_an_error(tmp_path, how, count):
     assert len(cluster.shutdowns()) == count and not cluster.read().outages
 
 
-@pytest.mark.parametrize(("how", "expected"), [("clean", []), ("fatal", [(3, 0, 0, False)])])
+@pytest.mark.parametrize(
+    ("how", "expected"),
+    [
+        pytest.param("clean", [], id="clean exit"),
+        pytest.param("fatal", [(3, 0, 0, False)], id="fatal error"),
+    ],
+)
 def test_later_lines_or_metrics_show_that_members_run_again(tmp_path, how, expected):
     cluster = Cluster(tmp_path, "etcd")
     cluster.stop(how)

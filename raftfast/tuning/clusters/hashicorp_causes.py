@@ -19,6 +19,8 @@ _STEP_DOWN_S = 1.0
 """The lines about one step-down lie within this many seconds of each other."""
 _JITTER_MS = 100.0
 """A busy machine can delay a lease check by this much, so such a delay proves no stall."""
+_LEASE_STEP_MS, _ON_TIME_MS = 500.0, 10.0
+"""Every lease is a multiple of the step, and a check on an idle machine is at most this late."""
 _ROLES = ("leader", "follower", "campaign", "lost", "start", "exit")
 _ONLY_OF_LEADERS = ("quorum", "newer", "transferred", "failed commit")
 """The events that end a term, and prove that their writer led even if its election is missing."""
@@ -165,6 +167,8 @@ class HashicorpCauses:
             return True
         if old.end and self._shows_all_winners(old.end.at_s):
             return True
+        if old.end and old.server is winner and _found_no_leader(winner, old.end, won):
+            return True
         search = self._search(winner, won.at_s)
         if (lost := _lost_leader(search)) and any(lost in x.addresses for x in self._servers):
             return True
@@ -245,6 +249,8 @@ class HashicorpCauses:
         last = min({x.peer: x for x in contacts}.values(), key=lambda x: x.silent_ms)
         if last.silent_ms <= LATE * self._lease_ms:
             return "quorum"
+        if 0 < last.silent_ms % _LEASE_STEP_MS <= _ON_TIME_MS:
+            return None  # The check may have been on time, with a longer lease than is assumed.
         is_late = last.silent_ms > self._lease_ms + _JITTER_MS
         return "stall" if is_late and any(x.at_s in self._stalls_s for x in contacts) else None
 
@@ -274,6 +280,13 @@ class HashicorpCauses:
 
 def _won_by(election: Election, winner: ServerHistory, won: ServerEvent) -> Election:
     return replace(election, at_s=won.at_s, term=won.term, new_leader=winner.name)
+
+
+def _found_no_leader(server: ServerHistory, end: ServerEvent, won: ServerEvent) -> bool:
+    """Return whether a deposed leader kept running, and timed out without knowing a successor."""
+    meanwhile = server.between(end.at_s, won.at_s)
+    kinds = [x.kind for x in meanwhile if x.kind in ("start", "follower", "lost")]
+    return kinds[-1:] == ["lost"] and "start" not in kinds and not _lost_leader(meanwhile)
 
 
 def _lost_leader(search: Sequence[ServerEvent]) -> str | None:

@@ -171,3 +171,13 @@ def test_a_failed_commit_explains_a_change_although_the_log_lacks_the_election(t
     old = [(0, "[ERROR] failed to commit logs"), (0, "entering follower state")]
     data = vault(tmp_path, old, [(7, "entering leader state")])
     assert [x.cause for x in data.elections] == ["error"]
+
+
+def test_a_longer_timeout_than_the_default_invents_neither_a_stall_nor_a_change(tmp_path):
+    lines = [
+        silent(0, "a", 5000.4),
+        (0, "failed to contact quorum"),
+        (25, "heartbeat timeout reached, starting election: last-leader-addr="),
+        (25, "entering leader state"),
+    ]
+    assert [x.cause for x in vault(tmp_path, lines).elections] == ["unknown"]

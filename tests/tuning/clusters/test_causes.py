@@ -68,6 +68,7 @@ BEFORE_AN_ELECTION = {
     "a restart of a follower": (starts(99, "c", 2), "unknown"),
     "a restart after a gap in the log": (starts(99, "a", 4), "unknown"),
     "a restart after a step-down": (steps_down(90, 2) + starts(99, "a", 2), "quorum"),
+    "a restart after only the warning": (steps_down(98, 2)[:1] + starts(99, "a", 2), "quorum"),
     "a transfer": (transfers(99), "transfer"),
     "an abandoned transfer": (transfers(90), "unknown"),
     "a restarted follower's higher term": (starts(98, "c", 2) + RESPONSE, "rejoin"),

@@ -7,8 +7,8 @@ over points reduces it.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 
 import numpy as np
 from numpy.typing import NDArray
@@ -37,12 +37,15 @@ class Levels:
         detours: For each pair of levels, a factor for the variance of their difference. The factor
             exceeds 1 if the two can only be compared indirectly. None if the grid has no gaps.
         model: The covariance of the additional errors of a fitted model, or None without a model.
+        paired: For the pairs of levels whose trials were paired, the share of the variance of their
+            difference that remains.
     """
 
     means: Floats
     noise: Floats
     detours: Floats | None = None
     model: Floats | None = None
+    paired: Mapping[tuple[int, int], float] = field(default_factory=dict)
 
     def spread(self, tests: int = 1) -> tuple[int, int, float, Ends]:
         """Return the indices of the lowest and highest levels, their difference, and its interval.
@@ -71,6 +74,9 @@ class Levels:
         variances = self.noise**2 + self.noise[i] ** 2
         if self.detours is not None:
             variances = variances * self.detours[i]
+        for pair, share in self.paired.items():
+            if i in pair:
+                variances[[*pair]] *= share
         if self.model is not None:
             own = self.model.diagonal()
             variances = variances + own + own[i] - 2 * self.model[i]

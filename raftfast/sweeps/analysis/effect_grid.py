@@ -24,6 +24,7 @@ from ...statistics.effects import (
     product_of_scattered,
 )
 from ..specs.axes import Axis
+from .pairing import Pairing
 
 _INTERACTING_MAX = 12
 """The maximum number of axes to search for interactions. Axes with larger effects come first."""
@@ -127,6 +128,16 @@ class EffectGrid:
             if len(axis.keys) > 1 and levels is not None and _varies(levels)
         ]
         self.scattered = {sample.axis: sample for sample in scattered if any(sample.levels)}
+
+    def pair(self, pairing: Pairing, *, may_replay: bool) -> None:
+        """Narrow the intervals of the effects. The largest effects get the replays first."""
+        separate = {
+            i: levels
+            for i, (axis, levels) in enumerate(zip(self.axes, self.levels, strict=True))
+            if levels and axis.keys not in self.scattered and "seed" not in axis.keys
+        }
+        for i in sorted(separate, key=lambda i: -separate[i].spread()[2]):
+            self.levels[i] = pairing.narrowed(separate[i], i, self.errors, may_replay=may_replay)
 
     def effects(self) -> Iterator[Effect]:
         """Yield the effect of each key. Keys that cannot be separated share one effect."""

@@ -12,8 +12,11 @@ from ..._util.array_types import Floats
 from ...statistics.censoring import limit_ms
 from ...statistics.intervals import Z
 from ...statistics.metric import Metric
+from ...statistics.paired_effects import scored_column
 from ..columns import SweepColumns
 from .effect_grid import ONE_VALUE, Effect, EffectGrid, Interaction, Ratio, unknown_effect
+from .pairing import Pairing
+from .point_scores import PointScores
 from .selection import GridColumn
 
 _LITTLE = 0.1
@@ -57,9 +60,9 @@ def importance(
 
     A key's effect is averaged over all pairs of points that differ only in that key. Keys that vary
     together, as in [sample], are separated by an additive model. The effects have confidence
-    intervals if the column does. Because points may share their random numbers, these intervals are
-    conservative. Times are also compared by their ratios, so that extremely slow points do not
-    dominate the effects.
+    intervals if the column does. These intervals are conservative, unless `pairing` narrows them.
+    Times are also compared by their ratios, so that extremely slow points do not dominate the
+    effects.
 
     The arguments are the same as for `selection.ranked`. Raises InputError for an unknown or
     non-numeric column, or for an invalid condition.
@@ -78,13 +81,21 @@ def importance(
     sign = -1.0 if largest else 1.0
     unknown = 0.0 if result.interval_of(by) else np.nan
     grid = EffectGrid(varying, sign * value, (high - low) / (2 * Z) + unknown)
-    effects, interactions = [*grid.effects()], grid.interactions
-    ratio_interactions: list[Interaction] = []
+    logs = None
     if Metric.of(by).is_time and not (value <= 0).any():
         with np.errstate(invalid="ignore", divide="ignore"):
             # With few trials, the interval of a mean can extend below 0.
             spans = np.where(low > 0, np.log(high / low), (high - low) / value)
         logs = EffectGrid(varying, sign * np.log(value), spans / (2 * Z) + unknown)
+    if result.spec.common_random_numbers and scored_column(Metric.of(by)):
+        scores = PointScores(result._store, result.spec, Metric.of(by))
+        pairing = Pairing(column.point[:total].reshape(value.shape), result.spec.trials, scores)
+        if logs:
+            logs.pair(pairing, may_replay=True)
+        grid.pair(pairing, may_replay=not logs)
+    effects, interactions = [*grid.effects()], grid.interactions
+    ratio_interactions: list[Interaction] = []
+    if logs:
         ratios = {(*effect.keys,): effect for effect in _judged(logs, math.log1p(_LITTLE))}
         effects = [_with_ratio(effect, ratios.get((*effect.keys,)), logs) for effect in effects]
         ratio_interactions = [*map(_as_ratios, logs.interactions)]

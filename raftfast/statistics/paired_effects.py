@@ -1,0 +1,83 @@
+"""Estimates how much of an effect's variance remains if the points share their random numbers.
+
+To first order, the error of a statistic is the mean of one *score* per trial, times a constant. The
+errors of two points are therefore correlated in the same way as their scores.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from .._util.array_types import Floats
+from .columns import COLUMNS, TIMES, Columns
+from .metric import RATE, Metric
+from .summary import RATES
+
+_CARRIERS_MIN = 3
+"""If fewer trials carry the variance of the differences, they say too little about it."""
+_JUMP_MIN = 2.0  # A strategy may wait for longer than the scenario's timeout.
+
+
+class Scores(NamedTuple):
+    """Scores with mean 0 and variance 1. A rare event, such as a split vote, may add `jump`."""
+
+    values: Floats
+    jump: float
+
+
+Side = tuple[float, Scores | None]
+"""The weighted standard error of a point, and its scores if they are known."""
+
+
+def scored_column(metric: Metric) -> str | None:
+    """Return the measurement from which a metric's scores come, or None if it has no scores."""
+    if metric.name == "rate.availability":
+        return "unavailable_ms"
+    if metric.column == RATE:
+        return RATES[metric.statistic][0] if metric.statistic in RATES else None
+    # The percentiles of counts move in steps, which scores do not describe.
+    is_smooth = metric.statistic == "mean" or (metric.is_time and metric.quantile)
+    return metric.column if metric.column in COLUMNS and (is_smooth or metric.is_share) else None
+
+
+def scores_of(metric: Metric, trials: Columns, timeout_ms: float) -> Scores | None:
+    """Return the scores of the trials, or None if values are censored or constant."""
+    column = scored_column(metric) or ""
+    values = trials[column]
+    if np.isnan(values).any() or (metric.column != RATE and trials.total("censored")):
+        return None
+    threshold = RATES[metric.statistic][1] if metric.statistic in RATES else metric.over_ms
+    if metric.quantile:
+        threshold = float(np.quantile(values, metric.quantile))
+    if threshold is not None:
+        values = (values > threshold).astype(np.float64)
+    if not (span := float(np.ptp(values))):
+        return None
+    jump, sd = timeout_ms if column in TIMES and threshold is None else span, float(values.std())
+    return Scores((values - values.mean()) / sd, max(jump / sd, _JUMP_MIN))
+
+
+def remaining_variance(pairs: Sequence[tuple[Side, Side]]) -> float:
+    """Return the variance of the pairs' summed differences, relative to the unpaired variance.
+
+    The result is 1 if a few trials dominate the differences. A sample may also miss such trials
+    altogether, so one more trial is assumed to differ by a `jump`.
+    """
+    parts, unseen, unpaired = [], 0.0, 0.0
+    for (error, scores), (other_error, other_scores) in pairs:
+        if scores is None or other_scores is None:
+            unpaired += math.hypot(error, other_error)
+        else:
+            parts.append(error * scores.values - other_error * other_scores.values)
+            unseen += max(error * scores.jump, other_error * other_scores.jump)
+    squares = np.sum(parts, axis=0) ** 2
+    # This is Kish's effective sample size, with the squared differences as weights.
+    if squares.sum() ** 2 <= _CARRIERS_MIN * np.sum(squares**2):
+        return 1.0
+    error = math.sqrt((squares.sum() + unseen**2) / squares.size) + unpaired
+    before = math.hypot(*(sum(pair[side][0] for pair in pairs) for side in (0, 1)))
+    return min(1.0, error / before) ** 2

@@ -1,0 +1,96 @@
+"""Gets the single trials of a few points, from stored samples or by simulating them again."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cache, cached_property, partial
+
+from ... import engine
+from ..._util.interrupts import interruptible
+from ...errors import RaftfastError
+from ...runs.engine_config import engine_config
+from ...runs.worker import Worker
+from ...scenarios.named_strategies import is_code
+from ...statistics.columns import BLOCK, Columns, block_digest, weighted_sums
+from ...statistics.histograms.packing import unpack_samples
+from ...statistics.metric import Metric
+from ...statistics.paired_effects import Scores, scores_of
+from ..part import DIGEST_BYTES, Part
+from ..specs.spec import Spec
+from ..storage.store import Store
+
+_EVENTS_SHARE, _EVENTS_MIN, _EVENTS_MAX = 0.02, 5e7, 5e8
+"""Replays may take this share of the sweep's events, within these bounds. Unlike a time, a count
+gives the same output on every machine. It includes the heartbeats that the engine skips."""
+_GROWTH = 32
+_STORED_MAX = 20 * BLOCK
+
+
+class PointScores:
+    """The scores (see `statistics.paired_effects`) of one metric at the points of a sweep."""
+
+    def __init__(self, store: Store, spec: Spec, metric: Metric) -> None:
+        self._store, self._spec, self._metric = store, spec, metric
+        self._whole = cache(store.whole)
+        self._scores: dict[int, Scores | None] = {}
+        self._events = 0
+
+    @cached_property
+    def has_samples(self) -> bool:
+        return self._store.has_samples()
+
+    def of(self, points: Sequence[int], *, may_replay: bool) -> list[Scores | None] | None:
+        """Return the scores of the same trials at each point, or None if they are out of reach."""
+        wholes = [whole for whole in map(self._whole, points) if whole]
+        if len(wholes) < len(points) or len({whole.trials for whole in wholes}) > 1:
+            return None
+        for whole in wholes if self.has_samples else ():
+            if whole.point not in self._scores and (trials := self._stored(whole)):
+                self._keep(whole.point, trials)
+        if missing := [whole for whole in wholes if whole.point not in self._scores]:
+            in_sweep = self._spec.size * sum(whole.events for whole in wholes) / len(wholes)
+            limit = min(max(_EVENTS_SHARE * in_sweep, _EVENTS_MIN), _EVENTS_MAX)
+            needed = sum(whole.events * min(1, BLOCK / whole.trials) for whole in missing)
+            if not may_replay or self._events + needed > limit:
+                return None
+            for whole in missing:
+                self._keep(whole.point, self._replayed(whole, limit))
+        scores = [self._scores[point] for point in points]
+        return scores if len({x.values.size for x in scores if x}) == 1 else None
+
+    def _keep(self, point: int, trials: Columns | None) -> None:
+        self._scores[point] = None
+        if trials is not None:
+            timeout_ms = self._spec.table("timeouts", point).scaled_ms[1]
+            self._scores[point] = scores_of(self._metric, trials, timeout_ms)
+
+    def _stored(self, whole: Part) -> Columns | None:
+        trials, wanted = Columns(), min(whole.trials, _STORED_MAX)
+        for first, count, packed in self._store.samples(whole.point):
+            if first == trials.trials < wanted and count <= BLOCK:
+                try:
+                    trials.add(first, unpack_samples(packed, count))
+                except ValueError as error:
+                    problem = f"samples of point {whole.point}: {error}"
+                    raise self._store.file.damaged(problem) from None
+        return trials if trials.trials == wanted else None
+
+    def _replayed(self, whole: Part, events_max: float) -> Columns | None:
+        """Return the first block of trials, if simulating it again gives the stored digest."""
+        trials, wanted = Columns(), min(whole.trials, BLOCK)
+        try:
+            scenario = self._spec.simulated(whole.point)
+            if is_code(scenario.timeouts.strategy):
+                return None
+            worker = Worker(engine_config(scenario), engine.name())
+            # Run growing chunks, because the stored count of events may be too low.
+            while (first := trials.trials) < wanted and self._events <= events_max:
+                count = min(wanted - first, _GROWTH * first + 1)
+                run = partial(worker.run, scenario.seed, first, count)
+                values, events = interruptible(run, worker.stop)
+                trials.add(first, values)
+                self._events += events
+        except RaftfastError:  # This version may refuse a point that an earlier one ran.
+            return None
+        digest = block_digest(weighted_sums(trials.cut(0, trials.trials)))
+        return trials if digest == whole.blocks[:DIGEST_BYTES] else None

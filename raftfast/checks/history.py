@@ -31,6 +31,7 @@ from ..comparisons.metrics import AGAINST, plain
 from ..comparisons.sides import TwoSides
 from ..comparisons.verdicts import excludes_zero
 from ..errors import InputError, Notice
+from ..scenarios.schema import Stop
 from ..statistics.benchmark_runs import FASTER, SAME, SLOWER, UNDECIDED, RunChange, RunTimes
 from ..statistics.censoring import limit_ms
 from ..statistics.columns import COLUMNS
@@ -38,7 +39,7 @@ from ..statistics.differences import UNKNOWN, Difference, Ends, unchanged
 from ..statistics.estimate import Estimate
 from ..statistics.histograms.on_request import estimate
 from ..statistics.intervals import Z, trials_for
-from ..statistics.metric import Metric, full_metric
+from ..statistics.metric import Metric, single_metric
 from ..statistics.steps import find_steps, fits_a_drift
 from . import git
 from .baseline import Baseline, Record
@@ -47,8 +48,8 @@ from .measured_steps import steps_of_metric, steps_of_times
 from .thresholds import ALL, ALONE, DIGEST, THROUGHPUT, for_measured, part_name
 
 _ALPHA = 0.05
-_OF_ELECTIONS = ("election_ms.p50", "election_ms.mean", "election_ms.p99")
-_OF_MONTHS = ("leader_changes.mean", "unavailable_ms.mean", "longest_outage_ms.p50")
+_OF_ELECTIONS = ("p50", "mean", "p99")
+_OF_MONTHS = ("mean", "leader_changes.mean", "longest_outage_ms.p50")
 _OF_MEASURED = ("election_ms.p50", "election_ms.mean", CHANGES, CENSORED)
 _TAIL = 0.95
 """If every run is large enough, this quantile is shown by default, because `check` tests it."""
@@ -238,10 +239,14 @@ def trends(
     all_trends: list[Trend] = []
     for name in dict.fromkeys(name for version in versions for name in version.records):
         records = {i: x.records[name] for i, x in enumerate(versions) if name in x.records}
-        is_lasting = records[max(records)].scenario.get("stop.on") == "duration"
+        stop = Stop(on=records[max(records)].scenario.get("stop.on", "leader"))
         own = [x.metric for x in gated.get(name, ()) if x.metric not in _UNTRACKED]
-        named = [full_metric(x, "unavailable_ms" if is_lasting else "election_ms") for x in metrics]
-        chosen = [*dict.fromkeys(named or own or (_OF_MONTHS if is_lasting else _OF_ELECTIONS))]
+        named = [single_metric(x, stop.main_time) for x in metrics]
+        usual = [
+            single_metric(x, stop.main_time)
+            for x in (_OF_MONTHS if stop.lasting_ms else _OF_ELECTIONS)
+        ]
+        chosen = [*dict.fromkeys(named or own or usual)]
         all_trends += _with_failures(partial(_of_scenario, name, versions, records), chosen)
 
     measured = [version.measured for version in versions]
@@ -257,7 +262,7 @@ def trends(
             all_trends += _of_folders(part_name(name), runs, metrics, checklist)
             continue
         limits = for_measured(checklist.measured, *runs.values()) if checklist else ()
-        named = [*map(full_metric, metrics)]
+        named = [*map(single_metric, metrics)]
         has_tail = all(run.sample.size >= trials_for(_TAIL) for run in runs.values())
         usual = [*_OF_MEASURED, *([f"election_ms.p{100 * _TAIL:g}"] if has_tail else [])]
         chosen = [*dict.fromkeys(named or [x.metric for x in limits] or usual)]

@@ -15,7 +15,7 @@ from .._util.wording import joined
 from ..comparisons.benchmark_runs import noise_notes
 from ..comparisons.elections import joined_elections, read_files
 from ..errors import InputError
-from ..statistics.metric import full_metric
+from ..statistics.metric import single_metric
 from . import git, thresholds
 from .checklist import Checklist
 from .history import History, Trend, Version, of_file, trends, versions_in_git
@@ -60,7 +60,7 @@ def history(
     """
     names = [os.fspath(path) for path in paths] or ["baseline.json"]
     metrics = [metrics] if isinstance(metrics, str) else metrics
-    for name in map(full_metric, metrics):
+    for name in map(single_metric, metrics):
         if not thresholds.is_metric(name):
             raise InputError(f"{name}: {thresholds.unknown(name)}", key="--metrics")
     unit_ms = unit_length_ms(unit)

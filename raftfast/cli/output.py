@@ -53,15 +53,15 @@ def draw(report: Report) -> None:
     plot, page = asked("plot"), asked("report")
     if plot is page is None:
         return
-    figure = report.figure()
     if plot is not None:
         from ..output.plots.style import write
 
-        write(figure, plot)
+        write(report.figure(), plot)
     if page is not None:
         from ..output.pages.page import write_page
 
-        write_page(page, report, figure)
+        # A figure that was saved as a PNG would measure its texts wrongly, and hide some of them.
+        write_page(page, report, report.figure())
 
 
 def check_safety(violations: Iterable[tuple[int | None, int]]) -> None:

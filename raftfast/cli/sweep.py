@@ -165,7 +165,7 @@ def command(
     the effect of each key and, if the network, the disks or the faults vary, the best setting for
     each of these environments. The csv and md formats give the same output as `raftfast export`,
     and the json format gives the same output as `raftfast status`. With --metrics, all three have
-    a row for each point with its swept keys and these metrics.
+    a row for each point with its swept keys and these metrics. The plot then shows the first one.
     """
     from ..output.reports.sweep import SweepReport
     from ..scenarios.description import blaming
@@ -224,11 +224,15 @@ def command(
 def _named(metrics: list[str], spec: Spec, *, has_stalls: bool) -> list[str]:
     from ..runs.meaning import main_time
     from ..runs.result import checked_metrics
+    from ..scenarios.short_keys import key_among
     from ..sweeps.storage.meta_table import FIGURES
 
-    figures = [name for name in metrics if has_stalls and name in FIGURES]
-    others = (name for name in metrics if name not in figures)
-    return checked_metrics(others, main_time(spec.kinds), "--metrics") + figures
+    names = []
+    for name in metrics:
+        figure = key_among(name, FIGURES) if has_stalls else None
+        names += [figure] if figure else checked_metrics([name], main_time(spec.kinds), "--metrics")
+    # Exports have always had the figures of stalls last.
+    return sorted(dict.fromkeys(names), key=lambda name: name in FIGURES)
 
 
 def _check_start(file: str | None, axes: Sequence[Axis]) -> None:

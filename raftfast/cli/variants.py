@@ -18,8 +18,7 @@ from ..scenarios.faults import with_same_fault
 from ..scenarios.layers import split_override
 from ..scenarios.named_strategies import NAMED_FORMULA
 from ..scenarios.preset import full_name, is_file, label as preset_label
-from ..scenarios.range_parts import short_name
-from ..scenarios.short_keys import full_key
+from ..scenarios.short_keys import full_key, short_name
 from ..sweeps.storage.database import is_database
 from .messages import advise_once
 from .scenario_options import ScenarioSource

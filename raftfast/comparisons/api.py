@@ -285,7 +285,8 @@ def _run_looks(
 ) -> Compared:
     """Compare the sides at each number of trials in `sizes`, and stop once the result is
     settled."""
-    metrics = [full_metric(name, scenario_of(runs.sides[0]).stop.main_time) for name in metrics]
+    main_time = scenario_of(runs.sides[0]).stop.main_time
+    metrics = [full_metric(name, main_time) for name in metrics]
     chosen = known.choose(metrics) if metrics else None
     planned = len(sizes)
     first, *others = runs.names
@@ -303,7 +304,7 @@ def _run_looks(
                 raise known.no_metrics_error(metrics)
             tests = sum(comparison.tests for comparison in comparisons)
             settings = (band, correction, tests, look, planned, tuple(metrics))
-            compared, results = Compared(first, (), pairs, *settings), more
+            compared, results = Compared(first, (), pairs, *settings, main_time=main_time), more
             if compared.is_settled:
                 break
     except KeyboardInterrupt:

@@ -41,8 +41,6 @@ ALL = "all"
 
 _MEANS = ("mean", "restricted_mean")
 _HEADLINE = {
-    *(f"election_ms.{x}" for x in ("mean", "p99", "p99.9")),
-    *(f"unavailable_ms.{x}" for x in ("mean", "p99", "p99.9")),
     *(f"{x}.mean" for x in ("messages", "leader_changes", "needless_campaigns", "lost_leases")),
     *(f"rate.{x}" for x in ("availability", "split_first_term", "censored")),
 }
@@ -69,9 +67,12 @@ def plain(metric: str) -> str:
     return metric.replace(".restricted_mean", ".mean")
 
 
-def is_headline(metric: str) -> bool:
+def is_headline(metric: str, main_time: str) -> bool:
     """Return whether a metric is displayed by default, when the user requests no metrics."""
-    return plain(metric) in _HEADLINE
+    named = Metric.of(plain(metric))
+    if named.column in (main_time, "election_ms", "unavailable_ms"):
+        return named.statistic in ("mean", "p99", "p99.9")
+    return named.name in _HEADLINE
 
 
 @dataclass(frozen=True)

@@ -131,6 +131,7 @@ class Compared(Displayed):
         unmatched: The benchmarks of each of these files that could not be compared.
         fits: If scenarios were compared with measured times, one item for each set of times. Its
             `results` has the run of each scenario, with the best fit first.
+        main_time: The measurement that reports put first.
 
     Example:
         >>> [side.name for side in compare("etcd-3.4", "etcd-3.5", trials=100).sides]
@@ -156,6 +157,7 @@ class Compared(Displayed):
     unmatched: Mapping[str, Sequence[str]] | None = None
     fits: tuple[Any, ...] = ()
     until: str | None = None
+    main_time: str = "election_ms"
 
     def __repr__(self) -> str:
         """Return one line with the most important difference between the first two sides."""
@@ -193,10 +195,13 @@ class Compared(Displayed):
 
     def shown_rows(self, pair: PairwiseResult) -> list[Comparison]:
         """Return the requested rows of a pair, or else the informative rows of the main metrics."""
+        rows = sorted(pair.rows, key=lambda row: Metric.of(row.metric).column != self.main_time)
         if self.asked:
-            return [*pair.rows]
+            return rows
         main = (
-            row for row in pair.rows if known.is_headline(row.metric) and _has_change(row, pair)
+            row
+            for row in rows
+            if known.is_headline(row.metric, self.main_time) and _has_change(row, pair)
         )
         if too_few_for_same(pair.trials, self.band) and any(row.difference for row in pair.rows):
             # A few ties show no sameness, so they are worth a row only for the main question.

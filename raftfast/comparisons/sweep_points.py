@@ -124,7 +124,8 @@ def compare_points(
     ends = {pairs: done for done, pairs in enumerate(pairs_so_far, 1)}
     is_many = len(commons) > ALL_METRICS_MAX
     is_reduced = only_shown and is_many and chosen is None
-    work = partial(_compare_block, known.is_headline if is_reduced else chosen)
+    is_headline = partial(known.is_headline, main_time=result.main_time)
+    work = partial(_compare_block, is_headline if is_reduced else chosen)
     sides: dict[int | None, Side] = {}
     unjudged: list[Unjudged] = []
     tasks = _blocks(result, comparable, first)
@@ -141,7 +142,14 @@ def compare_points(
     warn_of_voids(metrics, result.spec.kinds)
     tests = sum(compared.tests for *_, compared in unjudged)
     compared = Compared(
-        first, (*sides.values(),), pairs, band, correction, tests, asked=tuple(metrics)
+        first,
+        (*sides.values(),),
+        pairs,
+        band,
+        correction,
+        tests,
+        asked=tuple(metrics),
+        main_time=result.main_time,
     )
     if len(comparable) <= GROUPS_MAX:
         compared = replace(compared, pairs=tuple(_with_ties(result, compared, comparable)))

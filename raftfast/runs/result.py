@@ -30,7 +30,7 @@ from ..statistics.histograms.counted import SLOWEST, UNSAFE_MAX, CountedTrials
 from ..statistics.histograms.exact import ExactSummary
 from ..statistics.histograms.on_request import estimate
 from ..statistics.histograms.rows import statistics
-from ..statistics.metric import RATE, Metric, full_metric
+from ..statistics.metric import RATE, Metric, full_metric, single_metric
 from ..version import VERSION
 from . import sample_files
 from .batch import Batch, run_batch
@@ -56,7 +56,7 @@ _INVARIANTS = {
 def checked_metrics(names: Iterable[str], main_time: str, key: str) -> list[str]:
     """Return the full names. Raises InputError for `key` if `Result.estimate` lacks a metric."""
     known = statistics()
-    names = dict.fromkeys(full_metric(name, main_time) for name in names)
+    names = dict.fromkeys(single_metric(name, main_time) for name in names)
     for name in names:
         if name not in known and not Metric.of(name).is_computable:
             examples = "use a name such as p99.99, over_3s, messages.mean or rate.won_by_0"
@@ -114,11 +114,12 @@ class Result(Displayed):
         return f"<Result{name}: {', '.join(parts)}>"
 
     def _main_metric(self) -> str:
-        if self.scenario.stop.on == "duration":
-            return f"unavailable_ms mean {self['unavailable_ms.mean']:.1f}"
-        median = self.estimate("election_ms.p50")
+        stop = self.scenario.stop
+        if stop.lasting_ms:
+            return f"{stop.main_time} mean {self['mean']:.1f}"
+        median = self.estimate("p50")
         shown = f"> {median.at_least:.1f}" if median.value is None else f"{median.value:.1f}"
-        return f"election_ms p50 {shown}"
+        return f"{stop.main_time} p50 {shown}"
 
     def __getitem__(self, name: str) -> Any:
         """Return a metric such as "election_ms.p99", with nan if it is unknown, or the `samples` of
@@ -280,7 +281,7 @@ class Result(Displayed):
         if isinstance(self._columns, CountedTrials):
             return self._columns.slowest
         is_lasting = self.scenario.stop.lasting_ms is not None
-        times_ms = self.samples["unavailable_ms" if is_lasting else "election_ms"]
+        times_ms = self.samples[self.scenario.stop.main_time]
         if not is_lasting:
             times_ms[self.samples["censored"] > 0] = math.inf
         slowest = []
@@ -339,7 +340,7 @@ class Result(Displayed):
         if stop.lasting_ms is not None:
             outages = entries["unavailable_ms"]
             rates["availability"] = summary.availability(outages, stop.lasting_ms)
-        named = (Metric.of(full_metric(name, stop.main_time)) for name in metrics)
+        named = (Metric.of(single_metric(name, stop.main_time)) for name in metrics)
         for metric in (x for x in named if x.is_computable):
             value, *ends = estimated = self.estimate(metric.name)
             if metric.winner is not None:

@@ -14,7 +14,7 @@ from .._util.error_messages import Origin
 from .._util.units import MS_MAX
 from .._util.wording import joined
 from .given import Given
-from .schema import EVENTS, KEYS, Timeouts, checked
+from .schema import KEYS, Timeouts, checked
 
 PARTS = ("low", "high", "width", "ratio")
 
@@ -25,12 +25,6 @@ PART_KEYS: Mapping[str, tuple[str, str]] = {
     f"{key}.{part}": (key, part) for key in RANGES for part in PARTS
 }
 """Maps the key of each range part to the key of the whole range and the name of the part."""
-
-
-def short_name(key: str) -> str:
-    """Return a key without its table, such as "loss", "election_ms.low" or "event[0].for_ms"."""
-    is_part = key in PART_KEYS or key.startswith(EVENTS)
-    return key.partition(".")[2] if is_part else key.rpartition(".")[2]
 
 
 def range_of(timeouts: Timeouts, key: str) -> tuple[float, float]:

@@ -9,6 +9,7 @@ from functools import lru_cache
 from .._util.wording import joined
 from ..errors import InputError
 from .event_fields import FIELDS, indexed
+from .given import SETTINGS
 from .named_strategies import named
 from .range_parts import PART_KEYS
 from .schema import EVENTS, KEYS, PARAMETERS, TABLES
@@ -44,6 +45,20 @@ def _spellings(key: str) -> list[tuple[str, bool]]:
     """Return each spelling of a key after a leading dot, and whether it lacks the unit."""
     exact = {f".{text}" for text in (key, indexed(key), _INDEX.sub("", key))}
     return [(text, text != whole) for whole in exact for text in {whole, _UNIT.sub("", whole)}]
+
+
+@lru_cache(maxsize=1024)
+def short_name(key: str) -> str:
+    """Return a key as reports show it, such as "loss", "election_ms.low" or "event[0].for_ms".
+
+    Other names stay unchanged, and so does stop.on, because "on" would read like a value.
+    """
+    table, _, name = key.partition(".")
+    if not name or table not in (*TABLES, SETTINGS) or key == "stop.on":
+        return key
+    name = name.removeprefix("parameters.")
+    is_taken = any(x != key and x.partition(".")[2] in (name, f"{name}_ms") for x in KEYS)
+    return key.partition(".")[2] if is_taken else name
 
 
 @lru_cache(maxsize=1024)

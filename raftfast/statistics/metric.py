@@ -39,6 +39,12 @@ def full_metric(name: str, main_time: str = "election_ms") -> str:
     return of_time.name if of_time.statistic in _STATISTICS or of_time.is_computable else name
 
 
+def single_metric(name: str, main_time: str = "election_ms") -> str:
+    """Like `full_metric`, where one figure is needed. A measurement alone stands for its mean."""
+    name = full_metric(name, main_time)
+    return f"{name}.mean" if name in COLUMNS and name != "last_winner" else name
+
+
 @dataclass(frozen=True, slots=True)
 class Metric:
     """A metric such as "election_ms.p99" or "rate.censored". The name need not be a valid one.

@@ -19,7 +19,7 @@ from ..scenarios.range_parts import PART_KEYS, RANGES
 from ..scenarios.schema import KEYS
 from ..scenarios.short_keys import key_among
 from ..statistics.histograms.rows import COUNTS, METRICS, statistics
-from ..statistics.metric import Metric, full_metric
+from ..statistics.metric import Metric, full_metric, single_metric
 from .conditions import Condition, order, parse_conditions
 from .specs.spec import Spec
 from .storage.meta_table import FIGURES
@@ -229,15 +229,15 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
     def sort_column(self, name: str) -> str:
         """Return the column by which to rank. A range has no order, so "election" is the time."""
         column = self.column(name)
-        is_time = column in RANGES and (metric := full_metric(name, self.main_time)) in METRICS
-        return f"{metric}.mean" if is_time else column
+        is_time = column in RANGES and full_metric(name) in METRICS
+        return single_metric(name) if is_time else column
 
     def column(self, name: str) -> str:
         """Return the full name of a column, such as "messages.mean" for "messages"."""
         if self._has(name := self._expanded(name)):
             return name
         if name in METRICS:
-            return f"{name}.mean"
+            return single_metric(name)
         if name in FIGURES:
             how = "--stalls and --stall-ms" if is_command() else "the argument stalls"
             raise Origin("metric").wrong(name, f"needs a sweep with {how}")

@@ -17,7 +17,6 @@ if TYPE_CHECKING:
 
 MARKDOWN_COLUMNS = ("trials", "election_ms.mean", "election_ms.p50", "election_ms.p99")
 """The default columns of a Markdown table, after the point and its swept keys."""
-_LASTING_COLUMNS = ("unavailable_ms.mean", "leader_changes.mean")
 
 _BLOCKS_IN_GROUP = 40  # The size of a Parquet row group. Each group is compressed separately.
 
@@ -47,10 +46,13 @@ def export(
             *result.table.named,
             *result.keys_swept,
             *MARKDOWN_COLUMNS,
-            *(() if result.main_time == "election_ms" else _LASTING_COLUMNS),
+            f"{result.main_time}.mean",
+            "leader_changes.mean"
+            if result.main_time == "unavailable_ms"
+            else f"{result.main_time}.p99",
             *result.table.added[::3],
         ]
-    _WRITERS[form](result, result.blocks(where), [*(columns or defaults)], file)
+    _WRITERS[form](result, result.blocks(where), [*(columns or dict.fromkeys(defaults))], file)
 
 
 def as_text(value: Any) -> Any:

@@ -48,7 +48,7 @@ def table(found: BestPoints) -> list[str]:
 def test_a_line_per_point_if_that_fits():
     lines = table(ranking(100, 108, 120, total=12))
     assert lines[0] == "The 3 of 12 points with the smallest election_ms.p99"
-    assert lines[2].split() == ["protocol", "election_ms", "messages"]
+    assert lines[2].split() == ["election_ms", "messages"]
     assert lines[3].split() == ["point", "key_0", "p99", "95", "%", "interval", "mean"]
     assert [line.split()[0] for line in lines[4:7]] == ["0", "~1", "2"]
     assert lines[-1].startswith("~ marks points that may be as good as the best")
@@ -74,13 +74,13 @@ def test_common_keys_are_listed_once():
     some = ranking(100, 120, keys=2)
     rows = [{**row, "protocol.key_1": [1, 2]} for row in some.rows]
     lines = table(replace(some, groups=[Group({}, [0, 1], rows)]))
-    assert lines[1] == "all with protocol.key_1 = [1, 2]"
+    assert lines[1] == "all with key_1 = [1, 2]"
     assert not any("key_1" in line for line in lines[2:])
 
 
 def test_the_head_of_a_column_has_its_full_name():
     above, below = table(ranking(100, by="election_ms.p99.9"))[2:4]
-    assert (above.split()[1], below.split()[2]) == ("election_ms", "p99.9")
+    assert (above.split()[0], below.split()[2]) == ("election_ms", "p99.9")
 
 
 @pytest.mark.parametrize(
@@ -195,7 +195,7 @@ def test_points_with_a_value(swept: str, condition: str, points: int) -> None:
 def test_conditions_hold_for_pictures_and_importance(swept: str, tmp_path: Path) -> None:
     where = ("--where", "cluster.nodes=3", "--where", "election_ms.p99<1e9")
     found = raftfast("top", swept, "--importance", *where).stdout
-    assert "cluster.nodes has one value only" in found
+    assert "nodes has one value only" in found
     page = tmp_path / "page.html"
     assert raftfast("top", swept, *where, "--report", str(page)).returncode == 0
     assert "among the points with cluster.nodes=3 and election_ms.p99&lt;1e9" in page.read_text(
@@ -205,16 +205,16 @@ def test_conditions_hold_for_pictures_and_importance(swept: str, tmp_path: Path)
 
 def test_which_keys_matter(swept: str) -> None:
     lines = raftfast("top", swept, "--importance", "--by", "election_ms.mean").stdout.splitlines()
-    assert lines[0].startswith("timeouts.election_ms has the largest effect on election_ms.mean.")
+    assert lines[0].startswith("The key election_ms has the largest effect on election_ms.mean.")
     keys = [line.split()[0].lstrip("~") for line in lines[lines.index("") + 2 :][:3]]
-    assert sorted(keys) == ["cluster.nodes", "network.loss", "timeouts.election_ms"]
+    assert sorted(keys) == ["election_ms", "loss", "nodes"]
     assert max(map(len, lines)) <= WIDTH
     found = json.loads(raftfast("top", swept, "--importance", "--format", "json").stdout)
     assert found["by"] == P99
     assert [*found["effects"][0]["best"]] == ["timeouts.election_ms"]
     rows = raftfast("top", swept, "--importance", "--format", "csv").stdout.splitlines()
     assert (len(rows), rows[0].split(",")[0]) == (4, "key")
-    assert raftfast("top", swept, "--importance", "--format", "md").stdout.startswith("**timeouts")
+    assert raftfast("top", swept, "--importance", "--format", "md").stdout.startswith("**The key")
     nothing = raftfast("top", swept, "--importance", "--where", "cluster.nodes>11")
     assert nothing.stdout.startswith("Nothing can be said about election_ms.p99: no finished point")
 

@@ -53,7 +53,7 @@ def test_the_best_point_for_each_latency(path, result):
     shown = json_of(*options)
     assert [row[LATENCY] for row in shown] == [1, 10, 30]
     assert [row["point"] for row in shown] == [row.get("point") for row in best]
-    assert f"No point qualifies with {LATENCY} = 30." in raftfast(*options).stdout
+    assert "No point qualifies with latency_ms = 30." in raftfast(*options).stdout
     assert len(json_of("top", path, "--per", f"{LATENCY},{LOW}", "-n2")) == 12
 
 
@@ -201,7 +201,7 @@ def test_notes_before_a_sweep(tmp_path: Path):
 
 
 def test_a_sweep_over_environments_recommends_per(path):
-    assert f"raftfast top {path} --per {LATENCY}\n" in raftfast("sweep", path).stdout
+    assert f"raftfast top {path} --per latency_ms\n" in raftfast("sweep", path).stdout
 
 
 def test_points_without_an_election_are_never_best():
@@ -257,5 +257,5 @@ def test_a_best_point_at_the_edge_of_a_sweep_is_pointed_out(values, is_at_edge):
     axis = f"timeouts.election_ms.low={values}"
     keys = ("-p", "network.latency_ms=20", "-p", "stop.limit_ms=3000")
     done = raftfast("sweep", *keys, "-L", axis, "-n", "100")
-    note = "has the smallest timeouts.election_ms.low that was tried"
+    note = "has the smallest election_ms.low that was tried"
     assert (note in " ".join(done.stdout.split())) == is_at_edge

@@ -141,10 +141,10 @@ def test_a_page_of_many_points_has_the_best(
     monkeypatch.setattr("raftfast.output.reports.sweep._ON_PAGE", 2)
     text = report(tmp_path, *PAGES["sweep"]).read_text(encoding="utf-8")
     assert "The 2 of 6 points with the smallest election_ms.p99" in text
-    first, effects, environments, best, _ = text.split("<h2>")
-    assert re.search(r"<h1>.*is smallest with.*</h1>", first, re.I)
+    first, effects, best, _ = text.split("<h2>")
+    assert "<h1>Election time (p99) by " in first
     assert "<svg" in first and effects.startswith("Effects of the keys")
-    assert [x.count("<tr>") for x in (effects, environments, best)] == [3, 3, 3]
+    assert [x.count("<tr>") for x in (first, effects, best)] == [3, 3, 3]
 
 
 def test_a_sweep_over_seeds_is_repeated_without_another_one(tmp_path: Path) -> None:

@@ -22,6 +22,7 @@ from raftfast.output.plots.cumulative import draw_run
 from raftfast.output.plots.heat_map import Layout
 from raftfast.output.plots.sweep import draw_sweep
 from raftfast.output.plots.sweep_columns import label_of
+from raftfast.scenarios.short_keys import short_name
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.axes import parse_list
@@ -159,7 +160,7 @@ def test_one_key_with_numbers_is_a_line_with_intervals() -> None:
     (hatched,) = axes.patches
     assert hatched.get_hatch()
     assert (hatched.get_x(), hatched.get_width()) == (4, 2)
-    assert (axes.get_xlabel(), axes.get_ylabel()) == ("cluster.nodes", "election time, p50 (ms)")
+    assert (axes.get_xlabel(), axes.get_ylabel()) == ("nodes", "election time, p50 (ms)")
 
 
 def test_points_that_do_not_meet_a_condition_are_left_out() -> None:
@@ -241,11 +242,11 @@ def test_keys_have_places_by_importance_or_as_chosen(
         layout = Layout(**chosen, order=order)
         figure = draw_sweep(result, "messages.mean", "A title.", "facts", layout=layout)
     axes = figure.axes[:-1]
-    assert axes[-1].get_xlabel() == x
-    assert axes[0].get_ylabel() == y
+    assert "".join(one.get_xlabel() for one in axes) == short_name(x)
+    assert "".join(one.get_ylabel() for one in axes) == short_name(y)
     assert len([one for one in axes if one.get_visible()]) == panels
-    assert "Held fixed: " in figure.get_suptitle()
-    assert held in figure.get_suptitle()
+    assert "1 key fixed" in figure.get_suptitle()
+    assert f"only {short_name(held)} = " in figure.get_supxlabel()
     if "facet" in chosen:  # test_any_sweep_fits has the others.
         assert_fits(figure)
 
@@ -283,7 +284,7 @@ def test_random_points_are_drawn_as_the_median_of_bins() -> None:
         nodes, messages = result["cluster.nodes"], result["messages.mean"]
         layout = Layout("network.loss", "cluster.nodes", "timeouts.timer")
         assert_fits(maps := draw_sweep(result, "messages.mean", "", "", layout=layout))
-    assert [axes.get_xlabel() for axes in panels] == [*SAMPLE["keys"]]  # type: ignore[misc]
+    assert [axes.get_xlabel() for axes in panels] == ["loss", "nodes", "timer"]
     assert [axes.get_xscale() for axes in panels] == ["log", "linear", "linear"]
     medians = [np.quantile(messages[nodes == x], 0.5, method="nearest") for x in (3, 4, 5)]
     assert panels[1].lines[0].get_ydata().tolist() == medians

@@ -46,8 +46,8 @@ def test_effects_on_a_time_are_ratios():
     effects = [Effect(x.best, x.worst, 80, (60, 90), "", x, x is small) for x in (large, small)]
     found = Importance(P99, effects, [], 0, 0, [BY_B])
     expected = """a has the largest effect on election_ms.p99.
-        ... a | 3 times | 2.0 to 5.0 | 1 | 2 / b | +3 % | 1 to 6 % | 3 | 4
-        ... a factor of 2.5 when b is 4, but +25 % when it is 3"""
+        ... a | 3.0 times | 2.0 to 5.0 | 1 | 2 / b | +3.0 % | 1.0 to 6.0 % | 3 | 4
+        ... a factor of 2.5 when b is 4, but +25.0 % when it is 3"""
     assert_says(ImportanceReport(found), expected, ["~"])
     row = ImportanceReport(found).csv()[1][0]
     assert row[:-1] == ["a", 80, 60, 90, "1", "2", "", 3, 2, 5, 7]
@@ -75,8 +75,8 @@ def test_only_reliable_ranges_are_advised():
         Group({"n": n}, [n], (), 0, Region({"t": Span(10 * n, 15 * n)}, 40 + n, share))
         for n, share in shares.items()
     ]
-    expected = """For x<1, the best t is 20 to 30 for n = 2, and 40 to 60 for n = 4. No range is
-        reliable for n = 1, or in 1 more row. ... 1 | 10 to 15 | 41 | 29 % / ... 45 | 29 % /"""
+    expected = """For x<1, the table shows the best range of t for each n. In 2 rows, no range is
+        reliable. ... 1 | 10 to 15 | 41 | 29 % / ... 45 | 29 % /"""
     assert_says(
         best_points.regions(best_for_each(groups, regions=["t"], has_limits=True)), expected
     )

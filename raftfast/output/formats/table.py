@@ -92,7 +92,7 @@ def _table(table: Table, width: int) -> list[str]:
             if len(names) <= _NAMED_MAX
             else f"{len(names)} more columns"
         )
-        lines += _lines(Aside(f"To see {some}, add --format md."), width)
+        lines += _lines(Aside(f"To see {some}, {table.remedy}."), width)
     return lines
 
 

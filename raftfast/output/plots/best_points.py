@@ -13,7 +13,7 @@ from matplotlib.figure import Figure
 from ..._util.array_types import Floats
 from ..._util.wording import number, shorten
 from ...comparisons.metrics import is_rate
-from ...scenarios.range_parts import short_name
+from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.best_points import BestPoints, Group, PointRow
 from ...sweeps.analysis.bins import is_logarithmic
 from ...sweeps.analysis.regions import Region
@@ -93,7 +93,7 @@ def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, fact
     axes.set_ylim(len(groups) - 0.5, -0.5)
     axes.set_xlabel(with_unit(key))
     axes.set_ylabel(shorten(_names(ranking.per), _LABEL_MAX))
-    explain(axes, (low + high) / 2, [*spans], [f"{key} = {texts[y]}" for y in spans])
+    explain(axes, (low + high) / 2, [*spans], [f"{short_name(key)} = {texts[y]}" for y in spans])
     return figure
 
 
@@ -171,10 +171,7 @@ def _numbers(rows: Sequence[PointRow], name: str) -> Floats:
 
 
 def _names(keys: Sequence[str]) -> str:
-    names = " / ".join(keys)
-    if len(names) > 2 * _LABEL_MAX:
-        names = " / ".join(map(short_name, keys))
-    return shorten(names, 2 * _LABEL_MAX)
+    return shorten(" / ".join(map(short_name, keys)), 2 * _LABEL_MAX)
 
 
 def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
@@ -183,6 +180,8 @@ def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
 
 def _words(row: PointRow, ranking: BestPoints, columns: Sequence[str]) -> str:
     """Return the text that an HTML report shows when the reader hovers over a point."""
-    keys = [f"{key} = {label_of(row[key])}" for key in (*ranking.per, *ranking.settings)]
+    keys = [
+        f"{short_name(key)} = {label_of(row[key])}" for key in (*ranking.per, *ranking.settings)
+    ]
     values = [f"{metric_name(x)}: {number(_factor(x) * row[x], 4)}" for x in columns]
     return "\n".join([*keys, *values])

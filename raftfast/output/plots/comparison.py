@@ -13,7 +13,7 @@ from ..._util.wording import number, shorten, shorten_all
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric
-from .cumulative import column_of, draw_curve, mark_limits, sample_of, set_axes
+from .cumulative import draw_curve, mark_limits, sample_of, set_axes
 from .readouts import explain
 from .style import FAINT, draw_interval, line_style, metric_name, new_figure, style
 
@@ -137,8 +137,7 @@ def draw_comparison(
     heights = [0.01] + [1] * max(1, len(metrics))
     grid = figure.add_gridspec(len(heights), 2, width_ratios=(3, 2), height_ratios=heights)
     axes = figure.add_subplot(grid[1:, 0] if metrics else grid[1:, :])
-    column = column_of(results[0])
-    samples = [sample_of(result, column) for result in results]
+    samples = [sample_of(result, compared.main_time) for result in results]
     set_axes(axes, samples, results)
     for i, (name, sample) in enumerate(zip(names, samples, strict=True)):
         # The reference curve is thicker, so that it stays visible under an identical curve.

@@ -28,19 +28,13 @@ _TEXT_SHARE = 0.5
 """The room for text to the right of p99 or the time limit, relative to the width on its left."""
 
 _TIMES = {
-    "cold-start": "until a leader was elected",
-    "leader-crash": "from the crash to a new leader",
-    "steady": "without a leader, per trial",
+    "election_ms": "until a leader was elected",
+    "committed_ms": "until a new leader committed an entry",
+    "unavailable_ms": "without a leader, per trial",
 }
 
 _LOG_RATIO = 10
 """The axis is logarithmic if it would end at this multiple of the shortest p90."""
-
-
-def column_of(result: Result) -> str:
-    """Return the column to draw: the election time or, if the cluster starts with a leader, the
-    time without a working leader."""
-    return "unavailable_ms" if result.scenario.scenario.kind == "steady" else "election_ms"
 
 
 def sample_of(result: Result, column: str) -> Sample:
@@ -77,8 +71,10 @@ def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = 
     axes.set_xlim(low, high or 1.0)
     axes.set_ylim(0, 103)
     axes.set_yticks(range(0, 101, 20))
-    kinds = {result.scenario.scenario.kind for result in results}
-    what = _TIMES[kinds.pop() if len(kinds) == 1 else "cold-start"]
+    column = results[0].scenario.stop.main_time if results else "election_ms"
+    what = _TIMES[column]
+    if column == "election_ms" and {x.scenario.scenario.kind for x in results} == {"leader-crash"}:
+        what = "from the crash to a new leader"
     counted = "trials" if results else "elections"
     scale = ", logarithmic" if axes.get_xscale() == "log" else ""
     axes.set_xlabel(f"time {what} (ms{scale})")
@@ -153,14 +149,13 @@ def write_beside(axes: Axes, x: float, y: float, first: str, second: str) -> Non
 
 @style()
 def draw_run(result: Result, title: str, facts: str) -> Figure:
-    """Draw the distribution of election times or, if the cluster starts with a leader, of the time
-    without a leader.
+    """Draw the distribution of the main time.
 
     `title` and `facts` are passed to `new_figure`.
     """
     figure = new_figure(title, f"{facts}; shaded: 95 % confidence", 6.8)
     axes, below = figure.subplots(2, height_ratios=(4, 3))
-    column = column_of(result)
+    column = result.scenario.stop.main_time
     sample = sample_of(result, column)
     set_axes(axes, [sample], [result])
     draw_curve(axes, sample, **line_style(0))
@@ -168,7 +163,7 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
     mark_quantile(axes, result.estimate(f"{column}.p50"), 0.5, f"half {within}")
     mark_quantile(axes, result.estimate(f"{column}.p99"), 0.99, f"99 % {within}")
     mark_limits(axes, [sample])
-    if column == "unavailable_ms":
+    if result.scenario.scenario.kind == "steady":
         always = 100 * float((sample.ascending == 0).mean())
         write_beside(axes, 0, always, f"{number(always)} % always had a leader", "")
     below.set_label("<tail>")  # `Result.plot` returns only the main axes.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
+import textwrap
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -18,9 +19,8 @@ from matplotlib.patches import Rectangle
 from numpy.typing import NDArray
 
 from ..._util.error_messages import show, suggestion
-from ..._util.wording import number, shorten
+from ..._util.wording import counted, number, shorten
 from ...errors import InputError
-from ...scenarios.range_parts import short_name
 from ...statistics.columns import COLUMNS
 from ...statistics.metric import RATE, Metric, full_metric
 from ...sweeps.analysis.bins import Bins, is_sampled
@@ -38,9 +38,9 @@ _TICKS_MAX = 15
 _LOG_RATIO = 10
 _VECTORS_MAX = 2000
 
-_CHARACTERS, _UP_MAX = 65, 40
-"""The number of characters that fit below a whole row of panels, and the number that fit beside
-it."""
+_CHARACTERS, _LABEL_MAX = 65, 40
+"""The number of characters that fit below a whole row of panels, and in one line of the label
+of an axis."""
 
 _BEYOND = (0.7, 0.7, 0.7, 1.0)
 """The colour of points that have no value because too many of their trials were censored."""
@@ -155,7 +155,7 @@ def draw_heat_maps(
 ) -> Figure:
     """Draw a column over two axes, with one panel for each combination of the other axes.
 
-    The title names the keys that are fixed at the best point's values.
+    The caption names the keys that are fixed at the best point's values.
     """
     shape = [len(axis) for axis in varying]
     dimensions = [Dimension.of(axis.keys, axis.columns) for axis in varying]
@@ -167,8 +167,7 @@ def draw_heat_maps(
         for i, dimension in enumerate(dimensions)
         if i not in (across, up, *others)
     ]
-    held = f"Held fixed: {', '.join(fixed)}." if fixed else ""
-    # Repeat this in the caption, because an HTML report shows the plot without its title.
+    title += f", with {counted(len(fixed), 'key')} fixed at the outlined point" if fixed else ""
     facts += "".join(f"; only {dimension}" for dimension in fixed)
 
     panels = list(itertools.product(*(range(shape[i]) for i in others)))
@@ -179,7 +178,7 @@ def draw_heat_maps(
     width_in = (WIDTH_IN - _AROUND_IN - label_in) / columns
     cells = _Cells(column, width_in / shape[across], height_in / shape[up])
     facts += cells.explanation
-    figure = new_figure(title, facts, 1.4 + rows * (height_in + 0.3), held)
+    figure = new_figure(title, facts, 1.4 + rows * (height_in + 0.3))
     grid = figure.subplots(rows, columns, sharex=True, sharey=True, squeeze=False)
     places = np.arange(math.prod(shape)).reshape(shape)
     for axes, panel in zip(grid.flat, panels, strict=False):
@@ -189,10 +188,8 @@ def draw_heat_maps(
         index[across] = index[up] = slice(None)
         shown = places[tuple(index)]
         cells.draw(axes, shown if up < across else shown.T)
-        names = (
-            f"{short_name(dimensions[i].name)} = {dimensions[i].labels[index[i]]}" for i in others
-        )
-        axes.set_title("\n".join(shorten(name, _HEADING_MAX) for name in names), fontsize=9)
+        names = (f"{dimensions[i].name} = {dimensions[i].labels[index[i]]}" for i in others)
+        axes.set_title("\n".join(_wrapped(name, _HEADING_MAX) for name in names), fontsize=9)
     for axes in grid.flat[len(panels) :]:
         axes.set_visible(False)
     _label([*grid.flat[: len(panels)]], columns, dimensions[across], dimensions[up])
@@ -226,6 +223,8 @@ class _Cells:
     @property
     def explanation(self) -> str:
         text = "; with 95 % intervals" if self.has_intervals else ""
+        if self.best >= 0:
+            text += f"; outlined: the {'largest' if self.column.largest else 'smallest'} value"
         if self.has_text and self.unsure.sum() > 1:
             text += f"; {_UNSURE} may equal the outlined value"
         return text
@@ -274,12 +273,14 @@ def _label(panels: Sequence[Axes], columns: int, across: Dimension, up: Dimensio
             axes.set_ylim(len(up), 0)
         if k + columns >= len(panels):
             axes.tick_params(labelbottom=True)
-            axes.set_xlabel(_fitted(across.label, _CHARACTERS // columns))
-        if k % columns == 0:
-            axes.set_ylabel(_fitted(up.label, _UP_MAX if len(panels) <= columns else _UP_MAX // 2))
+    # One label serves all panels, so it has room for the whole name of the key.
+    rows = math.ceil(len(panels) / columns)
+    below = max(k for k in range(len(panels)) if k % columns == (columns - 1) // 2)
+    panels[below].set_xlabel(_wrapped(across.label, _LABEL_MAX))
+    panels[(rows - 1) // 2 * columns].set_ylabel(_wrapped(up.label, _LABEL_MAX))
 
 
-def _fitted(label: str, characters: int) -> str:
-    """Shorten a label, first by dropping the table prefix from its key and then by cutting out its
-    middle."""
-    return shorten(label if len(label) <= characters else short_name(label), characters)
+def _wrapped(label: str, characters: int) -> str:
+    """Break a long label at its spaces, so that names stay whole."""
+    label = shorten(label, 3 * characters)
+    return textwrap.fill(label, characters, break_long_words=False, break_on_hyphens=False)

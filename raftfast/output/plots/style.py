@@ -16,6 +16,7 @@ from ..._util.files import whole_file
 from ..._util.printable import in_line
 from ..._util.wording import shorten
 from ...scenarios.settings import is_time
+from ...scenarios.short_keys import short_name
 from ...statistics.metric import RATE, Metric
 
 if TYPE_CHECKING:
@@ -93,12 +94,11 @@ def style() -> Iterator[None]:
 
 
 def new_figure(
-    title: str, facts: str = "", height_in: float = 4.5, held: str = "", *, made: str = "Simulated"
+    title: str, facts: str = "", height_in: float = 4.5, *, made: str = "Simulated"
 ) -> Figure:
     """Return a figure without axes, with the main finding as its title and `facts` as its caption.
 
-    A long title loses its last sentences, but `held` is always appended. The caption begins with
-    the word `made`.
+    A long title loses its last sentences. The caption begins with the word `made`.
     """
     from matplotlib.figure import Figure
 
@@ -110,7 +110,6 @@ def new_figure(
     title = shorten(title, 2 * _TITLE_MAX)
     title = " ".join(shorten(word, _WORD_MAX) for word in title.split(" "))
     facts = " ".join(shorten(word, _WORD_MAX) for word in shorten(facts, _FACTS_MAX).split(" "))
-    title += f" {shorten(held, _TITLE_MAX)}" if held else ""
     title = title.replace(" %", "\N{NO-BREAK SPACE}%")
     title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")
     figure = Figure(figsize=(WIDTH_IN, height_in), layout=LegibleLayout())
@@ -157,8 +156,9 @@ def plain_log_axis(axes: Axes, *, is_vertical: bool = False) -> None:
 
 
 def with_unit(key: str) -> str:
-    """Return a key, adding "(ms)" if it is a system's time setting whose name has no unit."""
-    return f"{key} (ms)" if is_time(key) else key
+    """Return a key's short name, with "(ms)" if it is a time setting whose name has no unit."""
+    name = short_name(key)
+    return f"{name} (ms)" if is_time(name) else name
 
 
 def metric_name(metric: str) -> str:

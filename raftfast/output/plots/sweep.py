@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ..._util.wording import number, shorten, shorten_all
+from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.bins import Bins, Span, is_logarithmic
 from ...sweeps.analysis.selection import FILTERED
 from ...sweeps.results import SweepResult
@@ -256,7 +257,10 @@ def _draw_band(axes: Axes, key: str, values: Sequence[Any], column: PlottedColum
         axes.margins(x=0.15)
     axes.set_xlabel(shorten(with_unit(key), _KEY_MAX))
     known = np.flatnonzero(np.isfinite(median)).tolist()
-    texts = [f"{key} = {label_of(bins.values[i])}\nmedian {number(median[i], 4)}" for i in known]
+    texts = [
+        f"{short_name(key)} = {label_of(bins.values[i])}\nmedian {number(median[i], 4)}"
+        for i in known
+    ]
     explain(axes, x[known], median[known], texts)
     return drawn.ravel()
 

@@ -16,7 +16,7 @@ from ..._util.array_types import Floats
 from ..._util.toml import inline
 from ..._util.wording import number, shorten, typed
 from ...comparisons.metrics import is_rate
-from ...scenarios.range_parts import short_name
+from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.bins import is_logarithmic
 from ...sweeps.analysis.selection import MISSING, GridColumn
 from ...sweeps.results import SweepResult
@@ -123,7 +123,7 @@ class PlottedColumn(GridColumn):
             value, low, high = self.texts(i, 4, 4)
             interval = f"\n95 % interval {low} to {high}" if low != high else ""
             point = self.spec.point(int(self.point[i]))
-            keys = [f"{key} = {label_of(swept)}" for key, swept in point.values.items()]
+            keys = [f"{short_name(key)} = {label_of(swept)}" for key, swept in point.values.items()]
             lines = [point.name] if point.name else keys
             texts.append("\n".join([*lines, f"{self.label}: {value}{interval}"]))
         explain(axes, x[shown], y[shown], texts)
@@ -168,7 +168,7 @@ class Dimension:
     def of(cls, keys: Sequence[str], columns: Sequence[Sequence[Any]]) -> Dimension:
         labels = [" / ".join(map(label_of, row)) for row in zip(*columns, strict=True)]
         numbers = len(columns) == 1 and all(map(_is_number, columns[0]))
-        name = keys[0] if len(keys) == 1 else " / ".join(map(short_name, keys))
+        name = " / ".join(map(short_name, keys))
         return cls(name, labels, [*columns[0]] if numbers else None)
 
     def __len__(self) -> int:

@@ -9,9 +9,10 @@ from functools import cached_property
 from itertools import accumulate, chain
 from typing import TYPE_CHECKING, Any
 
-from ..._util.wording import at_least, between, counted, decimals, joined, plural, typed
+from ..._util.wording import at_least, between, counted, decimals, joined, plural
 from ...comparisons.metrics import is_rate
 from ...scenarios.range_parts import PART_KEYS
+from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow, bound_of
 from ...sweeps.analysis.bins import Span
@@ -19,7 +20,8 @@ from ...sweeps.analysis.regions import Region
 from ...sweeps.export import as_text
 from . import importance
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table, Topic
-from .metrics import listed, value as metric_value
+from .metrics import listed
+from .point_cells import as_option, cells_of, column_width, heading, key_names, key_values, text
 from .table_width import visible_cells
 from .words import describe, fault_lines
 
@@ -45,6 +47,7 @@ _UNKNOWN_NOTE = (
 _RIVALS, _INTERVAL = "as good", "95 % interval"
 _NEEDLESS = "needless_per_month"
 _GAP = 2
+_TITLE_MAX = 72
 _EMPTY_SHOWN = 5
 _POINTS_ADVICE = "To see the best single point of each row, add --format md, csv or json."
 
@@ -62,13 +65,10 @@ def headline(ranking: BestPoints) -> str:
         which = "the first" if any(x[ranking.by] is not None for x in ranking.rows) else "any"
         return f"{listed([ranking.by]).capitalize()}: not known for {which} point."
     first = {name: texts[0] for name, texts in _columns(ranking)}
-    values = ", ".join(
-        f"{key.rpartition('.')[2]} = {first[key]}" for key in ranking.settings if first[key] != "-"
-    )
+    best = ranking.rows[0]
+    values = key_values({key: best[key] for key in ranking.settings if best[key] is not None})
     order = "Largest" if ranking.largest else "Smallest"
-    what = listed([ranking.by])
-    if is_rate(ranking.by) and ranking.by != "rate.availability":
-        what = f"share of {what}"
+    what = _quantity(ranking.by)
     unit = " ms" if Metric.of(ranking.by).is_time or ranking.by.startswith("failover") else ""
     place = f", with {values}" if values else ""
     alike = "large" if ranking.largest else "small"
@@ -80,9 +80,16 @@ def headline(ranking: BestPoints) -> str:
     return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}.{price}"
 
 
+def _quantity(column: str) -> str:
+    if short_name(column) != column:
+        return short_name(column)
+    is_share = is_rate(column) and column != "rate.availability"
+    return f"share of {listed([column])}" if is_share else listed([column])
+
+
 def _title(ranking: BestPoints) -> str:
     count, order = len(ranking.rows), "largest" if ranking.largest else "smallest"
-    each = f" for each {joined(ranking.per)}" if ranking.per else ""
+    each = f" for each {key_names(ranking.per)}" if ranking.per else ""
     if ranking.frontier:
         points = f"The {count:,} of {counted(ranking.total, 'point')}"
         return f"{points} that no other point beats in {ranking.by} and {ranking.frontier}{each}"
@@ -135,7 +142,7 @@ def _common(spec: Spec) -> list[str]:
 def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
     """Return notes on the marks in the visible cells, and on the points that are left out."""
     notes = _few_trials(ranking) + _open_ends(ranking)
-    if empty := [values_of(group) for group in ranking.groups if not group.rows]:
+    if empty := [key_values(group.values) for group in ranking.groups if not group.rows]:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
         notes.append(Strong(f"No point qualifies with {'; '.join(empty[:_EMPTY_SHOWN])}{more}."))
     if any(_unsure_rows(ranking)) and any(_UNSURE in cell for cell in cells):
@@ -143,6 +150,8 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
         notes.append(f"{_UNSURE} marks points that may be {alike}: their intervals overlap.")
     if _RIVALS in cells:
         notes.append(f'"{_RIVALS}" counts the other points whose intervals overlap.')
+    elif _has_rivals(ranking):
+        notes.append("In some rows, other points may be as good: their intervals overlap.")
     notes += [] if ranking.worst else doubts(ranking)
     notes += _bounds_note(ranking)
     if ranking.without_election:
@@ -177,21 +186,21 @@ def doubts(ranking: BestPoints) -> list[str]:
             "This order ignores needless elections. To limit them, use "
             f"--where '{_NEEDLESS}<=1' in `raftfast top`."
         )
-    elif edges := [f"the {end} {key}" for key, end in ranking.edges.items()]:
+    elif edges := [f"the {end} {short_name(key)}" for key, end in ranking.edges.items()]:
         which = "At least one of the best points" if ranking.per else "The best point"
         notes.append(
             f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
         )
     environment = [key for key in ranking.settings if key.startswith(ENVIRONMENT)]
     if ranking.unlike and {*ranking.settings} - {*ranking.unlike, *environment}:
-        keys = ",".join(dict.fromkeys([*ranking.per, *ranking.unlike, *environment]))
+        keys = as_option([*ranking.per, *ranking.unlike, *environment])
         notes.append(
-            f"The rows also differ in {joined(ranking.unlike)}; to compare like with like, use "
+            f"The rows also differ in {key_names(ranking.unlike)}; to compare like with like, use "
             f"--per {keys} in `raftfast top`."
         )
     elif environment and len(environment) < len(ranking.settings) and not ranking.frontier:
         notes.append(
-            f"The best points may just have the mildest {joined(environment)}; to compare like "
+            f"The best points may just have the mildest {key_names(environment)}; to compare like "
             "with like, name such keys in --per."
         )
     return notes
@@ -203,10 +212,6 @@ def _few_trials(ranking: BestPoints) -> list[str]:
         "may qualify by chance. To add trials, repeat the sweep with a larger -n."
     )
     return [Strong(text)] if ranking.trials_needed else []
-
-
-def values_of(group: Group) -> str:
-    return ", ".join(f"{key} = {text(value)}" for key, value in group.values.items())
 
 
 def _has_rivals(ranking: BestPoints) -> bool:
@@ -221,11 +226,11 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     points = [f"{_UNSURE if is_unsure else ''}{row['point']}" for is_unsure, row in marks]
     columns: list[tuple[str, list[str]]] = [(CodeText("point"), points)]
     groups = [group for group in ranking.groups for _ in group.rows]
-    columns += [(CodeText(key), [text(x.values[key]) for x in groups]) for key in ranking.per]
+    columns += [(CodeText(key), cells_of([x.values[key] for x in groups])) for key in ranking.per]
     # A group without any known value has no best setting.
     known = [x.rows[0][ranking.by] is not None or ranking.worst or not ranking.per for x in groups]
     for key in ranking.settings:
-        texts = [text(row[key]) if x else "-" for row, x in zip(rows, known, strict=True)]
+        texts = cells_of([row[key] if x else None for row, x in zip(rows, known, strict=True)])
         columns.append((CodeText(key), texts))
     if ranking.ends:
         factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
@@ -244,21 +249,8 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     others += filter(None, [ranking.frontier])
     shown = {*others, *ranking.keys, *(name for name, _ in columns)}
     others += (x for x in dict.fromkeys([*ranking.filtered, *ranking.more]) if x not in shown)
-    columns += [(CodeText(name), [text(row[name], name) for row in rows]) for name in others]
+    columns += [(CodeText(name), cells_of([row[name] for row in rows], name)) for name in others]
     return [(name, _with_bounds(name, texts, rows)) for name, texts in columns]
-
-
-def text(value: Any, column: str = "") -> str:
-    """Format a value for a table. Rates are in per cent, other floats have five digits, and None is
-    "-"."""
-    if value is None:
-        return "-"
-    if is_rate(column):
-        return f"{metric_value(column, value)} %"
-    if isinstance(value, Span):
-        return " to ".join(map(text, value))
-    value = value if column else typed(value)
-    return f"{value:.5g}" if isinstance(value, float) else str(as_text(value))
 
 
 def _unsure_rows(ranking: BestPoints) -> list[bool]:
@@ -316,29 +308,51 @@ class BestPointsReport(Report):
             return Document(parts, faults(self.result.spec))
         return self._page()
 
-    def headline(self) -> str:
-        """Return the answer, for the HTML report and the plot."""
-        return headline(self.ranking)
+    @property
+    def plotted(self) -> tuple[str, bool]:
+        """The column that the plot shows, and whether its largest value is outlined."""
+        return self.ranking.by, self.ranking.largest
 
-    def _page(self, more: Sequence[Sequence[Item]] = ()) -> Document:
-        """Return the HTML report. `more` follows the effects."""
+    def title(self) -> str:
+        """Say what the plot and the HTML report show. Keys are counted if their names are long."""
+        ranking, what = self.ranking, _quantity(self.plotted[0])
+        axes = self.result.spec.parts.axes
+        keys = ranking.per or [key for axis in axes if len(axis) > 1 for key in axis.keys]
+        if ranking.frontier:
+            return f"Trade-off between {what} and {_quantity(ranking.frontier)}"
+        if ranking.regions:
+            what = f"best range of {short_name(ranking.regions[0])}"
+        elif ranking.per:
+            what = f"{'largest' if ranking.largest else 'smallest'} {what}"
+        title = f"{what} by {key_names(keys)}" if keys else f"{what} of each point"
+        if keys and len(title) > _TITLE_MAX:
+            title = f"{what} in a sweep of {counted(len(keys), 'key')}"
+        return title if "_" in title.split()[0] else title[0].upper() + title[1:]
+
+    def answer(self) -> list[Item]:
+        """Return what follows the plot in an HTML report, unless that is the table of points."""
+        ranking = self.ranking
+        if ranking.regions and ranking.rows:
+            return [*chain(*regions(ranking))]
+        is_table = ranking.rows and (ranking.per or ranking.frontier)
+        return [] if is_table else [Strong(headline(ranking))]
+
+    def _page(self) -> Document:
         status = self.result.status()
         about = [facts(self.result), f"{status['done']:,} of {status['points']:,} points are done"]
         about += [f"{status['failed']:,} failed"] if status["failed"] else []
         about += faults(self.result.spec)
-        if self.ranking.worst:
-            return Document([[Strong(self.headline())], *sections(self.ranking)], about)
-        effects = importance.sections(self.importance)
-        ranges = regions(self.ranking)[1:] if self.ranking.regions else []
-        among = " among the points that qualify" if self.ranking.where else ""
         points = sections(self.ranking) if self.ranking.rows else []
-        parts: list[Sequence[Item]] = [
-            [Strong(self.headline())],
-            [Topic("Ranges"), *chain(*ranges)],
-            [Topic(f"Effects of the keys{among}"), *chain(*effects)],
-            *more,
-            [Topic("Best points"), *chain(*points)],
+        parts: list[Sequence[Item]] = [[Strong(self.title())], answer := self.answer()]
+        if self.ranking.worst:
+            return Document([*parts, *points], about)
+        among = " among the points that qualify" if self.ranking.where else ""
+        effects = [
+            Topic(f"Effects of the keys{among}"),
+            *chain(*importance.sections(self.importance)),
         ]
+        best = [Topic("Best points"), *chain(*points)]
+        parts += [effects, best] if answer else [best, effects]
         return Document([*parts, self.repeat()], about)
 
     def json(self) -> object:
@@ -360,16 +374,17 @@ class BestPointsReport(Report):
 
         ranking = self.ranking
         if ranking.frontier:
-            return draw_frontier(self.result, ranking, headline(ranking), facts(self.result))
+            return draw_frontier(self.result, ranking, self.title(), facts(self.result))
         if ranking.per:
-            return draw_best_per(ranking, headline(ranking), facts(self.result))
+            return draw_best_per(ranking, self.title(), facts(self.result))
         order = [key for effect in self.importance.effects for key in effect.keys]
+        column, largest = self.plotted
         return draw_sweep(
             self.result,
-            ranking.by,
-            self.headline(),
+            column,
+            self.title(),
             facts(self.result),
-            largest=ranking.largest,
+            largest=largest,
             where=ranking.where,
             layout=replace(self.layout or Layout(), order=order),
         )
@@ -382,26 +397,19 @@ class BestPointsReport(Report):
 
 
 def regions_sentence(ranking: BestPoints) -> str:
-    """Return a sentence on the range of the first sampled setting, in the first and last group."""
-    key = ranking.regions[0]
-    found = [(x, x.region) for x in ranking.groups if x.region]
-    if not ranking.has_limits and len({y.values[key] for _, y in found}) == 1 < len(found):
-        return f"The best {key} is {text(found[0][1].values[key])} for every {joined(ranking.per)}."
-    rest = ""
-    if ranking.has_limits:
-        found = [(group, region) for group, region in found if region.is_reliable]
-        if not found:
-            return f"No range of {key} reliably gives {' and '.join(ranking.where)}."
-        if others := [x for x in ranking.groups if not (x.region and x.region.is_reliable)]:
-            more = f", or in {counted(len(others) - 1, 'more row')}" if others[1:] else ""
-            rest = f" No range is reliable for {values_of(others[0])}{more}."
-    ends = []
-    for group, region in (found[0], found[-1]):
-        fixed = [f"{x} = {text(value)}" for x, value in region.values.items() if x != key]
-        needs = f" (with {joined(fixed)})" if fixed and ranking.has_limits else ""
-        ends.append(f"{text(region.values[key])} for {values_of(group)}{needs}")
-    start = f"For {' and '.join(ranking.where)}, the" if ranking.has_limits else "The"
-    return f"{start} best {key} is {', and '.join(dict.fromkeys(ends))}.{rest}"
+    """Return the range of the first sampled setting if all groups share it, or else a title."""
+    key, per = ranking.regions[0], key_names(ranking.per)
+    name, found = short_name(key), [x.region for x in ranking.groups if x.region]
+    if not ranking.has_limits:
+        if len({region.values[key] for region in found}) == 1 < len(found):
+            return f"The best {name} is {text(found[0].values[key])} for every {per}."
+        return f"The table shows the best range of {name} for each {per}."
+    wanted, reliable = " and ".join(ranking.where), sum(x.is_reliable for x in found)
+    if not reliable:
+        return f"No range of {name} reliably gives {wanted}."
+    others = len(ranking.groups) - reliable
+    rest = f" In {counted(others, 'row')}, no range is reliable." if others else ""
+    return f"For {wanted}, the table shows the best range of {name} for each {per}.{rest}"
 
 
 def _share(region: Region) -> str:
@@ -413,14 +421,15 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
     used = {key for x in ranking.groups if x.region for key in x.region.values}
     keys = [key for key in ranking.regions if key in used]
     rows = []
-    for group in ranking.groups:
+    medians = cells_of([x.region and x.region.outcome for x in ranking.groups], ranking.by)
+    for group, median in zip(ranking.groups, medians, strict=True):
         cells = [
             "none" if ranking.has_limits and not group.points else "-",
             *[""] * (len(keys) + 1),
         ]
         if region := group.region:
             cells = [text(region.values.get(key, "any")) for key in keys] + [f"{region.points:,}"]
-            cells.append(_share(region) if ranking.has_limits else text(region.outcome, ranking.by))
+            cells.append(_share(region) if ranking.has_limits else median)
         rows.append([*map(text, group.values.values()), *cells])
     last: str = CodeText(ranking.by)
     note = "Each row has the bins with the best median, which the last column shows."
@@ -432,7 +441,7 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
             "Keys that are not shown have any value. To fix a key yourself, add it to --per "
             "or --where."
         )
-    header = [*map(CodeText, (*ranking.per, *keys)), "points", last]
+    header = [*(heading(CodeText(key)) for key in (*ranking.per, *keys)), "points", last]
     vital = [*range(len(ranking.per)), len(header) - 1]
     table = Table(header, rows, (), spare=[len(header) - 2], vital=vital)
     return [[Strong(regions_sentence(ranking))], [table], [*_few_trials(ranking), note]]
@@ -443,18 +452,18 @@ def every_point(ranking: BestPoints, width: float) -> list[Item]:
     rows = sorted(ranking.rows, key=lambda row: row["point"])
     cells = dict(_columns(replace(ranking, groups=[Group({}, rows=rows)])))
     columns: dict[str, list[str]] = {
-        CodeText(x): [text(row[x]) for row in rows] for x in ranking.keys
+        CodeText(x): cells_of([row[x] for row in rows]) for x in ranking.keys
     }
     metrics = [name for name in cells if name not in ("point", *ranking.keys, *ranking.settings)]
     columns |= {name: cells[name] for name in metrics}
     names = [*columns]
     optional = {_INTERVAL, *(() if ranking.needed else ranking.more)}
-    sizes = {x: max(map(len, (*x.split(".", 1), *columns[x]))) + _GAP for x in names}
+    sizes = {x: column_width(x, columns[x]) + _GAP for x in names}
     for name in reversed(metrics):
         if name in optional and sum(map(sizes.__getitem__, names)) - _GAP > width:
             names.remove(name)
     lines = [*zip(*map(columns.__getitem__, names), strict=True)]
-    table = Table(names, lines, (), _GAP, vital=range(len(names)))
+    table = Table([*map(heading, names)], lines, (), _GAP, vital=range(len(names)))
     return [table, *_bounds_note(ranking), *_open_ends(ranking)]
 
 
@@ -476,15 +485,15 @@ def sections(
         key for key in ranking.settings if others and all(x[key] == first[key] for x in others)
     ]
     if common:
-        title.append(f"all with {', '.join(f'{key} = {text(first[key])}' for key in common)}")
+        title.append(f"all with {key_values({key: first[key] for key in common})}")
     columns = [(name, texts) for name, texts in _columns(ranking) if name not in common]
     needed = len(columns) - (0 if ranking.needed else len({*ranking.more} - {*ranking.filtered}))
-    widths = [max(map(len, (*name.split(".", 1), *texts))) + _GAP for name, texts in columns]
+    widths = [column_width(name, texts) + _GAP for name, texts in columns]
     fitting = sum(end - _GAP <= width for end in accumulate(widths))
     shown = columns[: fitting if fitting >= needed else needed + _FEW]
     vital = (x for x, (name, _) in zip(widths[:needed], columns, strict=False) if name != _INTERVAL)
     is_many = len(ranking.rows) > _FEW + 1 and sum(vital) - _GAP <= width
-    head, *rows = ((name, *texts) for name, texts in shown)
+    head, *rows = ((heading(name), *texts) for name, texts in shown)
     table = Table(["", *(f"point {x}" for x in head[1:])], rows)
     if fitting >= needed or is_many or not {*table.header} <= {*visible_cells(table, width)}:
         shown = columns[: max(fitting, needed)]
@@ -497,7 +506,8 @@ def sections(
         asked |= {PART_KEYS[key][0] for key in ranking.filtered if key in PART_KEYS}
         asked |= {*ranking.more, *ranking.settings} if ranking.is_named else set()
         kept = [i for i, x in enumerate(names) if x in asked]
-        table = Table(names, [*zip(*cells, strict=True)], words, _GAP, spare=spare, vital=kept)
+        header = [*map(heading, names)]
+        table = Table(header, [*zip(*cells, strict=True)], words, _GAP, spare=spare, vital=kept)
     left_out = ", ".join(name for name, _ in columns[len(shown) :])
     note = [f"These columns are not shown: {left_out}. {advice}"] if advice and left_out else []
     return [title, [table], note, _notes(ranking, visible_cells(table, width))]

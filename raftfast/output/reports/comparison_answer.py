@@ -13,18 +13,15 @@ from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
 from ...comparisons.sweep_points import averages, text_of
 from ...comparisons.winner import ties_of
-from ...scenarios.range_parts import short_name
+from ...scenarios.short_keys import short_name
+from ...statistics.metric import Metric
 from . import metrics
 
 DETAILED_MAX = 4
 """The maximum number of scenarios whose differences are shown on a terminal. If there are more,
 only their values are shown."""
 
-_ANSWERED = (
-    "election_ms.mean", "election_ms.p99", "unavailable_ms.mean", "leader_changes.mean",
-    "lost_leases.mean", "rate.censored", "election_ms.restricted_mean",
-    "unavailable_ms.restricted_mean",
-)  # fmt: skip
+_ANSWERED = ("unavailable_ms.mean", "leader_changes.mean", "lost_leases.mean", "rate.censored")
 
 Pairs = Sequence["PairwiseResult"]
 
@@ -37,6 +34,7 @@ class ComparisonAnswer:
     ) -> None:
         self.compared = compared
         self.results = {x.name: x.result for x in compared.sides if x.result is not None}
+        self._is_lasting = compared.main_time == "unavailable_ms"
         self.labels = labels
         self.groups: dict[str, list[PairwiseResult]] = {}
         for pair in compared.pairs:
@@ -61,13 +59,22 @@ class ComparisonAnswer:
     def main_rows(self, pair: PairwiseResult) -> list[Comparison]:
         """Return the rows that the answer is about. The table has the others."""
         shown = self.compared.shown_rows(pair)
+        time = self.compared.main_time
         wanted = {*_ANSWERED, *self.compared.asked}
+        wanted |= {"unavailable_ms.restricted_mean", f"{time}.restricted_mean", f"{time}.mean"}
+        if not self._is_lasting:
+            wanted.add(f"{time}.p99")
+        elif not any(Metric.of(row.metric).column == time for row in pair.rows):
+            # The unavailable time has no rows if it equals the time of the first election.
+            wanted |= {"election_ms.mean", "election_ms.restricted_mean"}
         main = [row for row in shown if row.metric in wanted]
         main = main or [row for row in shown if row.metric == "rate.availability"]
         return main if main and len(shown) > len(self.compared.asked) else shown
 
     def _finding(self, pair: PairwiseResult) -> str:
-        clauses = metrics.verdicts(self.main_rows(pair), self.compared.band)
+        clauses = metrics.verdicts(
+            self.main_rows(pair), self.compared.band, self.compared.main_time
+        )
         first, *others = clauses or ["the main metrics do not differ"]
         name, reference = map(self.label, (pair.name, self.compared.reference))
         if not any(pair.have_leaders):
@@ -94,7 +101,7 @@ class ComparisonAnswer:
         shown = self.main_rows if only_main else self.compared.shown_rows
         return metrics.SideTable(
             self.compared.reference, pairs, shown, self.label, is_ranking=self.is_ranking,
-            ties=self._ties or pairs[0].ties,
+            ties=self._ties or pairs[0].ties, main_time=self.compared.main_time,
         )  # fmt: skip
 
     def headline(self) -> str:

@@ -38,10 +38,12 @@ def notes_on(answer: ComparisonAnswer) -> list[str]:
         )
     if "needless_campaigns.mean" in seen and len({x.protocol.pre_vote for x in scenarios}) != 1:
         notes.append("Needless campaigns include any pre-votes, which depose no leader.")
+    if compared.main_time == "unavailable_ms" and any(x.startswith("election_ms") for x in seen):
+        notes.append("In a trial of a fixed duration, election_ms covers only the first election.")
     limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
     if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
         notes.append(
-            "The scenarios have different limits (stop.limit_ms). Each is compared with the "
+            "The scenarios have different limits (stop.limit_ms). Each mean is compared with the "
             "reference up to the shorter limit of the two."
         )
     if compared.skipped:
@@ -77,6 +79,8 @@ def _open(answer: ComparisonAnswer) -> str:
     rows = [x for pair in pairs for x in compared.shown_rows(pair) if x.verdict == "undecided"]
     if all(Metric.of(row.metric).statistic == "max" for row in rows):
         return "A maximum has no interval, so it gets no verdict." if rows else ""
+    if all((row.value_at_least, row.reference_at_least) != (None, None) for row in rows):
+        return 'A value with ">" is a lower bound; to see the value, raise stop.limit_ms.'
     more = [row.more_trials for row in rows if row.more_trials is not None]
     if len(more) == len(rows):
         return f"About {rounded(max(more)):,} more trials would settle what is undecided."

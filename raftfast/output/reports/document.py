@@ -31,6 +31,10 @@ class CodeText(str):
     """The name of a metric or key in a cell or heading, optionally followed by text in brackets."""
 
 
+class KeyText(CodeText):
+    """The short name of a key. Unlike a metric, it takes only one line of a heading."""
+
+
 class Heading(NamedTuple):
     """A section title in a long document."""
 
@@ -47,6 +51,7 @@ class Table(NamedTuple):
         is_prose: Whether the last column holds sentences, which may be wrapped.
         spare: The columns that a narrow terminal drops first. The others follow from the right.
         vital: The columns that are never dropped, even if the table is then too wide.
+        remedy: How to see the columns that were dropped.
     """
 
     header: Sequence[str]
@@ -56,6 +61,7 @@ class Table(NamedTuple):
     is_prose: bool = False
     spare: Sequence[int] = ()
     vital: Collection[int] = ()
+    remedy: str = "add --format md"
 
 
 class Chart(NamedTuple):

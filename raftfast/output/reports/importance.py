@@ -8,12 +8,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ..._util.toml import inline
-from ..._util.wording import between, counted, decimals, joined, number, typed
+from ..._util.wording import between, counted, decimals, joined, number, signed, typed
 from ...comparisons.metrics import is_rate
-from ...scenarios.range_parts import short_name
+from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.export import as_text
 from .document import CodeText, Document, Item, Report, Strong, Table
+from .words import WIDTH
 
 if TYPE_CHECKING:
     from ...sweeps.analysis.effect_grid import Effect, Interaction, Ratio
@@ -61,7 +62,8 @@ def sections(ranking: Importance) -> list[Sequence[Item]]:
     first, *notes = sentences(ranking)
     header, *rows = (_relative_rows if _is_relative(ranking) else _rows)(ranking)
     last = len(header) - 1
-    table = Table(header, rows, (0, last - 1, last))
+    width = sum(max(map(len, column)) for column in zip(header, *rows, strict=True))
+    table = Table(header, rows, (0, last - 1, last), gap=2 if width + 2 * last <= WIDTH else 1)
     return [[Strong(first)], [table], notes]
 
 
@@ -83,7 +85,9 @@ def largest_effect(ranking: Importance) -> str:
         return f"No key has an effect on {ranking.by} that is clearly more than chance."
     first = next(effect for effect in ranking.effects if effect.difference is not None)
     how = "has the largest effect" if top is first else "has a clear effect"
-    return f"{_names(top.best)} {how} on {ranking.by}."
+    name = _names(top.best)
+    subject = f"The key {name}" if name == Metric.of(ranking.by).column else name
+    return f"{subject} {how} on {ranking.by}."
 
 
 def sentences(ranking: Importance) -> list[str]:
@@ -133,14 +137,11 @@ def _order(effect: Effect) -> list[str]:
 
 
 def _factor(ratio: float) -> str:
-    return f"a factor of {number(ratio, 2)}" if ratio >= _DOUBLE else _ratio(ratio)
+    return f"a factor of {ratio:.1f}" if ratio >= _DOUBLE else _ratio(ratio)
 
 
 def _ratio(ratio: float) -> str:
-    if ratio >= _DOUBLE:
-        return f"{number(ratio, 2)} times"
-    percent = round(100 * (ratio - 1), 2)
-    return f"{'+' if percent > 0 else ''}{number(percent, 2)} %"
+    return f"{ratio:.1f} times" if ratio >= _DOUBLE else f"{signed(100 * (ratio - 1), 1)} %"
 
 
 def _relative_rows(ranking: Importance) -> list[list[str]]:
@@ -151,8 +152,7 @@ def _relative_rows(ranking: Importance) -> list[list[str]]:
         if (relative := effect.relative) is not None:
             is_double = relative.ratio >= _DOUBLE
             ends = [end and (end if is_double else 100 * (end - 1)) for end in relative.ci95]
-            places = decimals([ends], least=1 if is_double else 0)
-            interval = between(ends, places, "" if is_double else " %")
+            interval = between(ends, 1, "" if is_double else " %")
             cells = [
                 _ratio(relative.ratio),
                 "" if relative.ci95 == (None, None) else interval,
@@ -168,8 +168,8 @@ def _interaction(ranking: Importance, interaction: Interaction) -> str:
     least, most = size(interaction.least), size(interaction.most)
     what, other = _names(interaction.best), _names(interaction.at_most)
     return (
-        f"The effect of {what} depends on {other}. The effect is {most} when {other} is "
-        f"{_values(interaction.at_most)}, but {least} when it is {_values(interaction.at_least)}."
+        f"The effect of {what} is {most} when {other} is {_values(interaction.at_most)}, "
+        f"but {least} when it is {_values(interaction.at_least)}."
     )
 
 
@@ -198,9 +198,7 @@ def _marked_name(effect: Effect) -> str:
 
 
 def _names(values: Mapping[str, Any]) -> str:
-    """Return the name of a key, or the short names of several keys that vary together."""
-    if len(values) == 1:
-        return next(iter(values))
+    """Return the short name of a key, or of several keys that vary together."""
     return "+".join(map(short_name, values))
 
 

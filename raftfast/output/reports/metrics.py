@@ -26,10 +26,10 @@ _WIDE = 90
 _SMALL = 0.1
 _PLACES_MAX = 8
 
-_ELECTIONS, _THERE_IS, _THERE_ARE = "elections are", "there is", "there are"
+_THERE_IS, _THERE_ARE = "there is", "there are"
+_SUBJECTS = {"election_ms": "elections are", "committed_ms": "the first commit is"}
+_MEANS = {"mean": "{} on average", "restricted_mean": "{} on average (up to the time limit)"}
 _CLAUSES = {
-    "election_ms.mean": (_ELECTIONS, "{} on average"),
-    "election_ms.restricted_mean": (_ELECTIONS, "{} on average (up to the time limit)"),
     "unavailable_ms.mean": (_THERE_IS, "{} unavailable time on average"),
     "unavailable_ms.restricted_mean": (_THERE_IS, "{} unavailable time on average"),
     "rate.availability": ("availability is", "{}"),
@@ -46,6 +46,7 @@ _CLAUSES = {
 
 _NAMES = {
     "election_ms": "election time",
+    "committed_ms": "commit time",
     "unavailable_ms": "unavailable time",
     "lost_leases": "lost leases",
     "leader_changes": "changes of leader",
@@ -117,13 +118,24 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
     return Table(header, cells, (0, -1), 1, is_prose=True, vital=(1, 2))
 
 
-def verdicts(rows: Sequence[Comparison], band: float) -> list[str]:
+def verdicts(rows: Sequence[Comparison], band: float, main_time: str = "election_ms") -> list[str]:
+    """Return the clauses on the main time, whatever its verdict is, and then the other clauses."""
+    first = [row for row in rows if Metric.of(row.metric).column == main_time]
+    if len({row.verdict for row in rows}) > 1 and all(
+        x.verdict in ("same", "undecided") for x in first
+    ):
+        others = [row for row in rows if row not in first]
+        return _clauses(first, band, main_time) + _clauses(others, band, main_time)
+    return _clauses(rows, band, main_time)
+
+
+def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[str]:
     """Return a clause for each kind of difference, then clauses for equal and undecided metrics."""
     main = {row.metric: row for row in rows}
     phrases: dict[str, list[str]] = {}
     for metric, row in main.items():
         if row.verdict in ("lower", "higher"):
-            start, phrase = _clause(metric)
+            start, phrase = _clause(metric, main_time)
             phrase = phrase.format(row.words)
             phrases.setdefault(start, []).append(phrase)
     clauses = [f"{start} {joined(parts)}" for start, parts in phrases.items()]
@@ -138,12 +150,15 @@ def verdicts(rows: Sequence[Comparison], band: float) -> list[str]:
     return clauses
 
 
-def _clause(metric: str) -> tuple[str, ...]:
+def _clause(metric: str, main_time: str) -> tuple[str, ...]:
     named = Metric.of(metric)
     if named.over_ms is not None or named.winner is not None:
         return f"{listed([metric])} occur", "{}"
-    if named.column == "election_ms" and named.quantile:
-        return _ELECTIONS, f"{{}} at {named.statistic}"
+    if named.column in _SUBJECTS and (named.quantile or named.statistic in _MEANS):
+        subject = (
+            "the first election is" if main_time == "unavailable_ms" else _SUBJECTS[named.column]
+        )
+        return subject, _MEANS.get(named.statistic, f"{{}} at {named.statistic}")
     return _CLAUSES.get(metric, (f"the verdict on {metric} is", '"{}"'))
 
 
@@ -196,11 +211,13 @@ class SideTable:
         *,
         is_ranking: bool = False,
         ties: Mapping[str, Sequence[bool]] | None = None,
+        main_time: str = "election_ms",
     ) -> None:
         rows = by_metric(pair.rows for pair in pairs)
         self.metrics = [metric for metric in by_metric(map(shown, pairs)) if metric not in AGAINST]
         usual = {metric: place for place, metric in enumerate(metric_names())}
         self.metrics.sort(key=lambda metric: usual.get(metric, len(usual)))
+        self.metrics.sort(key=lambda metric: Metric.of(metric).column != main_time)
         # If only some scenarios have censored trials, their restricted means come last.
         self.metrics.sort(key=lambda x: (x != plain(x) and plain(x) in rows, x == "rate.censored"))
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]

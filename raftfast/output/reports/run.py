@@ -67,7 +67,17 @@ _WAITS = {
     "transfer": "A write sent during a handover can be dropped. The client then waits for its "
     "request timeout (5 s in Kubernetes).",
 }
-_LEADERS = {"followed": "a leader that all servers follow", "stable": "a stable leader"}
+_LEADERS = {
+    "followed": "a leader that all servers follow",
+    "stable": "a stable leader",
+    "committed": "a commit",
+}
+_ELECTIONS = {
+    "stable": "election of a stable leader",
+    "duration": "first election",
+    "committed": "election with its first commit",
+}
+"""What the headline times. With "followed", that is still the time until a server became leader."""
 _LABEL = max(map(len, _TIMES))
 _CELL = (WIDTH - _LABEL) // len(_STATISTICS) - 1
 
@@ -87,6 +97,8 @@ class RunReport(Report):
         self.metrics: dict[str, dict[str, Any]] = self.summary["metrics"]
         self.rates: dict[str, dict[str, Any]] = self.summary["rates"]
         self.is_steady = result.scenario.scenario.kind == "steady"
+        self.is_lasting = result.scenario.stop.lasting_ms is not None
+        self.main_time = result.scenario.stop.main_time
         self.has_pre_votes = bool(result.histograms().total("pre_campaigns"))
 
     def document(self, width: int | None = None) -> Document:
@@ -145,10 +157,15 @@ class RunReport(Report):
         return f"Interrupted after {self.result.trials:,} of {self.wanted:,} trials. "
 
     def _headline(self) -> str:
-        """Return the most important result in one sentence."""
-        if self.is_steady:
-            return self._steady_headline()
-        result, entry, stop = self.result, self.metrics["election_ms"], self.result.scenario.stop
+        """Return the most important result, beginning with the main time."""
+        if not self.is_lasting:
+            return self._median(self.main_time)
+        first = "" if self.is_steady else f" {self._median('election_ms')}"
+        return self._availability() + first
+
+    def _median(self, column: str) -> str:
+        result, entry, stop = self.result, self.metrics[column], self.result.scenario.stop
+        election = _ELECTIONS.get(stop.on, "election")
         limit = duration(stop.horizon_ms / 1000)
         had = percent(rate(entry["count"], result.trials))[0]
         if entry["p50"] is None:
@@ -156,11 +173,9 @@ class RunReport(Report):
             share = f"Only {had}" if entry["count"] else "Not one"
             if 2 * result.censored >= result.trials:
                 return f"{share} of {trials} had {leader} within {limit}."
-            median = f"The median election takes at least {entry['at_least']['p50']:.1f} ms"
+            median = f"The median {election} takes at least {entry['at_least']['p50']:.1f} ms"
             return f"{median}, and {had} of the trials had {leader} within {limit}."
         places = decimals([entry["ci95"]["p50"]])
-        # With "followed", election_ms is still the time until a server became leader.
-        election = "election of a stable leader" if stop.on == "stable" else "election"
         if result.trials == 1:
             return f"The {election} took {entry['p50']:.{places}f} ms in a single trial."
         median = f"The median {election} takes {entry['p50']:.{places}f} ms"
@@ -174,13 +189,15 @@ class RunReport(Report):
             rest = f", and 99 % finish within {entry['p99']:.{decimals([ends])}f} ms"
         return f"{median}{rest}."
 
-    def _steady_headline(self) -> str:
+    def _availability(self) -> str:
         lasting_s = self.result.scenario.stop.duration_ms / 1000
         text = f"The cluster is available {percent(self.rates['availability'])[0]} of the time."
         if changes := self.metrics["leader_changes"]["mean"]:
             places = max(2, decimals([self.metrics["leader_changes"]["ci95"]["mean"]]))
             often = f"{changes:.{places}f} changes of leader"
             return f"{text} A trial of {duration(lasting_s)} has {often} on average."
+        if not self.is_steady:
+            return text
         return f"{text} No new leader was elected in {counted(self.result.trials, 'trial')}."
 
     def _lost_quorum(self) -> list[Item]:
@@ -211,7 +228,7 @@ class RunReport(Report):
     def _tail(self) -> list[Item]:
         """Return the percentiles beyond p99.9 for which there are enough trials, and the
         maximum."""
-        column = "unavailable_ms" if self.is_steady else "election_ms"
+        column = self.main_time
         count = self.metrics[column]["count"]
         nines = [n for n in range(2, 10) if count >= _BEYOND_MIN * 10 ** (n + 2)]
         names = [f"{column}.p99.{'9' * n}" for n in nines] + [f"{column}.max"]
@@ -239,7 +256,7 @@ class RunReport(Report):
         """Return sentences on the longest outage, and on delays that outages do not include."""
         outage = self.metrics["longest_outage_ms"]
         texts: list[Item] = []
-        if self.is_steady and outage["max"]:
+        if self.is_lasting and outage["max"]:
             usual, most = (duration(outage[key] / 1000) for key in ("p50", "max"))
             texts.append(
                 f"Across {counted(self.result.trials, 'trial')}, the longest outage per trial has "
@@ -248,7 +265,7 @@ class RunReport(Report):
         scenario = self.result.scenario
         events, end_ms = scenario.scenario.event, scenario.stop.horizon_ms
         faults = {event.do for event in events if not begins_too_late(event, end_ms)}
-        return texts + [text for do, text in _WAITS.items() if do in faults and self.is_steady]
+        return texts + [text for do, text in _WAITS.items() if do in faults and self.is_lasting]
 
     def _leases(self) -> list[Item]:
         """Return sentences on the leases that clients lose in outages."""
@@ -292,7 +309,7 @@ class RunReport(Report):
         """Return a table of quantiles, leaving out times that are always 0 or that repeat another
         row."""
         shown: dict[str, dict[str, Any]] = {}
-        for name in _TIMES:
+        for name in dict.fromkeys((self.main_time, *_TIMES)):
             entry = self.metrics[name]
             is_meaningless = name == "detect_ms" and self.is_steady  # No failure begins at time 0.
             if (
@@ -355,7 +372,7 @@ class RunReport(Report):
         edges, counts = self.result.election_histogram(_BARS)
         if (counts > 0).sum() < 2:
             return []
-        title = f"election_ms of {counts.sum():,} elections"
+        title = f"election_ms of {counts.sum():,} {'first ' if self.is_lasting else ''}elections"
         return [Chart(title, edges.tolist(), [counts.tolist()])]
 
 

@@ -12,8 +12,9 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from ..._util.printable import as_argument
-from ..._util.wording import amount, joined
+from ..._util.wording import amount
 from ...errors import InputError
+from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points, spread
 from ...sweeps.analysis.bins import is_sampled
 from . import importance
@@ -22,13 +23,12 @@ from .best_points import (
     doubts,
     every_point,
     faults,
+    headline,
     regions,
-    regions_sentence,
     sections,
-    text,
-    values_of,
 )
-from .document import Document, Item, Lines, Strong, Topic
+from .document import Document, Item, Lines, Strong, Table
+from .point_cells import as_option
 
 if TYPE_CHECKING:
     from ...sweeps.results import SweepResult
@@ -62,18 +62,21 @@ class SweepReport(BestPointsReport):
 
     def document(self, width: int | None = None) -> Document:
         if width is None:
-            title = Topic("Best setting for each environment")
-            return self._page([[title, *chain(*self._per_environment(math.inf))]])
+            return self._page()
         status = self.result.status()
         done = f"{status['done']:,} of {status['points']:,} points"
         done += "".join(f", {status[x]:,} {x}" for x in ("left", "failed") if status[x])
         done += f"; {status['trials']:,} trials"
         done += f", {amount(status['trials_per_s'])}/s" if status["trials_per_s"] else ""
         ranking, size = self.ranking, self.result.spec.size
-        parts = self._per_environment(width) if size > _ENVIRONMENTS_MAX else []
+        parts = self._per_environment(width)
         if size <= _LISTED_MAX and ranking.rows:
             notes = [] if self._varied and not self.result.table.added else doubts(ranking)
-            parts = [[Strong(self.headline())], [*every_point(ranking, width), *notes], *parts]
+            points = [*every_point(ranking, width), *notes]
+            if not parts or self.result.table.added:
+                parts.insert(0, [Strong(headline(ranking))])
+            said = [item for item in chain(*parts) if isinstance(item, str)]
+            parts.append([item for item in points if item not in said])
         elif not parts:
             groups = [replace(x, rows=x.rows[:_BEST]) for x in ranking.groups]
             parts = sections(replace(ranking, groups=groups), width)
@@ -81,8 +84,14 @@ class SweepReport(BestPointsReport):
         has_effects = size > _LISTED_MAX or importance.has_intervals(self.importance)
         # The effects would call a timeout the best without regard to its needless elections.
         if has_effects and len(self.importance.effects) > 1 and not self.result.table.added:
-            parts += importance.sections(self.importance)
+            parts.append([*chain(*importance.sections(self.importance))])
         about = [f"{self.path}: {done}" if self.path else done, *faults(self.result.spec)]
+        # The Markdown format of a sweep is an export, which lacks these tables.
+        remedy = "widen the terminal"
+        parts = [
+            [x._replace(remedy=remedy) if isinstance(x, Table) else x for x in part]
+            for part in parts
+        ]
         return Document([*parts, self._next()], about)
 
     @cached_property
@@ -114,7 +123,7 @@ class SweepReport(BestPointsReport):
                 self.result,
                 per=self._varied[: 1 if has_sample else None],
                 groups_max=most,
-                more=self.metrics or None,
+                more=self.metrics or (None if self.result.table.added else ()),
             )
             return ranking if ranking.total else None
         return None
@@ -126,33 +135,18 @@ class SweepReport(BestPointsReport):
         if ranking.regions:
             return regions(ranking)
         groups, most = ranking.groups, _ON_PAGE if math.isinf(width) else _ENVIRONMENTS_MAX
-        if len(groups) <= most:
-            return sections(ranking, width)
-        some = spread(groups, most)
+        items = [*chain(*sections(replace(ranking, groups=spread(groups, most)), width))]
         note = f"These are {most} of {len(groups):,} environments; `raftfast top --per` shows all."
-        return [*sections(replace(ranking, groups=some), width), [note]]
+        return [items if len(groups) <= most else [*items, note]]
 
-    def headline(self) -> str:
-        if (ranking := self._all_environments) is None or self.result.table.added:
-            return super().headline()
-        if ranking.regions:
-            return regions_sentence(ranking)
-        best = {
-            values_of(x): ", ".join(f"{key} = {text(x.rows[0][key])}" for key in ranking.settings)
-            for x in ranking.groups
-            if x.rows and x.rows[0][ranking.by] is not None
-        }
-        if len(best) < len(ranking.groups):
-            return super().headline()
-        first, *others = best
-        start = f"{ranking.by} is smallest with {best[first]}"
-        end = "; others may be as small." if any(x.rivals for x in ranking.groups) else "."
-        if len({*best.values()}) == 1:
-            return f"{start} for every {joined(ranking.per)}{end}"
-        if len({*best.values()}) > 2:
-            return f"The setting with the smallest {ranking.by} depends on {joined(ranking.per)}."
-        last = next(x for x in reversed(others) if best[x] != best[first])
-        return f"{start} for {first}, and with {best[last]} for {last}{end}"
+    def answer(self) -> list[Item]:
+        table = [*chain(*self._per_environment(math.inf))]
+        return table if table and not self.result.table.added else [*super().answer(), *table]
+
+    @property
+    def plotted(self) -> tuple[str, bool]:
+        column = self.metrics[0] if self.metrics else self.ranking.by
+        return column, Metric.of(column).is_better_if_larger
 
     def json(self) -> object:
         rows = {"rows": [*self.result.rows(self.columns)]} if self.metrics else {}
@@ -176,6 +170,6 @@ class SweepReport(BestPointsReport):
         path = shlex.quote(as_argument(self.path))
         lines = [f"raftfast top {path}"]
         if self._environments:
-            lines[0] += f" --per {','.join(self._environments.per)}"
-        lines += [f"raftfast compare {path} --by {key}" for key in [*alone][:1]]
+            lines[0] += f" --per {as_option(self._environments.per)}"
+        lines += [f"raftfast compare {path} --by {as_option([key])}" for key in [*alone][:1]]
         return ["Next:", Lines(lines)]

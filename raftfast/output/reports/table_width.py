@@ -22,7 +22,7 @@ def visible_cells(table: Table, width: float | None) -> list[str]:
 def columns_of(table: Table) -> tuple[list[list[str]], int]:
     """Return the columns with their headings, and the number of lines that the headings take."""
     heads = [
-        ("", *head.split(".", 1))[-2:] if isinstance(head, CodeText) else ("", head)
+        ("", *head.split(".", 1))[-2:] if type(head) is CodeText else ("", head)
         for head in table.header
     ]
     top = [row for row in zip(*heads, strict=True) if any(row)]

@@ -15,7 +15,7 @@ from ...runs.meaning import warn_of_voids
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import key_among
 from ...statistics.intervals import trials_for
-from ...statistics.metric import Metric
+from ...statistics.metric import Metric, full_metric
 from ..columns import SweepColumns
 from ..conditions import Condition
 from ..storage.point_table import DERIVED, NAME
@@ -27,8 +27,8 @@ ENVIRONMENT = ("network.", "node.", "scenario.", "under")
 """The prefixes of keys that describe what happens to a cluster, not how it is configured."""
 
 _MORE = (
-    "election_ms.mean", "election_ms.p99", "rate.split_first_term", "election_ms.p50",
-    "election_ms.p99.9", "needless_campaigns.mean", "messages.mean",
+    "mean", "p99", "rate.split_first_term", "p50", "p99.9", "needless_campaigns.mean",
+    "messages.mean",
 )  # fmt: skip
 _MORE_LASTING = (
     "leader_changes.mean", "needless_campaigns.mean", "rate.availability", "unavailable_ms.p99",
@@ -193,7 +193,7 @@ def best_points(
     that `spread` selects get their rows and rivals.
     """
     lasting = result.main_time == "unavailable_ms"
-    by = result.sort_column(by or ("unavailable_ms.mean" if lasting else "election_ms.p99"))
+    by = result.sort_column(by or f"{result.main_time}.{'mean' if lasting else 'p99'}")
     largest = Metric.of(by).is_better_if_larger if largest is None else largest
     if worst:
         refuse_given("applies only to the best points", frontier=frontier)
@@ -203,10 +203,11 @@ def best_points(
     compared = [condition.column for condition in result.conditions(where)]
     named = (by, *filter(None, [frontier]), *compared, *map(result.column, more or ()))
     warn_of_voids(dict.fromkeys(named), result.spec.kinds)
-    is_named = more is not None
+    is_named = bool(more)
     if more is None and result.table.added:
         more = [*compared, *_MORE_STALLING]
-    names = [*compared, *(_MORE_LASTING if lasting else _MORE)] if more is None else more
+    usual = (full_metric(x, result.main_time) for x in (_MORE_LASTING if lasting else _MORE))
+    names = [*compared, *usual] if more is None else more
     swept = [*dict.fromkeys([*per, *result.keys_swept])]
     ranges = dict.fromkeys(PART_KEYS[key][0] for key in swept if key in PART_KEYS)
     shown = ("point", by, frontier, *swept, *ranges)

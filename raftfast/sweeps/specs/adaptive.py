@@ -9,7 +9,7 @@ from ..._util.error_messages import Origin
 from ...runs.meaning import void_of
 from ...scenarios.schema import checked
 from ...scenarios.simulated import Simulated
-from ...statistics.metric import full_metric
+from ...statistics.metric import single_metric
 
 _METRIC = "election_ms.mean"
 _PRECISION = 0.01
@@ -48,7 +48,7 @@ class Adaptive:
         if type(precision) not in (int, float) or not 0 < precision < 1e9:
             expected = "a number above 0, a share of the metric's value"
             raise at.part("precision").mismatch(precision, expected)
-        metric, known = full_metric(str(table.get("metric", _METRIC)), main_time), metrics()
+        metric, known = single_metric(str(table.get("metric", _METRIC)), main_time), metrics()
         if metric not in known:
             expected = "COLUMN.mean, .p50, .p99, .p99.9 or rate.NAME"
             raise at.part("metric").mismatch(metric, expected, known)

@@ -21,7 +21,7 @@ from ...scenarios.description import Description, Layers, preset_of
 from ...scenarios.event_fields import indexed
 from ...scenarios.given import SETTINGS, Layer
 from ...scenarios.keywords import KEYWORDS, formulas_in, parameters_expanded, with_parameters
-from ...scenarios.layers import merge_layers, read_toml
+from ...scenarios.layers import read_toml
 from ...scenarios.named_strategies import is_parameter
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.rules import ParsedFiles
@@ -338,10 +338,9 @@ class SpecParser:
 
 
 def _main_time(base: Base, values: Mapping[str, Any]) -> str:
-    stop_on: Any = "leader"
     with suppress(InputError):  # An invalid point is reported later, unless it is excluded.
-        stop_on = merge_layers(base.layers(values)).values.get("stop.on", stop_on)
-    return Stop(on=stop_on).main_time
+        return Scenario.from_layers(base.layers(values)).stop.main_time
+    return Stop().main_time
 
 
 def _from_folder(axis: Axis, folder: Path) -> Axis:

@@ -1,0 +1,76 @@
+"""Formats the keys and the results of a sweep's points for tables and sentences."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Mapping, Sequence
+from decimal import Decimal
+from typing import Any
+
+from ..._util.wording import joined, number, typed
+from ...comparisons.metrics import is_rate
+from ...scenarios.short_keys import short_name
+from ...statistics.metric import Metric
+from ...sweeps.analysis.bins import Span
+from ...sweeps.export import as_text
+from .document import KeyText
+from .metrics import value as metric_value
+
+
+def text(value: Any, column: str = "") -> str:
+    """Format the value of a key, or of the result `column`. None is "-"."""
+    if value is None:
+        return "-"
+    if is_rate(column):
+        return f"{metric_value(column, value)} %"
+    if isinstance(value, Span):
+        return " to ".join(map(text, value))
+    value = value if column else typed(value)
+    return number(value, 5) if isinstance(value, float) else str(as_text(value))
+
+
+def cells_of(values: Sequence[Any], column: str = "") -> list[str]:
+    """Format values like `text`, but give all numbers the same decimals."""
+    is_number = [isinstance(x, int | float) and not isinstance(x, bool) for x in values]
+    places = max((_decimals(x, column) for x in values if isinstance(x, float)), default=0)
+    factor, unit = (100, " %") if is_rate(column) else (1, "")
+    return [
+        f"{Decimal(factor * value):.{places}f}{unit}" if is_aligned else text(value, column)
+        for value, is_aligned in zip(values, is_number, strict=True)
+    ]
+
+
+def _decimals(value: float, column: str) -> int:
+    """Return the decimals that one value needs. Results keep at least two significant digits."""
+    least = 0
+    if is_rate(column):
+        written = metric_value(column, value)
+    elif column:
+        written = number(value, 2 if abs(value) < 1 else 3)
+        least = int(Metric.of(column).is_time)
+    else:
+        written = text(value)
+    return max(least, len(f"{Decimal(written):f}".partition(".")[2]))
+
+
+def heading(name: str) -> str:
+    """Return the heading of a column. Keys get their short names."""
+    return name if short_name(name) == name else KeyText(short_name(name))
+
+
+def column_width(name: str, cells: Iterable[str]) -> int:
+    lines = name.split(".", 1) if short_name(name) == name else [short_name(name)]
+    return max(map(len, (*lines, *cells)))
+
+
+def key_names(keys: Iterable[str]) -> str:
+    return joined([*map(short_name, keys)])
+
+
+def as_option(keys: Iterable[str]) -> str:
+    """Return keys as the value of an option such as --per, quoted for a shell."""
+    return shlex.quote(",".join(dict.fromkeys(map(short_name, keys))))
+
+
+def key_values(values: Mapping[str, Any]) -> str:
+    return ", ".join(f"{short_name(key)} = {text(value)}" for key, value in values.items())

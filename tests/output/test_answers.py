@@ -1,0 +1,87 @@
+"""An answer begins with the main time, and the answer of a sweep is short."""
+
+import re
+
+import pytest
+
+import raftfast
+from raftfast.output.reports.point_cells import cells_of
+from raftfast.scenarios.range_parts import PART_KEYS
+from raftfast.scenarios.schema import KEYS
+from raftfast.scenarios.short_keys import key_among, short_name
+from raftfast.statistics.summary import METRICS
+
+from ..support.command import raftfast as command
+
+CRASH = {"do": "crash", "who": "leader", "every_ms": 5000, "for_ms": 1000}
+
+
+def lasting(kind):
+    return raftfast.Scenario.of(None, kind=kind, event=[CRASH], stop={"on": "duration"}, trials=100)
+
+
+def answer(result):
+    return " ".join(str(result).split("\n\n")[1].split())
+
+
+@pytest.mark.parametrize("kind", ["cold-start", "leader-crash", "steady"])
+def test_trials_of_a_fixed_duration_lead_with_the_unavailable_time(kind):
+    short = lasting(kind)
+    long = short.replace(first_ms=[50, 100], election_ms=[300, 600])
+    pair = raftfast.compare(short, long, names=["short", "long"])
+    assert re.match(r"With long instead of short, there is [^,]* unavailable time", answer(pair))
+    assert "unavailable_ms.mean" in repr(pair) and "elections are" not in answer(pair)
+    three = raftfast.compare(short, long, long.replace(nodes=3), names=["short", "long", "small"])
+    assert answer(three).startswith("short has the shortest unavailable time")
+    with raftfast.sweep(long, vary={"election.low": [150, 300]}, executor="threads") as points:
+        assert "unavailable_ms.mean" in repr(raftfast.compare(points, by="election.low"))
+    run = raftfast.run(long)
+    assert answer(run).startswith("The cluster is available")
+    assert ("first election" in answer(run)) == (kind != "steady")
+    assert "without a leader" in run.plot().get_xlabel()
+
+
+def test_the_main_time_comes_first_even_if_only_another_time_differs():
+    usual = lasting("cold-start")
+    metrics = ["election_ms.mean", "unavailable_ms.mean"]
+    text = answer(raftfast.compare(usual, usual.replace(first_ms=[130, 280]), metrics=metrics))
+    assert text.index("unavailable time") < text.index("first election is")
+
+
+@pytest.mark.parametrize("words", [["run"], ["sweep", "-Lnodes=3,5", "--executor=threads"]])
+def test_a_measurement_alone_stands_for_its_mean(words):
+    names = ",".join(name.removesuffix("_ms") for name in METRICS)
+    done = command(*words, "-n10", "--metrics", names, "--format=md")
+    assert all(f"{name}.mean" in done.stdout.replace("\\", "") for name in METRICS), done.stderr
+
+
+def test_the_best_settings_are_a_table_and_the_title_says_what_is_shown(tmp_path):
+    axes = "-Lelection-timeout=500,1000,2000,4000", "-Llatency=1,50,150,300"
+    text = command("sweep", "etcd", *axes, "-oetcd.db", "--report=a.html", cwd=tmp_path).stdout
+    lines = text.splitlines()
+    assert len(lines) <= 40 and "network" not in text
+    assert lines[2] == "The point with the smallest election_ms.p99 for each latency_ms"
+    page = (tmp_path / "a.html").read_text(encoding="utf-8")
+    assert "<h1>Election time (p99) by election-timeout and latency_ms</h1>" in page
+    command("sweep", "etcd.db", "--metrics=messages", "--report=a.html", cwd=tmp_path)
+    assert "messages, mean" in (tmp_path / "a.html").read_text(encoding="utf-8")
+
+
+def test_each_short_name_leads_back_to_its_key():
+    keys = [*KEYS, *PART_KEYS, "scenario.event[0].for_ms", "scenario.event[1].for_ms"]
+    keys += ["timeouts.parameters.loss", "timeouts.parameters.step", "network.latency_ms.plus"]
+    assert [key_among(short_name(key), keys) for key in keys] == keys
+
+
+@pytest.mark.parametrize(
+    ("column", "values", "cells"),
+    [
+        ("election_ms.mean", [582.37, 514.8, 1054.0, None], ["582.4", "514.8", "1054.0", "-"]),
+        ("leader_changes.mean", [0.0, 0.0012, 1.0], ["0.0000", "0.0012", "1.0000"]),
+        ("rate.censored", [0.5, 0.00012], ["50.000 %", "0.012 %"]),
+        ("", [0, 0.01, 0.1, "own"], ["0.00", "0.01", "0.10", "own"]),
+        ("", [2**63 + 1], [str(2**63 + 1)]),
+    ],
+)
+def test_the_numbers_of_a_column_have_the_same_decimals(column, values, cells):
+    assert cells_of(values, column) == cells

@@ -139,7 +139,7 @@ def test_fewer_clusters_need_fewer_ports(monkeypatch):
     follow("measure fake.toml -n 999 --clusters 8", "fewer (--clusters)", "+ {} 1 -n 2", code=1)
 
 
-@pytest.mark.follows("To see {}, add --format md")
+@pytest.mark.follows("add --format md")
 def test_markdown_has_the_columns_that_do_not_fit(monkeypatch):
     monkeypatch.setenv("COLUMNS", "50")
     assert "p10" in follow("run -n 200", "To see p10.*, add (--format md)")

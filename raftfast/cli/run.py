@@ -131,7 +131,7 @@ def _warn_missed_events(result: Result) -> None:
     start, stop = result.scenario.scenario, result.scenario.stop
     if not start.event or stop.on == "duration" or result.censored or result.scenario.late_events:
         return
-    end_ms = result["followed_ms.max" if stop.on == "followed" else "election_ms.max"]
+    end_ms = result["followed_ms.max" if stop.on == "followed" else f"{stop.main_time}.max"]
     end_ms += stop.stable_ms if stop.on == "stable" else 0
     # An event at the very end of a trial counts as having happened.
     advise_once(late_events(start, stop, math.nextafter(end_ms, math.inf)))

@@ -30,7 +30,7 @@ from .fit import (
     single_times,
 )
 from .misfit import Explanation, explain
-from .result import Compared, Side
+from .result import Compared, PairwiseResult, Side
 from .verdicts import SIGNIFICANT
 
 _SIMULATION = "the simulation"
@@ -60,6 +60,12 @@ class Fit:
     times: Mapping[str, Elections] = field(default_factory=dict, repr=False)
 
     @property
+    def column(self) -> str:
+        """The name of the time that is compared."""
+        commits = any(x.scenario.stop.on == "committed" for x in self.results.values())
+        return "committed_ms" if commits else "election_ms"
+
+    @property
     def results(self) -> dict[str, Result]:
         return {name: result for name, result, _ in self.fits or self.shares}
 
@@ -87,11 +93,13 @@ class Fitter:
             {_SIMULATION: self._simulated(result, measured[path].method), path: measured[path]}
             for path, _, result in runs
         ]
+        metrics = [name.replace(fits[0].column, "election_ms") for name in metrics]
         parts = compare_benchmarks(pairs, [_SIMULATION] * len(pairs), band, metrics)
         sides = {(name, result.digest): Side.of(name, result) for _, name, result in runs}
         sides |= {(part.sides[1].name, ""): part.sides[1] for part in parts}
         compared = grouped("scenario", [name for _, name, _ in runs], parts)
-        return replace(compared, sides=(*sides.values(),), fits=fits)
+        pairs_named = tuple(_renamed(pair, fits[0].column) for pair in compared.pairs)
+        return replace(compared, pairs=pairs_named, sides=(*sides.values(),), fits=fits)
 
     def _simulated(self, result: Result, method: Method) -> Elections:
         changes = result.samples["leader_changes"]
@@ -144,6 +152,12 @@ class Fitter:
         return self._results[scenario]
 
 
+def _renamed(pair: PairwiseResult, column: str) -> PairwiseResult:
+    """Name the rows after the compared time, which `Elections` always calls election_ms."""
+    rows = (replace(x, metric=x.metric.replace("election_ms", column)) for x in pair.rows)
+    return replace(pair, rows=(*rows,))
+
+
 def _overrides(name: str, scenario: Scenario, method: Method) -> list[str]:
     """Return the keys of the experiment that a file states, except for those that the user set."""
     overrides = []
@@ -153,7 +167,8 @@ def _overrides(name: str, scenario: Scenario, method: Method) -> list[str]:
             _note(f"{name} has {servers} servers, but {method.servers} were measured")
         else:
             overrides.append(f"cluster.nodes={method.servers}")
-    has_own_fault, keys = scenario.is_given("scenario.kind"), experiment_keys(method)
+    has_own_fault = scenario.is_given("scenario.kind")
+    keys = experiment_keys(method, commits=scenario.stop.on == "committed")
     if has_own_fault and "scenario.event" in keys:
         problem = f"has a scenario of its own; remove it to simulate the fault {method.fault}"
         raise InputError(f"{name} {problem}", key="--measured")

@@ -305,7 +305,7 @@ def _weight(row: Comparison) -> int:
     if row.metric in (CENSORED, *OF_INCIDENTS):
         is_cured = row.metric == CENSORED and row.verdict == "lower"
         return -1 if is_worse else 0 if is_cured else _NO_VERDICT + 1
-    if is_worse and row.metric in ("election_ms.p50", "failover_ms.p50", "followed_ms.p50"):
+    if is_worse and row.metric in (f"{x}.p50" for x in ("election_ms", *LATER_TIMES)):
         return 1 if row.metric == "failover_ms.p50" else 2
     return {"failover_ms.p50": 3, "election_ms.p50": 4, CHANGES: 4}.get(row.metric, _NO_VERDICT)
 

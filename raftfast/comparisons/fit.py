@@ -103,7 +103,7 @@ def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) 
     return single_times(str(path), key, read_files([str(path)], key, **options)[str(path)])
 
 
-def experiment_keys(method: Method) -> dict[str, Any]:
+def experiment_keys(method: Method, *, commits: bool = False) -> dict[str, Any]:
     """Return the scenario keys that repeat the network and the fault of a measurement."""
     if method.fault in RESTARTS or (method.is_timed_from_repair and method.for_range_ms):
         which = "an outage of varying length" if method.fault == "outage" else method.fault
@@ -113,10 +113,15 @@ def experiment_keys(method: Method) -> dict[str, Any]:
     if method.latency_ms:
         keys |= {"network.latency_ms": _uniform(*method.latency_ms), "network.ordered": True}
     # With loss, the longest outage is often a later one, so an isolated leader counts as crashed.
-    is_timed_cut = method.fault == "outage" or (method.fault == "isolate" and not method.loss)
+    # It also does if the trial `commits`, because such a trial must begin without a leader.
+    is_isolated = method.fault == "isolate" and not (method.loss or commits)
+    is_timed_cut = method.fault == "outage" or is_isolated
     if not method.stall_ms and not is_timed_cut:
         kind = "cold-start" if method.fault == "start" else "leader-crash"
         return keys | {"scenario.kind": kind} if method.fault else keys
+    if commits:
+        problem = f'cannot be "committed" for the fault of these times ({method.fault})'
+        raise InputError(f"{problem}; remove the key to compare the elections", key="stop.on")
     victim = 0 if method.stalls_leader or method.fault == "isolate" else 1
     action = {"kill": "crash", "freeze": "crash", "pause": "pause"}.get(method.fault, "isolate")
     everyone = [*range(method.servers or 3)]
@@ -138,8 +143,8 @@ def _uniform(low: float, high: float) -> object:
 
 
 def delayed(result: Result, delay_ms: float) -> Floats:
-    """Return the election times of a run, plus a constant."""
-    return np.maximum(result.samples["election_ms"] + delay_ms, 0.0)
+    """Return the main times of a run, plus a constant."""
+    return np.maximum(result.samples[result.scenario.stop.main_time] + delay_ms, 0.0)
 
 
 def simulated_ms(result: Result, method: Method, delay_ms: float = 0.0) -> Floats:

@@ -88,8 +88,19 @@ class Inputs:
                 remedy = "pass its scenario instead of its run"
                 warnings.warn(f"{name} was run with a shorter fault; {remedy}", Notice, 5)
 
+    @property
+    def _commits(self) -> bool:
+        """Whether the scenarios time the first commit. Raises InputError if only some do."""
+        own = {x.stop.on == "committed" for x in self.sides.values() if isinstance(x, Scenario)}
+        if len(own) > 1:
+            problem = 'must be "committed" in all scenarios beside measured times, or in none'
+            raise InputError(problem, key="stop.on")
+        return any(own)
+
     def read(self, column: str | None, unit: str | None, per: str | None, failed_if: Any) -> None:
         key = "--measured" if any(map(_is_simulated, self.sides.values())) else "compare"
+        if column is None and self._commits:
+            column = "committed_ms"
         self._files = read_files(self.paths, key, column, unit_length_ms(unit), per, failed_if)
         self._is_grouped = per not in (None, POOLED)
         self._is_one_group = self._is_grouped and any(column in x for x in self._files.values())
@@ -123,6 +134,8 @@ class Inputs:
                     times[f"{name} ({group})"] = with_time(f"{name} ({group})", {group: part})
             elif isinstance(side, str):
                 times[name] = with_time(name, self._files[side])
+            elif isinstance(side, Failovers) and self._commits:
+                times[name] = _writes_of(side)
             elif not isinstance(side, Scenario):
                 times[name] = elections_of(side, name, "compare")
         return times
@@ -207,6 +220,13 @@ def _loaded(
         label, side = load(name, base, strategy)
         sides.append(((label or "default") if strategy is None else side.strategy, side))
     return [*sides, *times]
+
+
+def _writes_of(measured: Failovers) -> Elections:
+    if (sample := measured.elections.columns.get("committed_ms")) is None:
+        problem = "has no committed_ms; add `write` to its system file, or change stop.on"
+        raise InputError(f"{measured.name} {problem}", key="compare")
+    return Elections(sample, method=measured.method)
 
 
 def _times_of(result: Result) -> Floats:

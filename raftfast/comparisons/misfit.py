@@ -146,7 +146,7 @@ class _Changes:
                 yield self._simulated("size", size, f"cluster.nodes={size}")
 
     def delays(self) -> Iterator[_Candidate]:
-        simulated = np.sort(self.result.samples["election_ms"])
+        simulated = np.sort(delayed(self.result, 0.0))
         shares = np.linspace(0.02, 0.7, 35)
         both = (x[(shares * x.size).astype(int)] for x in (self.ascending, simulated))
         gaps = np.subtract(*both)
@@ -173,7 +173,7 @@ class _Changes:
             return _Candidate(kind, value, override, math.inf)
         # Slow disks can prevent any election, so do not simulate far beyond the measured times.
         limit_ms = min(scenario.stop.limit_ms, 2 * self.edges.max(initial=1) + abs(self.delay_ms))
-        if scenario.stop.on == "leader":
+        if scenario.stop.on in ("leader", "committed"):
             scenario = scenario.replace(**{"stop.limit_ms": limit_ms})
         result = run(scenario, self.trials, self.result.seed, self.jobs)
         deviance = self._deviance(np.sort(delayed(result, self.delay_ms)))

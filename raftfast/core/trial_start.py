@@ -61,6 +61,8 @@ class TrialStart:
             self.raft.set_log(i, self.logs[i])
         if config.stop_on == STOP_ON_DURATION:
             self.raft.let_logs_grow(config.duration_ns)
+        elif config.stop_on == STOP_ON_COMMITTED:
+            self.raft.let_logs_grow(config.limit_ns)
         self.logs_change = int(self.raft.logs_grow or len(config.faults) > 0)  # as by a transfer
         self.ranks_change = int(self.ranked and self.logs_change)
 

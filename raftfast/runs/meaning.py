@@ -50,6 +50,12 @@ _VOIDS = (
         has_value=False,
     ),
     Void(
+        ("committed_ms",),
+        lambda x: x.stop.on != "committed",
+        'needs stop.on = "committed"; otherwise, use longest_outage_ms',
+        has_value=False,
+    ),
+    Void(
         ("rate.availability",),
         lambda x: x.stop.on != "duration",
         'needs stop.on = "duration"; otherwise, use unavailable_ms',

@@ -87,7 +87,7 @@ def obstacle_of(scenario: Scenario) -> Obstacle | None:
     """Return what slows down the simulation of a scenario, or None if its shortcuts apply."""
     config = engine_config(scenario)
     worker = Worker(config, engines.name())
-    if config.stop_on in (constants.STOP_ON_LEADER, constants.STOP_ON_FOLLOWED):
+    if config.stop_on not in (constants.STOP_ON_STABLE, constants.STOP_ON_DURATION):
         field = _for_lanes(worker)
         return None if field is None else Obstacle("lanes", _setting(field, scenario))
     if (field := worker.ensemble.quiet_time.obstacle) is not None:

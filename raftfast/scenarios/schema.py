@@ -557,16 +557,16 @@ class Stop(Struct, frozen=True, kw_only=True, cache_hash=True):
     """[stop]: when a trial ends.
 
     on: When a trial ends: as soon as there is a leader (`"leader"`), when all reachable servers
-        follow that leader (`"followed"`), when the leader has lasted for `stable_ms` (`"stable"`),
-        or after a fixed time (`"duration"`). With `kind = "steady"`, the value is always
-        `"duration"`.
+        follow that leader (`"followed"`), when a leader has committed the first entry of its term
+        (`"committed"`), when the leader has lasted for `stable_ms` (`"stable"`), or after a fixed
+        time (`"duration"`). With `kind = "steady"`, the value is always `"duration"`.
     stable_ms: How long a server must remain leader to count as stable.
     duration_ms: How long a trial lasts.
     limit_ms: A trial that has no leader by this time is ended and counted as censored. The default
         is raised as needed if `duration_ms` or `stable_ms` is longer.
     """
 
-    on: Literal["leader", "followed", "stable", "duration"] = "leader"
+    on: Literal["leader", "followed", "committed", "stable", "duration"] = "leader"
     stable_ms: Ms = 600.0
     duration_ms: DurationMs = 60_000.0
     limit_ms: DurationMs = 60_000.0
@@ -579,7 +579,8 @@ class Stop(Struct, frozen=True, kw_only=True, cache_hash=True):
     @property
     def main_time(self) -> str:
         """The measurement that reports put first, and to which a bare "p99" or "mean" refers."""
-        return "unavailable_ms" if self.on == "duration" else "election_ms"
+        times = {"duration": "unavailable_ms", "committed": "committed_ms"}
+        return times.get(self.on, "election_ms")
 
     @property
     def horizon_ms(self) -> float:

@@ -189,7 +189,8 @@ def test_a_large_sample_is_drawn_again_and_continues(here):
 
 def known_rows(result: SweepResult) -> list[dict[str, Any]]:
     """The rows without the metrics that are newer than the releases."""
-    return [*result.rows([name for name in result if name.partition(".")[0] not in ON_REQUEST])]
+    newer = (*ON_REQUEST, "committed_ms")
+    return [*result.rows([name for name in result if name.partition(".")[0] not in newer])]
 
 
 @pytest.mark.sampled

@@ -338,7 +338,7 @@ TABLE: dict[str, list[tuple[Tables, list[Any]]]] = {
         (event("partition", groups=[["random"]]), [[["follower"]]]),
     ],
     "scenario.event.add_ms": [(event("slow", ends=LINK, add_ms=200), [100, 400])],
-    "stop.on": [(LOSSY, ["followed", "stable", "duration"])],
+    "stop.on": [(LOSSY, ["followed", "committed", "stable", "duration"])],
     "stop.stable_ms": [({**LOSSY, **DISTINCT, "stop.on": "stable"}, [100, 300])],
     "stop.duration_ms": [({"stop.on": "duration"}, [1000, 2000])],
     "stop.limit_ms": [

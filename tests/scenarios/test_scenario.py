@@ -258,7 +258,7 @@ BAD = [
     ("scenario.event", '[{ do = "restart", who = "leader", at_ms = 1 }]', 'be "random", an id'),
     ("scenario.event", '[{ do = "block", from = 1, to = 1, at_ms = 1 }]', "different servers"),
     ("scenario.event", '[{ do = "partition", groups = [[1], [1]], at_ms = 1 }]', "id only once"),
-    ("stop.on", '"never"', '"leader", "followed", "stable" or "duration"'),
+    ("stop.on", '"never"', '"leader", "followed", "committed", "stable" or "duration"'),
     ("stop.stable_ms", "0", "must be a number"),
     ("stop.limit_ms", "2000-01-01", "not a date or time"),
     ("clients.contenders", "101", "must be a whole number from 0 to 100"),

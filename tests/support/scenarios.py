@@ -269,7 +269,7 @@ def nodes_tables(draw: st.DrawFn, ticks: bool) -> dict[str, Any]:
 def stops(draw: st.DrawFn, nodes: int) -> dict[str, Any]:
     """The table [stop]. Half of the rules continue after the first leader."""
     limit = 1500.0 if nodes < 10 else 300.0
-    on = draw(st.sampled_from(["leader", "followed", "stable", "duration"]))
+    on = draw(st.sampled_from(["leader", "followed", "committed", "stable", "duration"]))
     return {
         "on": on,
         "stable_ms": limit / 4,

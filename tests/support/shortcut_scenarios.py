@@ -12,7 +12,7 @@ from raftfast.scenarios.schema import Quirk
 from raftfast.scenarios.timer_policies import ALWAYS_REDRAW, TIMER_EVENTS
 
 QUIRKS = get_args(Quirk)
-STOP_RULES = ["leader", "leader", "followed"]
+STOP_RULES = ["leader", "leader", "followed", "committed"]
 STRATEGIES = [
     "fixed", "exponential-backoff", "linear-backoff", "quick-retry", "adaptive", "slots", "by-log",
     "escape", "escape", "phi-accrual",

@@ -10,7 +10,7 @@ from raftfast import Scenario
 from validation.twins import __main__ as command, judge, study
 from validation.twins.history import measure
 from validation.twins.libraries import LIBRARIES
-from validation.twins.scripts import DURATION_MS, Script, shrink
+from validation.twins.scripts import DURATION_MS, Script, generate_commit, shrink
 from validation.twins.wrong_rules import RULES
 
 from ..conftest import HAS_COMPILED
@@ -36,6 +36,19 @@ def test_recorded_scripts_have_no_unexplained_difference(name):
         script = LIBRARIES[name].script(seed)
         verdict = study.verdict(records, study.simulate(script.scenario()))
         assert not verdict.is_unexplained, command.report(script, verdict)
+
+
+@compiled
+@pytest.mark.slow
+def test_recorded_commits_agree_and_would_show_an_extra_delay():
+    recorded = study.read_records("etcd-commits")
+    assert len(recorded) == 100
+    for seed, records in recorded.items():
+        script = generate_commit(seed, LIBRARIES["etcd"].presets)
+        model = study.simulate(script.scenario())
+        assert not study.verdict(records, model).is_unexplained, seed
+        model["commit_gap_ms"] += script.latency_ms[0]
+        assert script.loss or study.verdict(records, model).is_unexplained, seed
 
 
 @compiled

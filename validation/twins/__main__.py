@@ -10,7 +10,7 @@ import sys
 from collections import Counter
 
 from .libraries import LIBRARIES
-from .scripts import Script, shrink
+from .scripts import Script, generate_commit, shrink
 from .study import Twins, Verdict, write_records
 
 
@@ -37,23 +37,28 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--first", type=int, default=0, help="the seed of the first script")
     parser.add_argument("--scripts", type=int, default=50, help="the number of scripts")
     parser.add_argument("--trials", type=int, default=400, help="the library's trials per script")
+    parser.add_argument("--commits", action="store_true", help="time the first commit (only etcd)")
     parser.add_argument("--shrink", action="store_true", help="also shrink explained differences")
     parser.add_argument("--record", action="store_true", help="store the results for the tests")
     options = parser.parse_args(arguments)
     if min(options.scripts, options.trials) < 1:
         parser.error("--scripts and --trials must be at least 1")
+    if options.commits and options.library != "etcd":
+        parser.error("--commits needs etcd, because the other drivers report no commits")
 
     library = LIBRARIES[options.library]
     twins = Twins(library, options.trials)
     verdicts = []
-    for script in map(library.script, range(options.first, options.first + options.scripts)):
+    for seed in range(options.first, options.first + options.scripts):
+        script = generate_commit(seed, library.presets) if options.commits else library.script(seed)
         verdicts.append(verdict := twins.compare(script))
         if verdict.differences:
             print(report(script, verdict), flush=True)
             if verdict.is_unexplained or options.shrink:
                 print(smallest_example(twins, script, verdict.cause), flush=True)
     if options.record:
-        write_records(options.library, [record for x in verdicts for record in x.records])
+        name = f"{options.library}-commits" if options.commits else options.library
+        write_records(name, [record for x in verdicts for record in x.records])
 
     causes = Counter(x.cause or "unexplained" for x in verdicts if x.differences)
     print(f"# Scripts that differ: {causes.total()} of {options.scripts}")

@@ -7,6 +7,7 @@ what          the server ...
 pre-campaign  asks for pre-votes
 campaign      asks for votes
 lead          becomes leader
+commit        first commits an entry of its term, if that ends the trial
 follow        becomes a follower, or enters a new term as a follower
 vote          grants a vote
 heard         accepts a heartbeat, and its response is not lost
@@ -24,6 +25,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 import numpy as np
+from numpy.typing import NDArray
 
 from .judge import NO_WINNER, Columns
 from .scripts import DURATION_MS, Script
@@ -91,6 +93,8 @@ class Cluster:
 
 def measure(script: Script, histories: Iterable[Sequence[Note]]) -> Columns:
     """Return the columns that raftfast would report for trials with these histories."""
+    if script.until_commit:
+        return commit_columns(*np.array([*map(_first_commit, histories)], float).T)
     scenario = script.scenario()
     election_ms, forgets_terms = scenario.timeouts.election_ms, scenario.node.persistence == "none"
     # Only the driver knows which server leads at a transfer, so a note replaces that action.
@@ -110,6 +114,26 @@ def measure(script: Script, histories: Iterable[Sequence[Note]]) -> Columns:
         }
         rows.append(row)
     return {name: np.array([row[name] for row in rows], float) for name in rows[0]}
+
+
+def commit_columns(
+    election_ms: NDArray[np.float64], committed_ms: NDArray[np.float64], leader: NDArray[np.float64]
+) -> Columns:
+    """Return the columns that are compared. The arguments are nan in trials without a commit."""
+    return {
+        "committed_ms": np.nan_to_num(committed_ms, nan=DURATION_MS),
+        # The tolerance of the whole time would hide a wrong number of round trips.
+        "commit_gap_ms": np.nan_to_num(committed_ms - election_ms),
+        "last_winner": np.nan_to_num(leader, nan=NO_WINNER),
+    }
+
+
+def _first_commit(history: Sequence[Note]) -> tuple[float, float, float]:
+    elected_ms = {term: at_ms for at_ms, what, _, term in history if what == "lead"}
+    for at_ms, what, server, term in history:
+        if what == "commit":
+            return elected_ms[term], at_ms, server
+    return math.nan, math.nan, math.nan
 
 
 def _last_winner(events: Sequence[Note], forgets_terms: bool) -> int:

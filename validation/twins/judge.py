@@ -53,13 +53,12 @@ def summarise(columns: Columns) -> Summary:
     def percentiles(name: str) -> list[float]:
         return [*map(rounded, np.percentile(columns[name], PERCENTILES, method="inverted_cdf"))]
 
+    names = [name for name in columns if name != "last_winner"]
     winners, wins = np.unique(columns["last_winner"].astype(int), return_counts=True)
     return Summary(
         trials=len(columns["last_winner"]),
-        moments={
-            x: (rounded(columns[x].mean()), rounded(columns[x].std())) for x in COUNTS + TIMES
-        },
-        percentiles={name: percentiles(name) for name in TIMES},
+        moments={x: (rounded(columns[x].mean()), rounded(columns[x].std())) for x in names},
+        percentiles={name: percentiles(name) for name in names if name.endswith("_ms")},
         wins=dict(zip(winners.tolist(), wins.tolist(), strict=True)),
     )
 

@@ -49,6 +49,7 @@ class Library:
             "trials": trials,
             "nodes": script.nodes,
             "cold": script.kind == "cold-start",
+            "until_commit": script.until_commit,
             "pre_vote": script.scenario().protocol.pre_vote != "off",
             "latency_ms": script.latency_ms,
             "loss": script.loss,

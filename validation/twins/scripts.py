@@ -45,18 +45,22 @@ class Script:
     latency_ms: tuple[int, int]
     loss: float
     faults: tuple[Fault, ...]
+    until_commit: bool = False
 
     def scenario(self) -> Scenario:
         """Return the scenario. It has no connections, because the drivers replace the transport."""
         leader = {} if self.kind == "cold-start" else {"leader": 0}
         network = {"latency_ms": {"uniform": [*self.latency_ms]}, "loss": self.loss}
+        stop = {"on": "duration", "duration_ms": DURATION_MS}
+        if self.until_commit:
+            stop = {"on": "committed", "limit_ms": DURATION_MS}
         return Scenario.from_dict(
             {
                 "preset": self.preset,
                 "cluster": {"nodes": self.nodes, **leader},
                 "network": {"transport": "datagram", "idle_timeout_ms": 0, **network},
                 "scenario": {"kind": self.kind, "event": [*self.faults]},
-                "stop": {"on": "duration", "duration_ms": DURATION_MS},
+                "stop": stop,
             }
         )
 
@@ -86,6 +90,22 @@ def generate(seed: int, presets: Sequence[str], kinds: Sequence[str] = FAULTS) -
         if _stops_only_running_servers(longer):
             script = longer
     return script
+
+
+def generate_commit(seed: int, presets: Sequence[str]) -> Script:
+    """Return a cold start or a leader crash that ends with the first commit."""
+    rng = random.Random(seed)
+    low_ms = rng.choice([1, 5, 20, 40, 60])
+    return Script(
+        seed=seed,
+        preset=rng.choice(presets),
+        nodes=rng.choice([3, 3, 4, 5, 5, 7]),
+        kind=rng.choice(["cold-start", "leader-crash"]),
+        latency_ms=(low_ms, rng.randint(low_ms + 1, 3 * low_ms)),
+        loss=rng.choice([0, 0, 0.05, 0.2]),
+        faults=(),
+        until_commit=True,
+    )
 
 
 def shrink(script: Script, differs: Callable[[Script], bool]) -> Script:

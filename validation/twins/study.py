@@ -13,7 +13,7 @@ import numpy as np
 
 import raftfast
 
-from .history import measure
+from .history import commit_columns, measure
 from .judge import COUNTS, NO_WINNER, TIMES, Columns, Gap, Summary, differences, explains, summarise
 from .libraries import Library
 from .scripts import Script
@@ -73,6 +73,8 @@ def simulate(
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", raftfast.Notice)
         result = raftfast.run(scenario, trials=trials, jobs=1, engine=engine)
+    if scenario.stop.on == "committed":
+        return commit_columns(result["election_ms"], result["committed_ms"], result["leader"])
     columns = {name: np.asarray(result[name], float) for name in (*COUNTS, *TIMES, "last_winner")}
     return columns | {"last_winner": np.nan_to_num(columns["last_winner"], nan=NO_WINNER)}
 

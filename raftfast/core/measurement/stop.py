@@ -14,6 +14,8 @@ class Stop:
     - STOP_ON_LEADER ends a trial when the first leader is elected.
     - STOP_ON_FOLLOWED ends a trial when the new leader is followed by every server that it could
       reach.
+    - STOP_ON_COMMITTED ends a trial when the newest leader commits its first entry
+      (first_entry.py).
     - STOP_ON_STABLE ends a trial when a server has remained leader for `stable_ns`.
     - STOP_ON_DURATION ends a trial after `duration_ns`. The winner is the first leader, and
       `last_winner` is the server that was elected last.
@@ -53,6 +55,7 @@ class Stop:
         self.last_winner = NONE
         self.election_ns = -1
         self.followed_ns = -1
+        self.committed_ns = -1
         self.censored = 0
 
     def start_with_leader(self, server: int, term: int) -> None:
@@ -80,7 +83,7 @@ class Stop:
             self.election_ns = at
             if self.rule == STOP_ON_FOLLOWED:
                 self.await_followers(at)
-            else:
+            elif self.rule == STOP_ON_STABLE:
                 self.until = min(at + self.stable_ns, self.limit_ns)
 
     def await_followers(self, at: int) -> None:
@@ -112,6 +115,11 @@ class Stop:
             if self.followers_awaited == 0:
                 self.followed_ns = at
                 self.end(leader, self.election_ns, at)
+
+    def record_commit(self, at: int) -> None:
+        """Record that the leader has committed the first entry of its term at `at` (ns)."""
+        self.committed_ns = at
+        self.end(self.leader, self.election_ns, at)
 
     def record_step_down(self, server: int) -> None:
         """Record that `server` stepped down as leader or crashed."""

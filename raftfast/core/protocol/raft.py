@@ -226,7 +226,7 @@ class RaftServers:
         return self.votes_granted[server] >= self.quorum
 
     def on_append_response(self, server: int, sender: int) -> None:
-        """Record the response for check-quorum. Entries are not committed in this model."""
+        """Record the response for check-quorum. first_entry.py counts acknowledgements."""
         if unlikely(self.checks_quorum):
             self.last_response[server * self.nodes + sender] = self.now
 

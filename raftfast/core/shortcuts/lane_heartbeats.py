@@ -1,4 +1,4 @@
-"""A new leader's heartbeats until every server follows it, for `stop.on = "followed"`."""
+"""A new leader's heartbeats until every server follows it, or until it commits its first entry."""
 
 from __future__ import annotations
 
@@ -6,16 +6,19 @@ from ..config import LaneConfig
 from ..constants import *
 from ..primitives.functions import *
 from ..primitives.vectors import *
+from .lane_rules import LaneRules
 from .lane_servers import LaneServers
 
 
 class LaneHeartbeats:
     """Continues an election (lane_election.py) in each lane of a vector. All times are in ns.
 
-    Call `send`, and then `count`.
+    Call `send`, and then `count`. With `commits`, writes must take no time.
     """
 
-    def __init__(self, servers: LaneServers, config: LaneConfig) -> None:
+    def __init__(self, servers: LaneServers, rules: LaneRules, config: LaneConfig) -> None:
+        self.rules = rules
+        self.commits = config.commits
         self.servers = servers
         self.links = self.servers.links
         self.batch = self.links.batch
@@ -30,6 +33,8 @@ class LaneHeartbeats:
         self.rounds = 0  # the most broadcasts in any lane
         # When the i-th heartbeat to reach a server arrives, at i * LANE_SERVERS + slot.
         self.arrives_at: list[Ints] = [0] * (LANE_HEARTBEATS * LANE_SERVERS)
+        # The latency of a server's i-th response, at the same index.
+        self.way_back: list[Ints] = [0] * (LANE_HEARTBEATS * LANE_SERVERS)
 
         # The results, with the same meanings as in `LaneElection`.
         self.followed_at: list[Ints] = [0] * LANE_SERVERS  # for the leader, when it was elected
@@ -41,7 +46,7 @@ class LaneHeartbeats:
         self.events = every(0)
 
     def send(self, rivals: int, leader: Ints, won_at: Ints) -> None:
-        """Send heartbeats from `won_at` on, until one has reached every server."""
+        """Send heartbeats from `won_at` on, until the stop rule is met."""
         self.leader = leader
         self.first_slot = 1 if rivals == 1 else 0
         self.followed_at[0] = won_at
@@ -96,33 +101,72 @@ class LaneHeartbeats:
             self.ends_at = later(self.ends_at, self.followed_at[slot])
         self.sent += pick(is_sent, self.nodes - 1, 0)
         self.dropped += pick(is_sent, self.nodes - self.members, 0)
+        self.draw_responses()
         self.rounds += 1
+        if self.commits:
+            self.ends_at = self.committed_at()
+
+    @inline
+    def draw_responses(self) -> None:
+        """Draw the latency of each server's next response."""
+        first = self.first_slot
+        ordinal = every(self.rounds)
+        for slot in range(first, self.members):
+            sender = self.servers.id[slot]
+            self.links.address(
+                slot - first, DRAW_LATENCY, PACKET_APPEND_RESPONSE, sender, self.leader, ordinal
+            )
+        self.links.draw_delays(self.members - first)
+        for slot in range(first, self.members):
+            self.way_back[self.rounds * LANE_SERVERS + slot] = self.batch.times[slot - first]
+
+    def committed_at(self) -> Ints:
+        """Return when the heartbeats so far are acknowledged by a quorum, or LATE."""
+        self.rules.clear_responses(self.rules.needed)
+        for slot in range(self.first_slot, self.servers.slots):
+            first_at = every(LATE)
+            for i in range(self.rounds):
+                first_at = earlier(first_at, self.answered_at(i, slot))
+            self.rules.add_response(self.rules.needed, first_at)
+        return self.rules.enough_at(self.rules.needed)
+
+    @inline
+    def answered_at(self, i: int, slot: int) -> Ints:
+        """Return when a server's i-th response arrives, if it waits for no write."""
+        return self.arrives_at[i * LANE_SERVERS + slot] + self.way_back[i * LANE_SERVERS + slot]
 
     def count(self, entered_at: list[Ints], written_at: list[Ints]) -> None:
         """Count the heartbeats that arrive, and their responses.
 
         Without heartbeats, each server would write the term from `entered_at` to `written_at`.
         """
-        first = self.first_slot
+        if self.commits:
+            self.count_until_commit()
+            return
         for i in range(self.rounds):
-            for slot in range(first, self.members):
-                sender = self.servers.id[slot]
-                self.links.address(
-                    slot - first,
-                    DRAW_LATENCY,
-                    PACKET_APPEND_RESPONSE,
-                    sender,
-                    self.leader,
-                    every(i),
-                )
-            self.links.draw_delays(self.members - first)
-            for slot in range(first, self.members):
+            for slot in range(self.first_slot, self.members):
                 followed_at = self.followed_at[slot]
                 free_at = written_at[slot] - later(entered_at[slot] - followed_at, 0)
                 if self.writes_block:
                     # The server would follow the leader only after its write.
                     self.is_unsure |= (entered_at[slot] < followed_at) & (followed_at <= free_at)
-                self.count_response(i, slot, free_at, self.batch.times[slot - first])
+                self.count_response(i, slot, free_at, self.way_back[i * LANE_SERVERS + slot])
+
+    def count_until_commit(self) -> None:
+        # The leader handles only the acknowledgements that it needs, even if more arrive with them.
+        self.events += self.rules.needed
+        for slot in range(self.first_slot, self.members):
+            first_at = every(NEVER)
+            for i in range(self.rounds):
+                arrives = self.happens(self.arrives_at[i * LANE_SERVERS + slot])
+                self.sent += ones(arrives)
+                self.lost += ones(arrives & (self.way_back[i * LANE_SERVERS + slot] == LATE))
+                answered_at = self.answered_at(i, slot)
+                spare_at = later(first_at, answered_at)
+                first_at = earlier(first_at, answered_at)
+                self.events += ones(arrives) + ones(self.happens(spare_at))
+            if slot >= self.servers.slots:  # A learner's first response is not needed either.
+                self.events += ones(self.happens(first_at))
 
     @inline
     def count_response(self, i: int, slot: int, free_at: Ints, way_back: Ints) -> None:

@@ -88,6 +88,7 @@ class LaneRoundCounts:
         self.keep(COLUMN_ELECTION_MS, pick(is_won, until, -1))
         self.keep(COLUMN_DETECT_MS, pick(self.detect_at < LATE, self.detect_at, -1))
         self.keep(COLUMN_FOLLOWED_MS, every(-1))
+        self.keep(COLUMN_COMMITTED_MS, every(-1))
         self.keep(COLUMN_CAMPAIGNS, self.campaigns)
         self.keep(COLUMN_PRE_CAMPAIGNS, pick(every(self.election.pre_vote) > 0, self.expiries, 0))
         self.keep(COLUMN_TERMS, self.terms)

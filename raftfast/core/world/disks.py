@@ -178,11 +178,15 @@ class Disks:
         if duration == 0:
             key = random_key(DRAW_SLOW_WRITE, server)
             duration = self.distributions.sample(self.slow_write, key, self.writes[server])
-        if self.server_queue.writes_block == WRITES_BLOCK_NOTHING:
-            self.server_queue.writing_until[server] = now + duration
-        else:
-            self.wait_for_write(server, now + duration, now)
+        self.write_entries(server, now + duration, now)
         self.schedule_write(server, self.server_queue.writing_until[server])
+
+    def write_entries(self, server: int, end: int, now: int) -> None:
+        """Write log entries from `now` until `end`, and block what `writes_block` says."""
+        if self.server_queue.writes_block == WRITES_BLOCK_NOTHING:
+            self.server_queue.writing_until[server] = end
+        else:
+            self.wait_for_write(server, end, now)
 
     def wait_for_write(self, server: int, end: int, now: int) -> None:
         """Block `server` from `now` until `end`, when its disk finishes a write."""

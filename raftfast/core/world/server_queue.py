@@ -186,6 +186,14 @@ class ServerQueue:
             at += self.draw_write_time(server, self.lead)
         return at
 
+    def persist_entry(self, server: int, now: int) -> int:
+        """Write the first entry of a term, which takes as long as a vote. Return the end, in ns."""
+        at = max(now, self.writing_until[server])
+        row = self.write if self.write >= 0 else self.vote
+        if row >= 0:
+            at += self.draw_write_time(server, row)
+        return at
+
     def draw_write_time(self, server: int, row: int) -> int:
         """Return a random write time from a distribution, in ns."""
         ordinal = self.write_count[server]

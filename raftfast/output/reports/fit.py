@@ -31,7 +31,8 @@ _QUANTILE = (
 def _words(fit: Fit) -> list[str]:
     """Return the verdict on the best scenario, as clauses."""
     _, result, best = fit.fits[0]
-    words = [*findings(best, result.scenario.stop.limit_ms)]
+    goal = "write" if fit.column == "committed_ms" else "leader"
+    words = [*findings(best, result.scenario.stop.limit_ms, goal)]
     if fit.explanation is not None:
         words.append(_explained(fit.explanation))
     elif fit.was_searched:
@@ -58,7 +59,7 @@ def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
         ],
         [Strong(f"{'. '.join(text[:1].upper() + text[1:] for text in words)}.")],
     ]
-    header = [CodeText("election_ms"), "measured", "simulated", "difference", "95 % interval"]
+    header = [CodeText(fit.column), "measured", "simulated", "difference", "95 % interval"]
     distance = (
         f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
         f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
@@ -81,7 +82,7 @@ def _to_dict(fit: Fit) -> dict[str, Any]:
     return {
         "measured_file": fit.path, "scenario": name, "trials": result.trials,
         "seed": result.seed, "digest": result.digest, **asdict(best), "words": _words(fit),
-        "explanation": fit.explanation and asdict(fit.explanation),
+        "column": fit.column, "explanation": fit.explanation and asdict(fit.explanation),
         "ranking": [
             {"scenario": name, "statistic": x.statistic, "p": x.p}
             for name, _, x in fit.fits
@@ -177,12 +178,12 @@ def _quantile(row: MeasuredQuantile) -> list[str]:
     return [CodeText(row.name), *values, between(row.difference_ci95, places)]
 
 
-def findings(fit: MeasuredComparison, limit_ms: float) -> Iterator[str]:
+def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> Iterator[str]:
     """Yield what the comparison shows, as clauses, without naming a cause."""
     if fit.measured_without_leader:
         yield (
             f"{fit.measured_without_leader:,} of {counted(fit.measured, 'measured election')} had "
-            f"no leader, against {fit.simulated_without_leader:,} of {fit.simulated:,} in the "
+            f"no {goal}, against {fit.simulated_without_leader:,} of {fit.simulated:,} in the "
             "simulation"
         )
     median, is_alike = fit.quantiles[1], fit.p >= SIGNIFICANT

@@ -27,6 +27,7 @@ _SITUATIONS = {"cold-start": "cold start", "leader-crash": "leader crash", "stea
 _UNTIL = {
     "leader": "",
     "followed": ", measured until all servers follow a leader",
+    "committed": ", measured until a leader commits",
     "stable": ", measured until a leader is stable",
     "duration": "",
 }

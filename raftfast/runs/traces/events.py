@@ -29,6 +29,7 @@ _EVENTS = {
     constants.TRACE_PAUSE: "pause",
     constants.TRACE_RESUME: "resume",
     constants.TRACE_WRITE: "write",
+    constants.TRACE_COMMIT: "commit",
 }
 _LINK_FAULTS = {
     getattr(constants, f"FAULT_{name.upper()}"): name
@@ -38,6 +39,7 @@ _LINK_FAULTS |= {-kind: f"{name} end" for kind, name in _LINK_FAULTS.items()}
 _VERBS = {
     "lead": "leads",
     "adopt": "adopts",
+    "commit": "commits the first entry of",
     "crash": "crashes in",
     "restart": "restarts in",
     "pause": "pauses in",
@@ -69,8 +71,8 @@ class TraceEvent:
         server: The server at which the event happens, or the sender on a link.
         event: The kind of event. Message events are send, receive and lose (sent, but lost in
             transit). Server events are timeout, become (a new role), adopt (a new term), vote, lead
-            (the leader at the start), write (a slow write of entries), crash, restart, pause and
-            resume. Link faults are partition, heal, block, unblock, slow, isolate, partition end,
+            (the leader at the start), write (of entries), commit, crash, restart, pause and resume.
+            Link faults are partition, heal, block, unblock, slow, isolate, partition end,
             block end, slow end and isolate end.
         term: The term of the message or of the server.
         peer: The server at the other end of a message, the candidate that received a vote, or the

@@ -105,6 +105,8 @@ class Transcript(Displayed):
         end = f"S{o['leader']} became leader after {o['election_ms']:.6f} ms"
         if o["followed_ms"] is not None:
             end += f", followed by all after {o['followed_ms']:.6f} ms"
+        if o["committed_ms"] is not None:
+            end += f", and committed its first entry after {o['committed_ms']:.6f} ms"
         return f"{end}: {counts}"
 
     def to_dict(self) -> dict[str, Any]:

@@ -50,7 +50,8 @@ func (q *queue) Pop() any {
 
 type cluster struct {
 	*World
-	servers []*server
+	servers  []*server
+	hasEnded bool
 }
 
 type server struct {
@@ -133,6 +134,9 @@ func (s *server) flush() {
 		}
 		check(s.disk.Append(ready.Entries))
 		changed := s.noteState()
+		if job.UntilCommit {
+			s.noteCommit()
+		}
 		for _, m := range ready.Messages {
 			if !job.Without["replication"] || m.Type != pb.MsgApp && m.Type != pb.MsgHeartbeat {
 				s.post(m)
@@ -157,6 +161,15 @@ func (s *server) noteState() bool {
 		s.note(what, s.id, s.term)
 	}
 	return changed
+}
+
+// noteCommit ends the trial if the server leads, and has committed an entry of its own term.
+func (s *server) noteCommit() {
+	term, _ := s.disk.Term(s.node.BasicStatus().Commit)
+	if s.role == raft.StateLeader && term == s.term && s.now() >= 0 {
+		s.note("commit", s.id, s.term)
+		s.hasEnded = true
+	}
 }
 
 func (s *server) post(m pb.Message) {
@@ -261,7 +274,7 @@ func trial() History {
 		check(c.servers[0].node.Campaign())
 		c.servers[0].flush()
 	}
-	for clock.Len() > 0 && clock.events[0].at < job.DurationMs {
+	for clock.Len() > 0 && clock.events[0].at < job.DurationMs && !c.hasEnded {
 		next := heap.Pop(clock).(event)
 		clock.time = next.at
 		next.do()

@@ -21,6 +21,7 @@ var job struct {
 	Seed          int64
 	Trials, Nodes int
 	Cold          bool
+	UntilCommit   bool       `json:"until_commit"`
 	PreVote       bool       `json:"pre_vote"`
 	LatencyMs     [2]float64 `json:"latency_ms"`
 	Loss          float64

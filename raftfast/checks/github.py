@@ -66,6 +66,8 @@ def _of_elections(checked: CheckedElections) -> _Values:
 def _of_scenario(checked: CheckedScenario) -> _Values:
     record = checked.record
     wanted = [f"election_ms.{name}" for name in _STATISTICS] + ["messages.mean"]
+    if record.scenario["stop.on"] == "committed":
+        wanted[:0] = (f"committed_ms.{name}" for name in _STATISTICS)
     wanted += [
         result.metric for result in checked.results
         if result.has_own_threshold and Metric.of(result.metric).column in record.metrics

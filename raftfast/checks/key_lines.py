@@ -158,7 +158,8 @@ def _meanings(key: str) -> list[str]:
     """Return the full names that the key of a scenario or of a threshold can have."""
     start, table, metric = key.partition("thresholds.")
     if table:
-        return [start + table + full_metric(metric, x) for x in ("election_ms", "unavailable_ms")]
+        main_times = ("election_ms", "unavailable_ms", "committed_ms")
+        return [start + table + full_metric(metric, x) for x in main_times]
     try:
         return [whole_key(key)]
     except InputError:  # The key is ambiguous.

@@ -98,7 +98,7 @@ def limits_by_column(results: Sequence[CheckResult]) -> dict[str, list[CheckResu
     return {
         column: group
         for column, group in groups.items()
-        if column == "election_ms" or any(x.has_own_threshold for x in group)
+        if column in ("election_ms", "committed_ms") or any(x.has_own_threshold for x in group)
     }
 
 

@@ -367,6 +367,8 @@ def is_known(metric: str, *sides: Elections) -> bool:
     times."""
     if further_column(metric) and len({side.method.hold_ms for side in sides}) > 1:
         return False
+    if further_column(metric) == "committed_ms" and len({x.method.write_ms for x in sides}) > 1:
+        return False  # A coarser resolution would look like a slowdown.
     is_quantile = Metric.of(metric).is_computable
     return all(applies_to(metric, x) and not (is_quantile and x.are_means) for x in sides)
 

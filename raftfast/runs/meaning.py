@@ -94,6 +94,8 @@ def watched_ms(scenario: Simulated) -> float:
 def main_time(scenarios: Iterable[Simulated]) -> str:
     """Return the time that reports put first, which means something in all of these scenarios."""
     times = {scenario.stop.main_time for scenario in scenarios}
+    if times == {"election_ms", "committed_ms"}:
+        return "election_ms"
     return times.pop() if len(times) == 1 else "unavailable_ms"
 
 

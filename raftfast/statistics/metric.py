@@ -104,7 +104,7 @@ class Metric:
     @property
     def like_election(self) -> Metric:
         """The metric, with election_ms in place of failover_ms, which only `measure` records."""
-        return Metric.of(re.sub(r"^(failover|committed)_ms\.", "election_ms.", self.name))
+        return Metric.of(self.name.replace("failover_ms.", "election_ms."))
 
     @property
     def is_better_if_larger(self) -> bool:

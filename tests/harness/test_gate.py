@@ -45,6 +45,39 @@ def variant(name, base_ms=300, method=(), **cells):
     return measured
 
 
+def with_writes(name, committed_ms, **method):
+    return variant(name, method={"write_ms": 100.0, **method}, committed_ms=committed_ms)
+
+
+@pytest.mark.parametrize("committed_ms", [2400, math.inf])
+def test_late_or_missing_writes_fail_against_every_kind_of_baseline(committed_ms):
+    old, new = with_writes("old", 400), with_writes("new", committed_ms)
+    raftfast.check(measured="old.csv", save="old.json")
+    for against in (old, "old.csv", "old.json"):
+        assert raftfast.check(measured=old, against=against)
+        assert not raftfast.check(measured=new, against=against)
+        assert not raftfast.check(measured="new.csv", against=against)
+
+
+def test_writes_that_were_not_timed_alike_are_left_unchecked():
+    old = with_writes("old", 400)
+    for new in (variant("new"), with_writes("new", 900, write_ms=1000.0)):
+        assert raftfast.check(measured=new, against=old, strict=True).exit_code == 4
+
+
+@pytest.mark.parametrize("fault", ["kill", "isolate"])
+def test_a_scenario_that_commits_is_compared_with_the_writes(fault):
+    keys = {"stop.on": "committed", "trials": 50, "latency": 50}
+    simulated = raftfast.run("etcd", nodes=3, **keys)
+    for measured in (with_writes("times", 1500, fault=fault), "times.csv"):
+        rows = raftfast.compare("etcd", measured, **keys).pairs[0].rows
+        median = next(x for x in rows if x.metric == "committed_ms.p50")
+        assert (median.reference, median.value) == pytest.approx((simulated["p50"], 1500))
+    for measured in (variant("times"), "times.csv", with_writes("cut", 1500, fault="outage")):
+        with pytest.raises(raftfast.InputError, match="committed"):
+            raftfast.compare("etcd", measured, **keys)
+
+
 def said(*words):
     done = command(*words, cwd=Path.cwd())
     return done.returncode, " ".join(done.stdout.split())

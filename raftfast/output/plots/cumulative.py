@@ -54,10 +54,15 @@ def sample_of(result: Result, column: str) -> Sample:
     )
 
 
-def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = ()) -> None:
+def set_axes(
+    axes: Axes,
+    samples: Sequence[Sample],
+    results: Sequence[Result] = (),
+    column: str = "election_ms",
+) -> None:
     """Label the axes, and set a range of times that includes p99 but cuts off a long tail.
 
-    `results` holds the result behind each sample, and is empty for measured times.
+    `results` holds the result behind each sample, and is empty for measured times of `column`.
     """
     drawn = [sample.ascending[: sample.seen] for sample in samples if sample.seen]
     low, high = min((times[0] for times in drawn), default=0.0), max(map(_end_ms, samples))
@@ -71,7 +76,7 @@ def set_axes(axes: Axes, samples: Sequence[Sample], results: Sequence[Result] = 
     axes.set_xlim(low, high or 1.0)
     axes.set_ylim(0, 103)
     axes.set_yticks(range(0, 101, 20))
-    column = results[0].scenario.stop.main_time if results else "election_ms"
+    column = results[0].scenario.stop.main_time if results else column
     what = _TIMES[column]
     if column == "election_ms" and {x.scenario.scenario.kind for x in results} == {"leader-crash"}:
         what = "from the crash to a new leader"

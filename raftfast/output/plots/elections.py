@@ -26,11 +26,15 @@ _LOSSES = CHANGES, "faults that cost the leadership (%)"
 
 @style()
 def draw_measured(
-    sides: Mapping[str, Elections], title: str, facts: str, made: str = "Compared"
+    sides: Mapping[str, Elections],
+    title: str,
+    facts: str,
+    made: str = "Compared",
+    time: str = "election_ms",
 ) -> Figure:
     """Draw the distribution and the median of each side's times, or the effect of its stalls.
 
-    `title`, `facts` and `made` are passed to `new_figure`.
+    `title`, `facts` and `made` are passed to `new_figure`. `time` names the sides' own samples.
     """
     figure = new_figure(
         title, f"{facts}; shaded: 95 % confidence", 4.5 + 0.12 * len(sides), made=made
@@ -49,8 +53,10 @@ def draw_measured(
         _draw_stalls(axes, sides)
     else:
         column = "failover_ms" if is_known("failover_ms.p50", *sides.values()) else "election_ms"
+        if is_known("committed_ms.p50", *sides.values()):
+            column = time = "committed_ms"
         samples = {name: side.sample_of(column) for name, side in sides.items()}
-        set_axes(axes, [*samples.values()])
+        set_axes(axes, [*samples.values()], column=time)
         for i, (name, sample) in enumerate(samples.items()):
             draw_curve(
                 axes,

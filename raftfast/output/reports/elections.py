@@ -185,6 +185,11 @@ class FilesReport(Report):
                     f"{first.name} and {other.name} differ in hold_ms or in the release of "
                     "raftfast, so unplanned elections, restarts and later times are not compared."
                 )
+            if first.measured.method.write_ms != other.measured.method.write_ms:
+                yield (
+                    f"{first.name} and {other.name} did not both try writes at the same interval, "
+                    "so committed_ms is not compared."
+                )
 
     def _sizes(self) -> str:
         return "; ".join(

@@ -138,7 +138,7 @@ class FitReport(Report):
         items = [item for section in self.document().sections for item in section]
         first, *others = (item for item in items if isinstance(item, Strong))
         title = "Measured and simulated elections" if others else first
-        return draw_measured(sides, title, "; ".join(sizes))
+        return draw_measured(sides, title, "; ".join(sizes), time=self.fits[0].column)
 
 
 class ChangesReport(FitReport):

@@ -138,7 +138,7 @@ def summary_lines(terms: Iterable[Term], events: Iterable[TraceEvent]) -> list[s
 
 
 def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
-    """Yield the time and description of each fault, and of each leader that steps down."""
+    """Yield the time and description of each fault, commit, and leader that steps down."""
     led: dict[int | None, int | None] = {}
     for (at_ms, _, _, _), group in groupby(events, _fault_key):
         event, *_ = same = list(group)
@@ -152,7 +152,7 @@ def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
                 yield at_ms, f"S{event.server} leads term {event.term}"
             elif event.event == "crash" and event.broadcast_ms is not None:
                 yield at_ms, f"S{event.server} crashes as the leader of term {event.term}"
-            elif event.event in ("crash", "restart", "pause", "resume"):
+            elif event.event in ("crash", "restart", "pause", "resume", "commit"):
                 yield at_ms, f"S{event.server} {event.words()}"
             elif event.before == "leader":
                 # Without a higher term, only check-quorum makes a leader step down.

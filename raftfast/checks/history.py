@@ -135,7 +135,7 @@ class Trend:
     def has_changed(self) -> bool:
         """Whether the confidence interval of the total change excludes 0, or the runs differ."""
         if self.verdict:
-            return self.verdict not in (SAME, UNDECIDED, "new")
+            return self.verdict not in (SAME, UNDECIDED)
         return self.total is not None and excludes_zero(self.total.ci95)
 
 
@@ -426,7 +426,7 @@ def _of_folders(
         if benchmark_runs.fails_more_often(last, first):
             verdict = "failed" if benchmark_runs.failure_rate(last) == 1 else "more failures"
         if points:
-            verdict = verdict if len(sides) > 1 else "new"
+            verdict = verdict if len(sides) > 1 else UNDECIDED
             yield Trend(name, metric, points, None, steps, is_drift, verdict=verdict)
 
 

@@ -118,7 +118,8 @@ def _limits(versions: Sequence[Version], found: Sequence[Trend]) -> Iterator[str
                 f"For {joined(metrics)} of {name}, the first version with a value is "
                 f"{versions[first].name}, and the last is {versions[last].name}."
             )
-    runs = [(x.sample, version.name) for version in versions for x in version.measured.values()]
+    sides = [(x, version.name) for version in versions for x in version.measured.values()]
+    runs = [(x.sample, name) for x, name in sides if not x.method.is_folder]
     if failing := [(x.size - x.seen, x.size, name) for x, name in runs if x.seen < x.size]:
         failed, size, name = max(failing, key=lambda x: x[0] / x[1])
         yield f"At worst, {failed:,} of {size:,} elections found no leader, in {name}."

@@ -153,7 +153,7 @@ class CheckedElections(CheckedPart):
     @property
     def other_column(self) -> str:
         """The column from which the baseline was read, if these times come from another one."""
-        earlier = self.before.method.column if self.before else ""
+        earlier = self.before.method.column if self.before and self.sample.seen else ""
         return "" if earlier == self.elections.method.column else earlier
 
     @property

@@ -162,7 +162,8 @@ def test_failed_rounds_fail_the_check(new):
     code, text = said("check new --against old --save failed.json")
     assert code == 3
     assert "BenchmarkB failed in" in text
-    assert "more failures" in said("compare old new")[1]
+    assert "another column" not in text
+    assert "new fails more often in 1 of 2" in said("compare old new")[1]
     assert history("old", "failed.json").trends[1].has_changed
     assert check(measured="old", against="failed.json")
 

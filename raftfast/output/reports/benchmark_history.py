@@ -22,7 +22,8 @@ def trend_sections(trends: Sequence[Trend], versions: Sequence[Version]) -> list
         name = trend.name.removeprefix(f"{MEASURED}: ")
         name += f", {Metric.of(trend.metric).statistic}" if statistics[1:] else ""
         steps = ", ".join(versions[step.version].name for step in trend.steps)
-        last_ms = None if trend.verdict == "failed" else trend.points[-1].value
+        has_last = trend.verdict != "failed" and len(trend.points) > 1
+        last_ms = trend.points[-1].value if has_last else None
         rows.append(BenchmarkRow(name, trend.points[0].value, last_ms, trend.verdict, steps))
     note = (
         f"Each run counts with its {joined(statistics, 'or')}. A change must exceed the variation "

@@ -34,6 +34,7 @@ class BenchmarksReport(Report):
 
     reports: Mapping[str, FilesReport]
     unmatched: Mapping[str, Sequence[str]]
+    fails = "fails to elect a leader"
 
     def document(self, width: int | None = None) -> Document:
         first = next(iter(self.reports.values())).first
@@ -102,13 +103,15 @@ class BenchmarksReport(Report):
         total = counted(sum(1 for _ in self._sides(path)), "benchmark")
         first = next(iter(self.reports.values())).first.path
         phrases = {
-            "more failures": "fails to elect a leader more often",
+            "more failures": f"{self.fails} more often",
             "more incidents": "has more incidents", "slower": "is slower",
-            "faster": "is faster", "fewer failures": "fails to elect a leader less often",
+            "faster": "is faster", "fewer failures": f"{self.fails} less often",
             "less stable": "loses its leader in more stalls",
             "more stable": "loses its leader in fewer stalls",
         }  # fmt: skip
         parts = [f"{words} in {verdicts.count(x)}" for x, words in phrases.items() if x in verdicts]
+        if not parts and total == "1 benchmark":
+            return f"There is no clear difference between {first} and {path}."
         if not parts:
             return f"None of {total} shows a clear difference between {first} and {path}."
         return f"Compared with {first}, {path} {joined(parts)} of {total}."
@@ -161,6 +164,8 @@ class ToolsReport(BenchmarksReport):
 class FoldersReport(ToolsReport):
     """The report for folders of benchmark runs."""
 
+    fails = "fails"
+
     def figure(self) -> Figure:
         from ..plots.checks import draw_runs
 
@@ -178,7 +183,9 @@ class FoldersReport(ToolsReport):
         }
 
     def _rows(self, path: str) -> Iterator[tuple[str, Comparison]]:
-        return ((name, row) for name, _, other in self._sides(path) for row in other.rows)
+        for name, report, other in self._sides(path):
+            has_times = report.first.sample.seen and other.sample.seen
+            yield from ((name, row) for row in other.rows if has_times or row.metric == CENSORED)
 
     def _method(self) -> Iterator[str]:
         compared = next(iter(self.reports.values())).compared

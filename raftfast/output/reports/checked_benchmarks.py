@@ -26,7 +26,7 @@ def benchmark_sections(parts: Sequence[CheckedElections], is_compared: bool) -> 
     rows, notes = [_row(part, is_compared) for part in parts], [*_notes(parts)]
     if len(limits := {row.detail for row in rows} - {""}) == 1:
         rows = [row._replace(detail="") for row in rows]
-        notes.insert(0, f"The table shows the threshold {limits.pop()}; --threshold sets another.")
+        notes.insert(0, f"The table shows the limit '{limits.pop()}'; --threshold sets another.")
     sides = ("old", "new" if is_compared else "time")
     return [[benchmark_table(rows, sides, "threshold")], [*notes]]
 

@@ -6,7 +6,6 @@ import pytest
 
 from bench.suite import ALL, SLOW
 from bench.timing import cpu_s
-from raftfast.output.reports.benchmark_table import BenchmarkRow
 from raftfast.statistics.benchmark_runs import SLOWER
 
 
@@ -15,15 +14,12 @@ from raftfast.statistics.benchmark_runs import SLOWER
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.slow] if name in SLOW else []) for name in ALL]
 )
-def bench_time(benchmark, gate, rows, name):
+def bench_time(benchmark, gate, name):
     if gate is None:
         workload = ALL[name]
         benchmark.extra_info.update(units=workload.size, unit=workload.unit)
         rounds = max(3, workload.rounds)
         benchmark.pedantic(workload.prepare(), [workload.size], rounds=rounds, warmup_rounds=1)
-        if not benchmark.disabled:
-            time_ms = 1000 * benchmark.stats["min"] / workload.size
-            rows.append(BenchmarkRow(name, None, time_ms, "", workload.unit))
     elif name in gate.new.errors:
         pytest.fail(gate.new.errors[name], pytrace=False)
     elif name in gate.old.errors:

@@ -18,7 +18,6 @@ from raftfast.output.reports.document import Listing
 from raftfast.statistics.benchmark_runs import TOLERANCE
 
 _GATE = pytest.StashKey[Gate]()
-_ROWS = pytest.StashKey[list[BenchmarkRow]]()
 
 
 def pytest_addoption(parser):
@@ -27,7 +26,6 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    config.stash[_ROWS] = []
     given = [x for x in config.invocation_params.args if x.startswith("--benchmark-")]
     if config.option.against is not None and given:
         raise pytest.UsageError(f"{given[0]} cannot be combined with --against")
@@ -53,7 +51,6 @@ def pytest_runtestloop(session):
     if not gate.old.runs:
         error = gate.old.errors[names[0]]
         raise pytest.UsageError(f"{commit} can run none of the workloads; {names[0]}: {error}")
-    config.stash[_ROWS] += map(gate.row, names)
 
 
 @pytest.fixture
@@ -61,19 +58,15 @@ def gate(pytestconfig):
     return pytestconfig.stash.get(_GATE, None)
 
 
-@pytest.fixture
-def rows(pytestconfig):
-    return pytestconfig.stash[_ROWS]
-
-
 def pytest_terminal_summary(terminalreporter, config):
-    if not config.stash[_ROWS]:
-        return
-    gate = config.stash.get(_GATE, None)
-    headings = (("old", "new"), "runs") if gate else (("", "time"), "per")
-    items = [benchmark_table(config.stash[_ROWS], *headings)]
-    if gate:
-        items.append(f"The tolerance is {100 * TOLERANCE:g} %.")
+    if gate := config.stash.get(_GATE, None):
+        table = benchmark_table(map(gate.row, [*gate.new.errors, *gate.new.runs]), detail="runs")
+        items = [table, f"The tolerance is {100 * TOLERANCE:g} %."]
         items += (f"The old version cannot run {x}: {y}" for x, y in gate.old.errors.items())
+    elif timed := {x.params["name"]: x["min"] for x in config._benchmarksession.benchmarks if x}:
+        rows = (BenchmarkRow(x, None, 1000 * timed[x] / ALL[x].size, "") for x in timed)
+        items = [benchmark_table(rows, ("", "time"))]
+    else:
+        return
     terminalreporter.section("best CPU time of a trial, a point or a command")
     terminalreporter.write(text(Listing(lambda _: items)))

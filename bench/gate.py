@@ -27,12 +27,16 @@ class Gate:
         self.old, self.new = Version(old_package), Version()
 
     def measure(self, workloads: Mapping[str, Workload]) -> None:
+        # More rounds make the runs of a suspect agree better. A whole command keeps its one round.
+        longer = {name: x._replace(rounds=3 * x.rounds - 2) for name, x in workloads.items()}
+        chosen = workloads
         for run in range(1, RUNS_MAX + 1):
-            chosen = {x: workloads[x] for x in workloads if run <= RUNS or self._is_suspect(x)}
-            if not chosen:
-                return
             print(f"run {run}: {counted(len(chosen), 'workload' if run <= RUNS else 'suspect')}")
             add_run(chosen, [self.new, self.old])
+            if run >= RUNS:
+                chosen = {name: longer[name] for name in chosen if self._is_suspect(name)}
+            if not chosen:
+                return
 
     def _change(self, name: str) -> RunChange | None:
         old, new = self.old.times_ms(name), self.new.times_ms(name)

@@ -26,7 +26,7 @@ ON_REQUEST = UNDIGESTED
 """The measurements that are compared only if the user requests them.
 
 Every additional metric raises the corrected p-values of all metrics, and older results lack these
-measurements. As an exception, lost leases are compared by default if any trial lost a lease.
+measurements. The main time is always compared, and so are lost leases if any trial lost a lease.
 """
 
 AGAINST = {"election_ms.faster": 0.5, "election_ms.hazard_ratio": 1.0}

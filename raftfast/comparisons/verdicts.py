@@ -29,7 +29,7 @@ _WAYS = {
     **dict.fromkeys(TIMES, ("shorter", "longer", "long")),
     "unavailable_ms": ("less", "more", "much"),
     "rate": ("less often", "more often", "often"),
-    **dict.fromkeys(TIMES[:3], ("faster", "slower", "long")),
+    **dict.fromkeys((*TIMES[:3], "committed_ms"), ("faster", "slower", "long")),
 }
 """Each measurement's words for a decrease, an increase and a multiple ("N times as ...").
 

@@ -1,6 +1,7 @@
 """An answer begins with the main time, and the answer of a sweep is short."""
 
 import re
+from typing import get_args
 
 import pytest
 
@@ -39,6 +40,15 @@ def test_trials_of_a_fixed_duration_lead_with_the_unavailable_time(kind):
     assert answer(run).startswith("The cluster is available")
     assert ("first election" in answer(run)) == (kind != "steady")
     assert "without a leader" in run.plot().get_xlabel()
+
+
+@pytest.mark.parametrize("rule", get_args(KEYS["stop.on"].kind))
+def test_every_stop_rule_compares_its_main_time_first(rule):
+    near = lasting("leader-crash").replace(stop={"on": rule}, latency=1)
+    mean = f"{near.stop.main_time}.mean"
+    assert mean in repr(raftfast.compare(near, near.replace(latency=20)))
+    with raftfast.sweep(near, vary={"latency": [1, 20]}, executor="threads") as points:
+        assert mean in repr(raftfast.compare(points, by="latency"))
 
 
 def test_the_main_time_comes_first_even_if_only_another_time_differs():

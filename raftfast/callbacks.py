@@ -8,6 +8,8 @@ import math
 import traceback
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
+from operator import itemgetter
+from types import SimpleNamespace
 from typing import Any, NamedTuple, Protocol, Self, runtime_checkable
 
 from .errors import InputError
@@ -22,7 +24,6 @@ several threads at once, so the result must depend only on the arguments.
 
 # The base class of every ctypes function. It has no public name.
 _FUNCTION: Any = ctypes.CFUNCTYPE(None).__mro__[1]
-_new_tuple = tuple.__new__
 
 
 class _FirstFields(NamedTuple):
@@ -121,11 +122,17 @@ class Strategy(Protocol):
 
 
 class Callback:
-    """Calls a Python strategy for one simulated cluster (see core/protocol/custom_timeouts.py).
+    """Provides a Python strategy to one simulated cluster (see `CustomTimeouts.ask_python`).
 
-    The simulator cannot propagate exceptions, so a failed call returns nan and stores the exception
-    in `error`.
+    Attributes:
+        makers: For each server, a function that returns an object with the method `timeout_ms`.
+        select: A function that picks the arguments of that method from all fields of a `Draw`, or
+            None if the method takes the `Draw` itself.
+        of_servers: For each server, the last two fields of a `Draw`.
+        error: The exception of a failed call, because the simulator cannot propagate exceptions.
     """
+
+    draw_type = Draw  # The core cannot import it.
 
     def __init__(
         self,
@@ -137,41 +144,24 @@ class Callback:
         self.error: BaseException | None = None
         self._strategy = strategy
         self._name = name
-        self._parameters = parameters
-        self._of_servers = of_servers
-        self._function = _of_draw(strategy, name, parameters) if is_function(strategy) else None
-        self._trial = 0
-        self._methods: dict[int, Callable[[Draw], float]] = {}
+        self.of_servers = of_servers
+        self.is_class = isinstance(strategy, type)
+        self.select: Callable[..., Any] | None = None
+        if is_function(strategy):
+            strategy, self.select = _positional(strategy, name, parameters)
+        self.makers = [_maker(strategy, parameters, server) for server in range(len(of_servers))]
 
-    def call(self, first: tuple[Any, ...], later: tuple[Any, ...], trial: int) -> float:
-        """Return the timeout in ms. `first` and `later` hold the changing fields of a `Draw`."""
-        # Bypass `Draw.__new__` for speed. A trial spends most of its time in about ten such calls.
-        draw = _new_tuple(Draw, first)
-        server = first[0]
-        draw._later = later + self._of_servers[server]
-        if trial != self._trial:
-            self._trial = trial
-            self._methods.clear()
+    def fail(self, error: BaseException, fields: tuple[Any, ...]) -> float:
+        """Keep the exception of a call, and return nan as its timeout."""
+        self.error = self._explained(error, Draw(*fields))
+        return math.nan
+
+    def as_float(self, wait_ms: Any) -> float:
         try:
-            wait_ms = (self._methods.get(server) or self._start(server))(draw)
-        except BaseException as error:
-            self.error = self._explained(error, draw)
-            return math.nan
-        try:
-            return wait_ms if type(wait_ms) is float else float(wait_ms * 1.0)
+            return float(wait_ms * 1.0)
         except (TypeError, ValueError, OverflowError):
             self.error = refusal(self._name, wait_ms)
             return math.nan
-
-    def _start(self, server: int) -> Callable[[Draw], float]:
-        strategy = self._strategy
-        own = {k: x[server] if isinstance(x, tuple) else x for k, x in self._parameters.items()}
-        if self._function is not None:
-            self._methods[server] = partial(self._function, **own)
-        else:
-            instance = strategy(**own) if isinstance(strategy, type) else strategy
-            self._methods[server] = instance.timeout_ms
-        return self._methods[server]
 
     def _explained(self, error: BaseException, draw: Draw) -> BaseException:
         """Return a one-line InputError for an exception that a class or a function raised.
@@ -185,10 +175,18 @@ class Callback:
         return failure(error, code.co_filename if code else self._name, when)
 
 
-def _of_draw(
+def _maker(strategy: Any, parameters: Mapping[str, Any], server: int) -> Callable[[], Any]:
+    if not (isinstance(strategy, type) or is_function(strategy)):
+        return lambda: strategy
+    own = {k: x[server] if isinstance(x, tuple) else x for k, x in parameters.items()}
+    bound = partial(strategy, **own) if own else strategy
+    return bound if isinstance(strategy, type) else partial(SimpleNamespace, timeout_ms=bound)
+
+
+def _positional(
     function: Callable[..., float], name: str, parameters: Mapping[str, Any]
-) -> Callable[..., float]:
-    """Return a function of a `Draw`, even if `function` takes fields, as `lambda server, u`."""
+) -> tuple[Callable[..., float], Callable[..., Any] | None]:
+    """Return a form of `function` that takes its inputs by position, and its `Callback.select`."""
     signature = inspect.signature(function, follow_wrapped=False)
     given = {**getattr(function, "keywords", {}), **parameters}
     free = [x for x in signature.parameters if x not in given]
@@ -196,13 +194,19 @@ def _of_draw(
     try:
         if free[:1] != fields[:1]:
             signature.bind(None, **given)
-            return function
-        signature.bind(**dict.fromkeys(fields), **given)
+            return function, None
+        bound = signature.bind(**dict.fromkeys(fields), **given)
     except TypeError:
         problem = f"must take either a Draw or some of its fields ({', '.join(_FIELDS)})"
         remedy = "other arguments need a default or a value in timeouts.parameters"
         raise InputError(f"{name}{signature}: {problem}; {remedy}", key="strategy") from None
-    return lambda draw, **own: function(**{x: getattr(draw, x) for x in fields}, **own)
+    places = {x: _FIELDS.index(x) for x in fields}
+    if len(bound.args) < len(fields) or [*signature.parameters][: len(fields)] != fields:
+        return lambda *every, **own: function(**{x: every[places[x]] for x in fields}, **own), tuple
+    if len(fields) > 1:
+        return function, itemgetter(*places.values())
+    first = min(places.values(), default=0)
+    return function, itemgetter(slice(first, first + len(fields)))  # A slice gives a tuple.
 
 
 def failure(error: BaseException, path: str, when: str) -> InputError:

@@ -22,6 +22,7 @@ cdef extern from *:
     typedef int64_t (*strategy_pointer)(int64_t, int64_t, int64_t, int64_t, int64_t, int64_t, double);
     static inline strategy_pointer strategy_function(size_t address) { return (strategy_pointer)address; }
     #define power pow
+    #define new_tuple(subclass, arguments) PyTuple_Type.tp_new((PyTypeObject *)(subclass), arguments, NULL)
     /* The address stays valid while the array lives, because the core resizes no array. */
     static void *items_of(PyObject *array) {
         Py_buffer view;
@@ -77,6 +78,7 @@ cdef extern from *:
         int64_t, int64_t, int64_t, int64_t, int64_t, int64_t, double) noexcept nogil
     strategy_pointer strategy_function(size_t address) noexcept nogil
     double power(double x, double y) noexcept nogil
+    object new_tuple(object subclass, tuple arguments)
     void *items_of(object array) except? NULL
 
 cdef object integers(content)

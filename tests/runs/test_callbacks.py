@@ -207,6 +207,25 @@ def test_the_fields_of_a_draw_are_those_at_the_start_of_the_timer(engine) -> Non
     assert max(draw.gap_ms for draw in draws) == 50 + 0.2 * (100 - 50)
 
 
+@pytest.mark.parametrize(
+    ("function", "formula"),
+    [
+        (lambda: 200, "200"),
+        (lambda uniform_ms: uniform_ms / 2, "uniform_ms / 2"),
+        (lambda u, priority, low_ms: low_ms + 9 * priority + u, "low_ms + 9 * priority + u"),
+        (lambda u, *, server: 150 + 9 * server + u, "150 + 9 * server + u"),
+        (lambda u, step=9, server=0: 150 + step * server + u, "150 + 9 * server + u"),
+        (lambda draw: draw[4] + len(draw) * draw.nodes * draw[-1], "low_ms + 35 * u"),
+    ],
+)
+def test_a_function_gets_its_fields_in_any_form(function, formula, engine):
+    first, second = (
+        raftfast.run({"stop.limit_ms": 900}, 10, strategy=strategy, engine=engine)
+        for strategy in (function, formula)
+    )
+    assert first.digest == second.digest
+
+
 def test_a_draw_is_still_a_tuple_of_seven() -> None:
     draw = Draw(1, True, 2, 0.0, 150.0, 300.0, 0.5)
     server, _, _, _, _, _, u = draw

@@ -11,7 +11,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from contextlib import nullcontext
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ..constants import MASK_64, PAYLOAD_MAX
 
@@ -54,6 +54,11 @@ def fold_product(x: int, y: int) -> int:
     """Return the XOR of the upper and lower halves of the 128-bit product of `x` and `y`."""
     product = x * y
     return (product >> 64) ^ (product & MASK_64)
+
+
+def new_tuple(subclass: Any, arguments: tuple[Any]) -> Any:
+    """Make an instance of a subclass of tuple, without calling the subclass's own `__new__`."""
+    return tuple.__new__(subclass, *arguments)
 
 
 def strategy_function(address: int) -> Callable[..., int]:

@@ -199,10 +199,13 @@ class Judge:
             scope += f" and with {counted(numberings, 'random order')} of the server ids"
         return sorted(faults, key=lambda forms: forms[0].size), scope
 
-    def screen(self, fault: Fault) -> float:
-        """Estimate `unavailable` in an eighth of the time, or return 1 if any trial is stuck."""
+    def screen(self, fault: Fault, negligible: float = 0.0) -> float:
+        """Estimate `unavailable` in an eighth of the time, or return 1 if any trial is stuck.
+
+        A share below `negligible` may be returned as 0, which takes even less time.
+        """
         config = engine_config(self._scenario.replace(**self._keys(fault)))
-        observed = (self._observe(config, window) for window in _SCREENS)
+        observed = (self._observe(config, window, negligible) for window in _SCREENS)
         return max(1.0 if NO_LEADER in outcomes else share for outcomes, share in observed)
 
     def __call__(self, fault: Fault) -> JudgedFault:
@@ -237,10 +240,17 @@ class Judge:
             "stop.limit_ms": VERDICT.end * self.timeout_ms,
         }
 
-    def _observe(self, config: EngineConfig, window: Window) -> tuple[list[Outcome], float]:
-        """Return the outcome of each trial, and the mean share of time without a leader."""
+    def _observe(
+        self, config: EngineConfig, window: Window, negligible: float = 0.0
+    ) -> tuple[list[Outcome], float]:
+        """Return the outcome of each trial, and the mean share of time without a leader.
+
+        If no trial's share can reach `negligible`, there are no outcomes and the mean is 0.
+        """
         start_ns, end_ns = ns(window.start * self.timeout_ms), ns(window.end * self.timeout_ms)
         added = self._run(replace(config, duration_ns=end_ns), window.trials)
+        if added[COLUMNS.index("unavailable_ms")].max() < negligible * (end_ns - start_ns):
+            return [], 0.0
         added -= self._run(replace(config, duration_ns=start_ns), window.trials)
         shares = added[COLUMNS.index("unavailable_ms")] / (end_ns - start_ns)
         outcomes = [

@@ -219,7 +219,7 @@ def _blame(judge: Judge, uniform: Judge, forms: list[Fault]) -> tuple[Fault | No
     """Return a form of a fault that only the strategy fails, and whether uniform fails any form."""
     is_shared = False
     for fault in forms:
-        if (at_most := judge.screen(fault) + _SCREEN_ERROR) <= _MOSTLY:
+        if (at_most := judge.screen(fault, _MOSTLY - _SCREEN_ERROR) + _SCREEN_ERROR) <= _MOSTLY:
             continue
         usual = uniform(fault)
         if usual.outcome == NO_LEADER:

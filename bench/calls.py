@@ -43,6 +43,10 @@ class Slots:
         return draw.low_ms + (draw.high_ms - draw.low_ms) * (draw.server + draw.u / 4) / draw.nodes
 
 
+def slots(low_ms: float, high_ms: float, server: int, u: float, nodes: int) -> float:
+    return low_ms + (high_ms - low_ms) * (server + u / 4) / nodes
+
+
 def trials(size: int, tables: Tables, rounds: int = 1, **options: str) -> Workload:
     """`raftfast.run` on one worker. The tables may have "under", and a strategy's "code"."""
     return Workload("trial", size, prepare=partial(_trials, tables, **options), rounds=rounds)

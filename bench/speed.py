@@ -25,7 +25,7 @@ from bench.calls import command, program, time_of_model, trials
 from bench.commits import build_commit
 from bench.gate import verdict
 from bench.processes import BENCH
-from bench.suite import full_sizes
+from bench.suite import MIXED_SWEEP, full_sizes
 from bench.timing import Version, measure
 from bench.workloads import Workload
 from raftfast import engine
@@ -90,7 +90,10 @@ def headline(seconds: Mapping[str, float]) -> str:
 
     return (
         f"| Speed on one core of {_processor()} | {rounded(1e-6 / first)} million elections a "
-        "second, each a cold start of five servers |\n"
+        "second, each a cold start of five servers, or "
+        f"{rounded(1e-6 / seconds['leader crash, etcd-3.5'])} million crashes of etcd's leader |\n"
+        f"| Speed of a sweep on that core | {rounded(seconds[MIXED_SWEEP])} s for 2,000 settings "
+        "of etcd (sizes, timeouts, latencies and loss), with 10,000 crashes each |\n"
         f"| Speed relative to other programs | {seconds[IN_C] / first:.1f} times a hand-tuned "
         f"event loop in C, and {rounded(seconds[IN_SIMPY] / first)} times a SimPy model |\n"
         "| Speed without a C compiler | The same source runs as plain Python with the same "

@@ -25,6 +25,10 @@ from raftfast.scenarios import builtin, preset, strategy_catalog
 ETCD = {"preset": "etcd-3.5"}
 _CRASH = {"scenario.kind": "leader-crash"}
 _ROUGH = {**_CRASH, "network.loss": 0.05, "stop.on": "followed"}
+_VARIANTS = {
+    "etcd with a learner": ETCD | {"cluster.learners": [1]},
+    "etcd until all follow": ETCD | {"stop.on": "followed"},
+}
 _STRATEGIES = ("slots", "exponential-backoff", "adaptive", "escape", "priority")
 
 # Short trials need to be many, or the start of the run would dominate.
@@ -59,12 +63,28 @@ def sampled_sweep(points: int) -> dict[str, Any]:
     }
 
 
+def mixed_sweep(steps: int, size: int) -> Workload:
+    """An ordinary sweep of etcd, with 20 * steps**2 points of `size` trials."""
+    axes = {
+        "cluster.nodes": [3, 5, 7, 9],
+        "timeouts.election_ms.low": {"start": 500, "stop": 2300, "num": steps},
+        "network.latency_ms": {"start": 1, "stop": 46, "num": steps},
+        "network.loss": [0, 0.001, 0.01, 0.02, 0.05],
+    }
+    return program(calls.SWEEP, {"trials": size, "base": ETCD, "sweep": axes})
+
+
+MIXED_SWEEP = "`raftfast sweep` of etcd, 2,000 points of 10,000 trials"
 _GRID = sweeps(1000)["grid with latencies"]
 
 DEFAULT: dict[str, Workload] = {
     **{name: x if x.prepare else command(" ".join(x.arguments)) for name, x in WORKLOADS.items()},
     "run in Python": trials(100_000, {}, rounds=5),
     "a strategy class": trials(1000, {"code": calls.Slots}, rounds=5),
+    "a strategy function": trials(2000, {"code": calls.slots}, rounds=5),
+    **{name: trials(50_000, x, rounds=5) for name, x in _VARIANTS.items()},
+    "etcd with 17 servers": trials(10_000, ETCD | {"cluster.nodes": 17}, rounds=5),
+    "a mixed sweep": mixed_sweep(2, 5000),
     "statistics of a comparison": Workload("call", 1, prepare=calls.comparison, rounds=3),
     "storing a sweep": Workload("point", 1000, prepare=partial(calls.storing, _GRID)),
     "raftfast sweep": program(calls.SWEEP, _GRID),
@@ -76,11 +96,12 @@ DEFAULT: dict[str, Workload] = {
 
 def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
     """The workloads of the table in performance.md, with leader crashes of these presets."""
-    crashes = {**{name: {"preset": name, **_CRASH} for name in presets}, **REALISTIC}
+    crashes = {**{name: {"preset": name, **_CRASH} for name in presets}, **REALISTIC, **_VARIANTS}
     return {
         "first election of five servers": trials(10**6, {}),
         **{f"strategy {name}": trials(10**6, {"strategy": name}) for name in _STRATEGIES},
         "strategy slots as a class": trials(20_000, {"code": calls.Slots}),
+        "strategy slots as a function": trials(20_000, {"code": calls.slots}),
         **{name: trials(200_000, x) for name, x in LATER_TERMS.items() if name not in crashes},
         **{f"leader crash, {name}": trials(10**6, x) for name, x in crashes.items()},
         "leader crash, etcd with 17 servers": trials(20_000, ETCD | {"cluster.nodes": 17}),
@@ -99,6 +120,7 @@ def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
             "run input.toml -n 1e7 -q --jobs=1", REALISTIC["etcd with a disk"]
         ),
         "`raftfast sweep`, 10,000 points of 100 trials": program(calls.SWEEP, sampled_sweep(10**4)),
+        MIXED_SWEEP: mixed_sweep(10, 10_000),
         "first result of 100,000 points": program(
             (*PYTHON, "-c", _FIRST_RESULT), sampled_sweep(10**5)
         ),
@@ -111,6 +133,8 @@ SLOW: dict[str, Workload] = {
         for entry in strategy_catalog.entries()
     },
     **{f"full size: {name}": x for name, x in full_sizes(preset.names()).items()},
+    "full size: compare": command("compare etcd -L election-timeout=1000,1100 -n 1e7 --jobs=1"),
+    "full size: rank": command("rank paper -q --jobs=1"),
 }
 """The workloads that --slow adds."""
 

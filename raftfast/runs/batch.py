@@ -111,7 +111,7 @@ class Chunks:
         self.next = first
         self.lock = threading.Lock()
         # Use small chunks in a short run, where allocating large chunks costs more than it saves.
-        self.size_max = CHUNK_MAX if trials - first >= 100 * CHUNK_MAX else BLOCK
+        self.size_max = CHUNK_MAX if trials - first >= 20 * CHUNK_MAX else BLOCK
 
     def take(self, size: int) -> tuple[int, int]:
         """Return the next (first, count) of about `size` trials.
@@ -187,7 +187,10 @@ def _run_threads(
     def work(worker: Worker) -> int:
         events = 0
         for first, values, more in _run_chunks(chunks, worker, seed):
-            columns.add(first, values)
+            if isinstance(columns, CountedTrials):
+                columns.add(first, values, worker.constant_columns)
+            else:
+                columns.add(first, values)
             finished[worker] += values.shape[1]
             events += more
         return events

@@ -149,15 +149,14 @@ class Columns(_Arrays):
         packed: list[int | NDArray[np.integer]] = []
         seen: dict[tuple[int, int], int] = {}
         for column, (low, high, is_copy) in enumerate(bounds):
+            if is_copy or low == high:
+                packed.append(packed[0] if is_copy else low)
+                continue
             # Compare only times: they take the most memory, and two time columns with the same
             # first value and upper bound are probably equal.
             key = block.item(column, 0), high
             twin = seen.setdefault(key, column) if COLUMNS[column] in TIMES else column
-            if is_copy:
-                packed.append(packed[0])
-            elif low == high:
-                packed.append(low)
-            elif twin != column and (block[twin] == block[column]).all():
+            if twin != column and (block[twin] == block[column]).all():
                 packed.append(packed[twin])
             else:
                 packed.append(self._memory.copy(block[column], smallest(low, high)))

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import hashlib
 import math
-import sys
 import threading
 import time
 from collections.abc import Iterator, Sequence
@@ -21,9 +19,9 @@ from ..errors import RaftfastError
 from ..runs.config_groups import config_groups
 from ..runs.worker import Worker
 from ..scenarios.simulated import Simulated
-from ..statistics.columns import BLOCK, TRIAL_WEIGHT, weighted_sums
+from ..statistics.columns import BLOCK, weighted_sums
 from ..statistics.histograms.block import Collector, HistogramBlock
-from ..statistics.histograms.histograms import count_block, new_builder
+from ..statistics.histograms.histograms import count_block, folded_digest, new_builder
 from ..statistics.histograms.packing import pack, pack_samples, unpack_samples
 from ..version import VERSION
 from .part import Begun, Part
@@ -267,13 +265,7 @@ class Runner:
         count_block(self._builder, values, self._sums, skipped)
         if skipped:
             np.asarray(self._sums)[:skipped] = weighted_sums(values[:, :skipped])
-        # Compute the same result as `block_digest`, but without its numpy calls, which take as long
-        # as fifty trials.
-        size = self._builder.fold(self._sums, values.shape[1], TRIAL_WEIGHT)
-        folded = self._sums[:size]
-        if sys.byteorder == "big":
-            folded = np.asarray(folded).byteswap().data
-        return hashlib.sha256(folded).digest()
+        return folded_digest(self._builder, self._sums, values.shape[1])
 
 
 def _summarise(block: Sequence[_Counted], histograms: HistogramBlock, outcome: Outcome) -> None:

@@ -64,6 +64,11 @@ class HistogramBuilder:
         self.factors = array("Q", [0] * columns)
         self.varying_size = 0
         self.bins = integers(HISTOGRAM_BLOCK)  # see `count_times`
+        self.constant_columns = 0
+
+    def assume_constant(self, columns: int) -> None:
+        """Make `add` read only one value of the columns whose bits are set in `columns`."""
+        self.constant_columns = columns
 
     def clear(self) -> None:
         """Reset the histograms to zero trials."""
@@ -114,7 +119,7 @@ class HistogramBuilder:
     ) -> None:
         """Count at most HISTOGRAM_BLOCK trials, with the same arguments as `add`."""
         flags = self.censored * stride
-        self.find_bounds(values, flags + start, end - start)
+        self.find_bounds(values, flags + start, self.size_to_read(self.censored, end - start))
         self.cut_size = 0
         if self.lowest or self.highest:
             for i in range(start, end):
@@ -132,7 +137,7 @@ class HistogramBuilder:
             if self.is_copy[column]:
                 continue
             base = column * stride
-            self.find_bounds(values, base + start, end - start)
+            self.find_bounds(values, base + start, self.size_to_read(column, end - start))
             self.lows[column] = min(self.lowest, self.lows[column])
             self.highs[column] = max(self.highest, self.highs[column])
             weight = self.weights[column]
@@ -146,6 +151,10 @@ class HistogramBuilder:
                 self.varying_size += 1
             self.count_column(column, values, stride, start, end)
         self.weigh(values, start, end, constants, sums)
+
+    @inline
+    def size_to_read(self, column: int, size: int) -> int:
+        return 1 if (self.constant_columns >> column) & 1 else size
 
     def differs(self, values: array[int], base: int, start: int, end: int) -> int:
         """Return whether the column that begins at `base` differs from column 0."""

@@ -40,6 +40,21 @@ class LaneLinks:
             else:
                 self.are_uniform = 0
             self.are_constant &= self.batch.table.kind[row] == DIST_CONSTANT
+        is_short = self.are_uniform and self.spans[0] < SHORT_SPAN
+        self.are_plain = int(is_short and not self.per_link and not self.is_lossy)
+
+    @inline
+    def keys_of(self, purpose: int, kind: int, senders: Ints, receivers: Ints) -> Ints:
+        """Return the same key as `functions.link_key`."""
+        return server_keys(purpose, kind + (senders << 4) + (receivers << 14))
+
+    @inline
+    def first_latency(self, kind: int, senders: Ints, receivers: Ints) -> Ints:
+        """Return the latency of a sender's first message of a kind, if the links `are_plain`."""
+        if self.are_constant:
+            return every(self.lows[0])
+        keys = self.keys_of(DRAW_LATENCY, kind, senders, receivers)
+        return self.lows[0] + self.rng.below_short(keys, 0, self.spans[0])
 
     @inline
     def address(
@@ -49,8 +64,7 @@ class LaneLinks:
 
         `ordinals` is the number of messages of this kind that the sender has sent before.
         """
-        # Compute the same key as `functions.link_key`.
-        self.batch.keys[i] = server_keys(purpose, kind + (senders << 4) + (receivers << 14))
+        self.batch.keys[i] = self.keys_of(purpose, kind, senders, receivers)
         self.batch.ordinals[i] = ordinals
 
     @inline
@@ -65,6 +79,8 @@ class LaneLinks:
         """Set `batch.times` to the latencies of `count` messages (ns), ignoring loss."""
         if self.per_link:
             self.draw_link_latencies(count)
+        elif self.are_uniform:
+            self.batch.uniform(self.lows[0], self.spans[0], count)
         else:
             self.batch.sample(self.rows[0], count)
 

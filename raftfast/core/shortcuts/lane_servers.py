@@ -77,6 +77,12 @@ class LaneServers:
             self.draw_by_formula(ordinal)
             return
         # With the same range in every lane, this is faster than `LaneTimeouts.begin`.
+        if self.timeouts.span < SHORT_SPAN:
+            for slot in range(self.members):
+                keys = server_keys(DRAW_ELECTION, self.id[slot])
+                drawn = self.start.rng.below_short(keys, ordinal, self.timeouts.span)
+                self.timeout_ns[slot] = self.timeouts.in_ns(self.timeouts.low + drawn)
+            return
         self.set_keys(DRAW_ELECTION, ordinal)
         self.batch.uniform(self.timeouts.low, self.timeouts.span, self.members)
         for slot in range(self.members):

@@ -16,7 +16,7 @@ from ..censoring import StopRule
 from ..columns import BLOCK, CHUNK_MAX, COLUMNS, Columns, block_digest, digest_of
 from ..metric import Metric
 from ..observed import Observed
-from .histograms import Histograms, count_block, merge, new_builder
+from .histograms import Histograms, count_block, folded_digest, merge, new_builder
 
 SLOWEST = 5
 """The number of slowest trials that are remembered."""
@@ -53,8 +53,11 @@ class CountedTrials:
         """For each unfinished stretch of CHUNK_MAX trials, their checksums and their chunks."""
         self._end = 0
 
-    def add(self, first: int, block: Ints) -> None:
-        """Count a chunk of trials, which must not cross a multiple of CHUNK_MAX."""
+    def add(self, first: int, block: Ints, constant_columns: int = 0) -> None:
+        """Count a chunk of trials, which must not cross a multiple of CHUNK_MAX.
+
+        `constant_columns` has a bit for each column that is known to hold only one value.
+        """
         count, (window, at) = block.shape[1], divmod(first, CHUNK_MAX)
         with self._lock:
             builder = self._spare.pop() if self._spare else new_builder(engines.name())
@@ -62,6 +65,7 @@ class CountedTrials:
                 self._windows[new] = np.empty(CHUNK_MAX, dtype=np.uint64), {}
                 self._digests += bytes(_WINDOW_BYTES)
             sums, chunks = self._windows[window]
+        builder.assume_constant(constant_columns)
         count_block(builder, block, sums[at:].data)
         if self.kept is not None:
             self.kept.add(first, block, builder.bounds())
@@ -79,7 +83,9 @@ class CountedTrials:
             chunks[first] = count
             if sum(chunks.values()) == CHUNK_MAX:
                 place = slice(window * _WINDOW_BYTES, (window + 1) * _WINDOW_BYTES)
-                self._digests[place] = block_digest(self._windows.pop(window)[0])
+                blocks = self._windows.pop(window)[0].reshape(-1, BLOCK)
+                digests = (folded_digest(builder, x.data, BLOCK) for x in blocks)
+                self._digests[place] = b"".join(digests)
 
     def _slowest_in(self, first: int, block: Ints) -> list[tuple[float, int]]:
         """Return the negated time and the number of the trials that may be among the slowest."""

@@ -7,6 +7,8 @@ several subsets gives exactly the same result as counting all the trials at once
 
 from __future__ import annotations
 
+import hashlib
+import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -21,7 +23,7 @@ from ..._util.limits import NS_PER_MS
 from ...core import constants
 from .. import summary
 from ..censoring import StopRule, TimeLimit, censoring
-from ..columns import COLUMNS, TIMES, event_size, weights
+from ..columns import COLUMNS, TIMES, TRIAL_WEIGHT, event_size, weights
 from ..observed import Observed
 from ..summary import Ordered, repeated
 from .bins import BinnedSeries, LargeValues, bin_centers, merged_bins, series_starts
@@ -50,6 +52,14 @@ def count_block(builder: Any, block: Ints, sums: memoryview, first: int = 0) -> 
     """
     count = block.shape[1]
     builder.add(block.ravel().data, count, first, count, sums)
+
+
+def folded_digest(builder: Any, sums: memoryview, count: int) -> bytes:
+    """Return the `columns.block_digest` of one block in half the time, and overwrite `sums`."""
+    folded = sums[: builder.fold(sums, count, TRIAL_WEIGHT)]
+    if sys.byteorder == "big":
+        folded = np.asarray(folded).byteswap().data
+    return hashlib.sha256(folded).digest()
 
 
 @dataclass(frozen=True, eq=False)

@@ -30,10 +30,10 @@ values, and -1 for a missing value. See "Measurements" in docs/reference/metrics
 TIMES = tuple(name for name in COLUMNS if name.endswith("_ms"))
 """The columns that hold times. Users see milliseconds, but the engine writes nanoseconds."""
 
-_LAST_DIGESTED = "needless_campaigns"
-"""The last column that digests include. Later columns are left out, so that adding a measurement
-does not change all digests."""
-UNDIGESTED = COLUMNS[COLUMNS.index(_LAST_DIGESTED) + 1 :]
+_DIGESTED = (*COLUMNS[: COLUMNS.index("needless_campaigns") + 1], "committed_ms")
+"""The columns that digests include. Later columns are left out, so that adding a measurement does
+not change all digests, but committed_ms is a main time and can change on its own."""
+UNDIGESTED = tuple(name for name in COLUMNS if name not in _DIGESTED)
 
 BLOCK = 5000
 """The number of trials in each block of a digest. A power of two is avoided because it would make a
@@ -280,11 +280,12 @@ def weighted_sums(values: NDArray[np.int64]) -> NDArray[np.uint64]:
     """Return a checksum for each trial of a block (columns x trials).
 
     The checksum is the sum of the engine's values, each multiplied by the weight of its column (see
-    `weights`), modulo 2**64.
+    `weights`), modulo 2**64. One is added to committed_ms, so that a missing value adds nothing.
     """
     import numpy as np
 
     sums: NDArray[np.uint64] = np.einsum("c,ci->i", weights(), values.view(np.uint64))
+    sums += weights()[constants.COLUMN_COMMITTED_MS]
     return sums
 
 
@@ -316,9 +317,7 @@ def weights() -> NDArray[np.uint64]:
     """Return the weight of each column (see `_weight`), or 0 if digests leave the column out."""
     import numpy as np
 
-    digested = COLUMNS.index(_LAST_DIGESTED) + 1
-    weights = [_weight(name) for name in COLUMNS[:digested]]
-    return np.array(weights + [0] * (len(COLUMNS) - digested), dtype=np.uint64)
+    return np.array([_weight(x) if x in _DIGESTED else 0 for x in COLUMNS], dtype=np.uint64)
 
 
 def _weight(name: str) -> int:

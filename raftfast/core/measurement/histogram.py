@@ -131,7 +131,9 @@ class HistogramBuilder:
                 self.separate(column)
             if self.is_copy[column]:
                 copies = (copies + self.weights[column]) & MASK_64
-        constants: uint64 = 0  # the weighted sum of the constant columns (a frequent case)
+        # The weighted sum of the constant columns (a frequent case). `columns.weighted_sums`
+        # explains its first term.
+        constants: uint64 = self.weights[COLUMN_COMMITTED_MS]
         self.varying_size = 0
         for column in range(self.columns):
             if self.is_copy[column]:

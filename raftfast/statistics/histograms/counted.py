@@ -90,7 +90,7 @@ class CountedTrials:
     def _slowest_in(self, first: int, block: Ints) -> list[tuple[float, int]]:
         """Return the negated time and the number of the trials that may be among the slowest."""
         times: Any = block[COLUMNS.index(self._slowest_by)]
-        if self._slowest_by == "election_ms" and block[_CENSORED].any():
+        if self._slowest_by != "unavailable_ms" and block[_CENSORED].any():
             times = np.where(block[_CENSORED], np.inf, times)
         if len(self._slowest) == SLOWEST and (-times.max(), first) > self._slowest[-1]:
             return []

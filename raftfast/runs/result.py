@@ -315,6 +315,8 @@ class Result(Displayed):
     def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
         """Return a histogram of the election times of all uncensored trials.
 
+        With `stop.on = "committed"`, these times include the first commit.
+
         Args:
             bars: The desired number of bars.
 
@@ -322,7 +324,8 @@ class Result(Displayed):
             The edges of the bars in ms, and the count of each bar. If the distribution has a long
             tail, the last bar holds the tail and has an infinite upper edge.
         """
-        return self._exact.election_histogram(bars)
+        name = "committed_ms" if self.scenario.stop.on == "committed" else "election_ms"
+        return self._exact.time_histogram(name, bars)
 
     def summary(self, metrics: Sequence[str] = ()) -> dict[str, Any]:
         """Return the same summary as `raftfast run --format json`.

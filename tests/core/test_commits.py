@@ -40,7 +40,9 @@ def followers(leader):
 @pytest.mark.sampled
 @pytest.mark.parametrize("preset", names())
 def test_the_commit_takes_one_round_trip(preset):
-    gaps, _ = gaps_ms(preset, kind="cold-start", latency=2, persist=0, process=0, loss=0)
+    gaps, _ = gaps_ms(
+        preset, kind="cold-start", latency=2, persist=0, process=0, loss=0, overhead=0
+    )
     assert gaps == pytest.approx(4)
 
 
@@ -67,6 +69,26 @@ def test_the_nearest_majority_of_running_voters_commits():
     assert {*winners} == {0, 3, 4, 5}
     expected_ms = 2 * np.sort(one_way_ms[:, [0, 3, 4, 5]])[:, 2]
     assert gaps == pytest.approx(expected_ms[winners.astype(int)])
+
+
+def test_a_change_of_the_commit_alone_changes_the_digest():
+    """The delay begins after the last vote was sent, so it affects only the entry."""
+    keys = {"nodes": 2, "kind": "cold-start", "latency": 10, "trials": 1, **COMMITTED}
+    at_ms = raftfast.run("etcd", **keys)["election_ms"][0] - 1
+    slow = {"do": "slow", "from": 0, "to": 1, "at_ms": at_ms}
+    old, new = (raftfast.run("etcd", event=[slow | {"add_ms": ms}], **keys) for ms in (1, 5))
+    assert [x for x in old.samples if (old.samples[x] < new.samples[x]).any()] == ["committed_ms"]
+    assert old.digest != new.digest
+
+
+def test_the_commit_is_the_main_time():
+    old, new = (raftfast.run("etcd", trials=300, latency=ms, **COMMITTED) for ms in (5, 50))
+    assert new["p50"] == new["committed_ms.p50"]
+    assert new.election_histogram(5)[0][0] == new["committed_ms.min"]
+    assert "the first commit is" in " ".join(str(raftfast.compare(old, new)).split())
+    with raftfast.sweep(new.scenario, vary={"nodes": [3, 5]}, jobs=1) as points:
+        assert points["digest"][1] == new.digest
+        assert points["mean"][1] == pytest.approx(new["committed_ms.mean"])
 
 
 def test_a_duplicate_acknowledgement_counts_once():

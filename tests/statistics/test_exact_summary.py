@@ -59,7 +59,7 @@ def assert_same(columns, jobs=1, **limits):
         assert metrics[name] == entry, name
     assert fast.digest == columns.digest()
     times = columns["election_ms"][columns["censored"] == 0]
-    edges, counts = fast.election_histogram(10)
+    edges, counts = fast.time_histogram("election_ms", 10)
     expected_edges, expected_counts = summary.histogram(times, 10)
     assert (edges.tolist(), counts.tolist()) == (expected_edges.tolist(), expected_counts.tolist())
 

@@ -372,7 +372,8 @@ class RunReport(Report):
         edges, counts = self.result.election_histogram(_BARS)
         if (counts > 0).sum() < 2:
             return []
-        title = f"election_ms of {counts.sum():,} {'first ' if self.is_lasting else ''}elections"
+        name = "election_ms" if self.is_lasting else self.main_time
+        title = f"{name} of {counts.sum():,} {'first ' if self.is_lasting else ''}elections"
         return [Chart(title, edges.tolist(), [counts.tolist()])]
 
 

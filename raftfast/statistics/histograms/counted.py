@@ -138,9 +138,9 @@ class CountedTrials:
     def observed(self, metric: Metric, stop: StopRule, outage_ms: float | None) -> Observed:
         return self.histograms.observed(metric.column, stop, outage_ms)
 
-    def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
-        """Return the `summary.histogram` of election_ms over the trials that ended."""
-        sample = self.histograms.both("election_ms")[0].ordered()
+    def time_histogram(self, name: str, bars: int) -> tuple[Floats, Ints]:
+        """Return the `summary.histogram` of a time over the trials that ended."""
+        sample = self.histograms.both(name)[0].ordered()
         edges = summary.histogram_edges(sample, bars)
         return edges, summary.histogram_counts(sample, edges)
 

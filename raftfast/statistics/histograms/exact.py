@@ -89,12 +89,12 @@ class ExactSummary:
         refine = partial(self._ordered, marks=marks)
         return self.histograms.observed(metric.column, stop, outage_ms, refine)
 
-    def election_histogram(self, bars: int) -> tuple[Floats, Ints]:
-        """Return the `summary.histogram` of election_ms over the trials that ended."""
-        ended, _ = self.histograms.both("election_ms")
+    def time_histogram(self, name: str, bars: int) -> tuple[Floats, Ints]:
+        """Return the `summary.histogram` of a time over the trials that ended."""
+        ended, _ = self.histograms.both(name)
         marks = ended.ordered().pick(_wanted_ranks(ended.size)) if ended.size else np.empty(0)
-        edges = summary.histogram_edges(self._ordered("election_ms", ended, 0, marks), bars)
-        return edges, summary.histogram_counts(self._ordered("election_ms", ended, 0, edges), edges)
+        edges = summary.histogram_edges(self._ordered(name, ended, 0, marks), bars)
+        return edges, summary.histogram_counts(self._ordered(name, ended, 0, edges), edges)
 
     def _ordered(
         self, name: str, series: BinnedSeries, censored: int | None, marks: Floats

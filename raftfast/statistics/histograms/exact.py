@@ -149,7 +149,7 @@ class ExactSummary:
         def collect(first: int) -> tuple[Ints, Ints]:
             kept = []
             for start in range(first, min(first + _TASK_TRIALS, trials), _SIEVED_TRIALS):
-                end = min(start + _SIEVED_TRIALS, trials)
+                end = min(start + _SIEVED_TRIALS, first + _TASK_TRIALS, trials)
                 values = self._columns.integers(name, start, end, dtype)
                 is_near = sieve.take(values >> shift, mode="clip")
                 if censored is not None:

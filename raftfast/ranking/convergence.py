@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from functools import cache
 from itertools import combinations, permutations, product
 from typing import Any, Literal, NamedTuple, TypeVar, get_args
@@ -31,6 +31,7 @@ from ..runs.worker import Worker
 from ..scenarios.formulas import names_in
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import Cluster
+from ..scenarios.simulated import Simulated
 from ..statistics.columns import COLUMNS
 
 Item = TypeVar("Item", int, tuple[int, int])
@@ -54,6 +55,7 @@ VERDICT = Window(100, 200, 16)
 _SCREENS = (Window(10, 25, 8), Window(100, 200, 1))
 """A fault needs a verdict only if it fails one of these cheaper tests. An earlier window would miss
 backoffs, and the late window finds timeouts that drift."""
+_EVENTS = "scenario.event"
 _ENUMERATED_NODES_MAX = 5
 _SAMPLED_FAULTS = 100  # Each is tried with and without writes, like the 89 faults of five servers.
 _WRITES_PER_TIMEOUT = 20  # A server that is cut off then falls behind before it campaigns.
@@ -158,6 +160,7 @@ class Judge:
 
     def __init__(self, scenario: Scenario) -> None:
         self._scenario = scenario
+        self._parts: dict[str, Scenario] = {}
         links = scenario.to_dict()["network"].get("link", [])
         healthy = {
             "cluster.down": [],
@@ -165,7 +168,7 @@ class Judge:
             "cluster.terms": scenario.cluster.terms and [1] * scenario.cluster.nodes,
             "network.loss": 0,
             "network.link": [{**x, "loss": 0} if x.get("loss") else x for x in links],
-            "scenario.event": [],
+            _EVENTS: [],
         }
         self._healthy = {key: x for key, x in healthy.items() if scenario.value(key) != x}
         timeouts = scenario.timeouts
@@ -204,7 +207,7 @@ class Judge:
 
         A share below `negligible` may be returned as 0, which takes even less time.
         """
-        config = engine_config(self._scenario.replace(**self._keys(fault)))
+        config = engine_config(self._assembled(fault))
         observed = (self._observe(config, window, negligible) for window in _SCREENS)
         return max(1.0 if NO_LEADER in outcomes else share for outcomes, share in observed)
 
@@ -218,6 +221,22 @@ class Judge:
         worst = max(outcomes, key=OUTCOMES.index)
         share = outcomes.count(worst) / len(outcomes)
         return JudgedFault(fault, worst, share, outcomes.index(worst), unavailable, scenario, keys)
+
+    def _assembled(self, fault: Fault) -> Simulated:
+        """Return the scenario of `_keys`, from parts that are validated once for all faults."""
+        keys = self._keys(fault)
+        events = [
+            self._part({**self._healthy, _EVENTS: [x]}).scenario.event[0] for x in keys[_EVENTS]
+        ]
+        base = self._part({**keys, _EVENTS: []})
+        tables = {field.name: getattr(base, field.name) for field in fields(Simulated)}
+        tables["scenario"] = replace(base.scenario, event=tuple(events))
+        return Simulated(**tables)
+
+    def _part(self, keys: dict[str, Any]) -> Scenario:
+        if (name := repr(keys)) not in self._parts:
+            self._parts[name] = self._scenario.replace(**keys)
+        return self._parts[name]
 
     def _keys(self, fault: Fault) -> dict[str, Any]:
         events = [{"do": "crash", "who": i, "at_ms": 0} for i in fault.down]
@@ -234,7 +253,7 @@ class Judge:
             "cluster.leader": fault.leader,
             "scenario.kind": "steady",
             "scenario.writes_per_s": float(f"{writes_per_s:.2g}"),
-            "scenario.event": events,
+            _EVENTS: events,
             "stop.on": "duration",
             "stop.duration_ms": VERDICT.end * self.timeout_ms,
             "stop.limit_ms": VERDICT.end * self.timeout_ms,

@@ -8,6 +8,8 @@ import raftfast
 from raftfast import Scenario
 from raftfast.ranking import convergence
 from raftfast.ranking.convergence import CONVERGES, FLAPS, NO_LEADER, Fault, Judge, search
+from raftfast.runs.engine_config import engine_config
+from raftfast.scenarios import preset
 
 pytestmark = pytest.mark.skipif(raftfast.backend != "compiled", reason="takes minutes")
 
@@ -33,6 +35,24 @@ def test_five_servers_fail_in_the_known_ways(scenario, failures):
     assert {name for name, count in found.counts.items() if count} == {CONVERGES, *failures}
     assert found.scope.startswith("all 178 combinations")
     assert all(found.smallest(name).fault.size <= 3 for name in failures)
+
+
+def test_a_quick_screen_changes_only_negligible_shares():
+    judge = Judge(paper())
+    faults = [forms[0] for forms in judge.faults(1)[0]]
+    shares = [(judge.screen(fault), judge.screen(fault, 0.4)) for fault in faults]
+    assert all(quick == full or quick < full < 0.4 for full, quick in shares)
+    assert any(quick < full for full, quick in shares)
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("name", preset.names())
+def test_a_screen_runs_the_scenario_of_the_verdict(name):
+    scenario = Scenario.preset(name)
+    judge = Judge(scenario)
+    for fault in (Fault(has_blackout=True), *(forms[0] for forms in judge.faults(1)[0][::17])):
+        whole = scenario.replace(**judge._keys(fault))
+        assert engine_config(judge._assembled(fault)) == engine_config(whole)
 
 
 def test_a_finding_shows_in_a_run_of_its_file(tmp_path):

@@ -79,20 +79,18 @@ class Schedule:
         months = self.months(crashes)
         days = months * MONTH_DAYS
         counts = [*(stall.simulated_per_day * days for stall in self.stalls), crashes * months]
-        times_ns, lengths_ns = [], []
+        parts = []
         for index, expected in enumerate(counts):
             numbers = uniforms((self.seed, trial, index + 1), 2 * math.ceil(expected))
             offsets, times = numbers.reshape(-1, 2).T
             ranks = offsets + np.arange(offsets.size)
-            count = ranks.searchsorted(expected)
-            times_ns.append((times[:count] * months * MONTH_NS).astype(np.int64))
+            ranks, times_ns = ranks[ranks < expected], times[ranks < expected] * months * MONTH_NS
             if index == len(self.stalls):
-                lengths_ns.append(np.zeros(count))
+                parts.append(episodes(c.FAULT_CRASH, times_ns))
             else:
                 rate = self.stalls[index].rate
-                lengths_ns.append(rate.lengths_at(ranks[:count] / days) * NS_PER_MS)
-        at_ns = np.concatenate(times_ns)
-        order = at_ns.argsort()
-        of_stall = np.arange(len(counts)).repeat([*map(len, times_ns)])[order]
-        kinds = np.array([*(KINDS[stall.rate.do] for stall in self.stalls), c.FAULT_CRASH])
-        return episodes(kinds[of_stall], at_ns[order], np.concatenate(lengths_ns)[order]), of_stall
+                lengths_ns = rate.lengths_at(ranks / days) * NS_PER_MS
+                parts.append(episodes(KINDS[rate.do], times_ns, lengths_ns))
+        rows = np.concatenate(parts)
+        order = rows[:, c.EPISODE_AT].argsort()
+        return rows[order], np.repeat(np.arange(len(parts)), [*map(len, parts)])[order]

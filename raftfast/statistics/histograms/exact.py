@@ -31,9 +31,6 @@ from .histograms import Histograms
 _TASK_TRIALS = 25 * CHUNK_MAX
 """The number of trials in each worker task. A task takes a few hundredths of a second."""
 
-_SIEVED_TRIALS = _TASK_TRIALS // 5
-"""The number of values of one column that are searched at once."""
-
 _TAIL = 0.999
 """The values beyond this quantile are always collected, or each far quantile would need a pass."""
 
@@ -148,8 +145,8 @@ class ExactSummary:
 
         def collect(first: int) -> tuple[Ints, Ints]:
             kept = []
-            for start in range(first, min(first + _TASK_TRIALS, trials), _SIEVED_TRIALS):
-                end = min(start + _SIEVED_TRIALS, first + _TASK_TRIALS, trials)
+            for start in range(first, min(first + _TASK_TRIALS, trials), CHUNK_MAX):
+                end = min(start + CHUNK_MAX, first + _TASK_TRIALS, trials)
                 values = self._columns.integers(name, start, end, dtype)
                 is_near = sieve.take(values >> shift, mode="clip")
                 if censored is not None:

@@ -89,6 +89,7 @@ DEFAULT: dict[str, Workload] = {
     "storing a sweep": Workload("point", 1000, prepare=partial(calls.storing, _GRID)),
     "raftfast sweep": program(calls.SWEEP, _GRID),
     "raftfast compare": command("compare paper --strategy uniform --strategy slots --jobs=1"),
+    "raftfast rank": command("rank paper --strategy uniform --fixed-parameters --servers 3 -j1"),
     "raftfast check": command("check etcd-3.5 --threshold p99<=5s --save baseline.json --jobs=1"),
 }
 """Short workloads that differ in kind."""
@@ -134,6 +135,7 @@ SLOW: dict[str, Workload] = {
     },
     **{f"full size: {name}": x for name, x in full_sizes(preset.names()).items()},
     "full size: compare": command("compare etcd -L election-timeout=1000,1100 -n 1e7 --jobs=1"),
+    "full size: check": command("check etcd -n 1e7 --save baseline.json --jobs=1"),
     "full size: rank": command("rank paper -q --jobs=1"),
 }
 """The workloads that --slow adds."""

@@ -59,7 +59,8 @@ class AlarmBudget(NamedTuple):
         more = 0
         if result and not _is_counted(result):
             more = 1 if result.has_own_threshold else self.covered
-        return interval_factor(self.looks * max(1, self.named + more))
+        tests = self.looks * max(1, self.named + more)
+        return interval_factor(tests / 2 if result and _has_both_tails(result) else tests)
 
     def settled(self, pending: Sequence[CheckResult]) -> list[CheckResult]:
         """Give each result of one part its status, and keep the stand-ins that add something."""
@@ -72,6 +73,17 @@ class AlarmBudget(NamedTuple):
         ]
         added = {x.metric for x in results if x.is_stand_in}
         return [x for x in results if x.threshold or plain(x.metric) not in added]
+
+
+def _has_both_tails(result: CheckResult) -> bool:
+    """Return whether a result also gets the false alarms that its one-sided limit leaves unused.
+
+    Percentiles get them unless a rank test does, because their few possible p-values waste a level.
+    """
+    limit = result.threshold
+    is_one_sided = limit is not None and None in (limit.low, limit.high)
+    is_percentile = Metric.of(result.metric).like_election.quantile is not None
+    return is_one_sided and is_percentile and result.rank_p is None
 
 
 def _is_counted(result: CheckResult) -> bool:

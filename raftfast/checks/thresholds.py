@@ -416,7 +416,7 @@ class ThresholdEvidence:
         return 1.0
 
 
-def interval_factor(comparisons: int) -> float:
+def interval_factor(comparisons: float) -> float:
     """Return the corrected level for this many tests, as a normal score in multiples of Z."""
     return NormalDist().inv_cdf(1 - 0.025 / max(1, comparisons)) / Z
 

@@ -90,7 +90,7 @@ def test_the_intervals_are_widened_for_each_threshold_and_each_look(monkeypatch)
     counts = []
     monkeypatch.setattr(power, "interval_factor", lambda x: counts.append(x) or interval_factor(x))
     checked({"": TIMES_MS}, {"": [x + 5 for x in TIMES_MS]}, {"rate.censored": "off"}, looks=3)
-    assert {*counts} == {3 * 3}
+    assert {*counts} == {3 * 3, 3 * 3 / 2}  # for the mean, and for the percentiles
 
 
 def test_too_few_elections_for_a_tail_apply_the_loosest_limit_to_the_middle():

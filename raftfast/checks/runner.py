@@ -28,7 +28,8 @@ from . import power
 from .baseline import Baseline, Record, Reference, main_name, save
 from .benchmark_runs import check_runs, hides_doubling
 from .checklist import Checklist, ChecklistEntry
-from .evaluate import Evaluation, MeasuredEvaluation
+from .evaluate import Evaluation
+from .evaluate_measured import MeasuredEvaluation
 from .result import CheckResult
 from .thresholds import (
     BREACHED,

@@ -58,6 +58,14 @@ def test_no_relative_limit_holds_while_failures_multiply(metric, loss, limit_ms)
     assert not verdict and verdict.results[0].status != "ok"
 
 
+@pytest.mark.parametrize("column", ["election_ms", "unavailable_ms", "longest_outage_ms"])
+def test_censored_trials_miss_a_deadline_at_their_limit_also_in_histograms(column):
+    keys = {"n": 300, "limit": 400, "thresholds": f"{column}.over_400ms<=+5%"}
+    raftfast.check("default", loss=0.3, save="b.json", **keys)
+    verdict = raftfast.check("default", loss=0.7, against="b.json", allow_changed=True, **keys)
+    assert verdict.results[0].status == "breached"
+
+
 def test_unchanged_censored_trials_pass_against_a_baseline_of_the_last_release():
     unpacked("censored.json")
     keys = {"n": 200, "limit": 200, "thresholds": "p99<=+0%", "strict": True}

@@ -123,7 +123,7 @@ def test_the_files_of_times_that_refusals_ask_for():
     Path("summary.json").write_text(raftfast("run", "-n", "20", "--json").stdout)
     assert "write with -o FILE.csv" in said("compare paper summary.json", 2)
     said("run -n 20 -o t.csv")
-    follow("compare paper t.csv -n 20", r"choose (\w+) or \w+ with --column", "+ --column {}", 2)
+    assert "from column election_ms" in said("compare paper t.csv -n 20")
     for command in ("measure fake.toml", "measure fake.toml --stall-ms 100..200"):
         said(f"{command} -n 4 -o t.csv")
         said("compare paper t.csv -n 20")

@@ -122,8 +122,9 @@ def serve() -> None:
     cores = sorted(os.sched_getaffinity(0)) if sys.platform == "linux" else []
     while sys.stdin.buffer.peek():
         name, workload, run = pickle.load(sys.stdin.buffer)
-        if cores:  # Virtual cores differ in speed, so all versions use the same core in a run.
-            os.sched_setaffinity(0, [cores[run % len(cores)]])
+        # Virtual cores differ in speed, so the versions share one core, which differs between jobs.
+        if cores:
+            os.sched_setaffinity(0, [cores[(os.getppid() + run) % len(cores)]])
         try:
             if name not in ready:
                 ready = {name: workload.prepare()}

@@ -8,7 +8,6 @@ import pytest
 
 os.environ["OPENBLAS_NUM_THREADS"] = "1"  # Its idle threads would count as CPU time.
 
-from bench.commits import build_commit
 from bench.gate import Gate
 from bench.processes import BenchError
 from bench.suite import ALL
@@ -43,7 +42,7 @@ def pytest_runtestloop(session):
     if commit is None or config.option.collectonly or not session.items:
         return
     try:
-        gate = config.stash[_GATE] = Gate(build_commit(commit))
+        gate = config.stash[_GATE] = Gate(commit)
     except BenchError as error:
         raise pytest.UsageError(f"--against {commit}: {error}") from None
     names = [item.callspec.params["name"] for item in session.items]

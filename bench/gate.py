@@ -1,10 +1,11 @@
-"""Compares the speed of the working tree with a commit, for `pytest bench --against`."""
+"""Compares the speed of the working tree with a commit."""
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping
-from pathlib import Path
 
+from bench.commits import build_commit
 from bench.timing import Version, add_run
 from bench.workloads import Workload
 from raftfast._util.wording import counted
@@ -16,15 +17,18 @@ SUSPICIOUS = 0.1
 """A workload gets more runs for as long as it seems this much slower."""
 
 
-def verdict(old: Version, new: Version, name: str) -> str:
-    if len(new.times_ms(name)) < RUNS:
-        return UNDECIDED
-    return RunChange.of(old.times_ms(name), new.times_ms(name)).verdict()
-
-
 class Gate:
-    def __init__(self, old_package: Path) -> None:
-        self.old, self.new = Version(old_package), Version()
+    def __init__(self, commit: str | None) -> None:
+        self.new, self.old = Version(), None if commit is None else Version(build_commit(commit))
+
+    def measure_apart(self, workloads: Mapping[str, Workload], runs: int) -> None:
+        """Give each run of each workload its own process. Exit if the working tree fails."""
+        for run in range(1, runs + 1):
+            print(f"round {run} of {runs}", file=sys.stderr)
+            for name, workload in workloads.items():
+                add_run({name: workload}, [self.new, self.old] if self.old else [self.new])
+                if name in self.new.errors:
+                    sys.exit(f"{name}: {self.new.errors[name]}")
 
     def measure(self, workloads: Mapping[str, Workload]) -> None:
         # More rounds make the runs of a suspect agree better. A whole command keeps its one round.
@@ -49,8 +53,7 @@ class Gate:
     def row(self, name: str) -> BenchmarkRow:
         new_ms = self.new.times_ms(name)
         if (change := self._change(name)) is None:
-            return BenchmarkRow(
-                name, None, min(new_ms, default=None), "new" if new_ms else "failed"
-            )
-        runs = str(len(new_ms))
-        return BenchmarkRow(name, change.old.best, change.new.best, change.verdict(), runs)
+            verdict = "new" if new_ms else "failed"
+            return BenchmarkRow(name, None, min(new_ms, default=None), verdict)
+        verdict = change.verdict() if len(new_ms) >= RUNS else UNDECIDED
+        return BenchmarkRow(name, change.old.best, change.new.best, verdict, str(len(new_ms)))

@@ -22,11 +22,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.calls import command, program, time_of_model, trials
-from bench.commits import build_commit
-from bench.gate import verdict
+from bench.gate import Gate
 from bench.processes import BENCH
 from bench.suite import MIXED_SWEEP, full_sizes
-from bench.timing import Version, measure
 from bench.workloads import Workload
 from raftfast import engine
 from raftfast._util.wording import amount
@@ -64,17 +62,19 @@ def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
     return dict([first, *alike.items(), *others])
 
 
-def table(workloads: Mapping[str, Workload], new: Version, old: Version | None = None) -> list[str]:
+def table(workloads: Mapping[str, Workload], gate: Gate, is_compared: bool) -> list[str]:
     """The table in Markdown."""
-    first = next(iter(workloads))
+    first, new, old = next(iter(workloads)), gate.new, gate.old if is_compared else None
     heading = f"times as long as {'before' if old else 'the first row'}"
     lines = [["", "CPU time", "in a second", heading], ["---", "--:", "--:", "--:"]]
     for name, workload in workloads.items():
         seconds, ratio = new.median_s(name), ""
         unit, factor = ("s", 1) if seconds >= 1 else ("ms", 1e3) if seconds >= 1e-3 else ("us", 1e6)
         if old and name in old.runs:
-            ratio = f"{amount(seconds / old.median_s(name))} ({verdict(old, new, name)})"
-        elif not old and name.startswith((first, "the same")):
+            ratio = f"{amount(seconds / old.median_s(name))} ({gate.row(name).verdict})"
+        elif old:
+            ratio = f"the old version cannot run this: {old.errors[name]}"
+        elif name.startswith((first, "the same")):
             ratio = amount(seconds / new.median_s(first))
         rate = amount(1 / seconds) if workload.size > 1 else ""
         lines.append([name, f"{amount(factor * seconds)} {unit}", rate, ratio])
@@ -139,17 +139,18 @@ def main() -> None:
     if options.save and options.only:
         parser.error("--save needs all rows; leave out --only")
     presets = ("etcd-3.5", "etcd-3.4", "consul", "tikv", "mongodb", "kafka")
-    new = Version()
-    old = Version(build_commit(options.against)) if options.against else None
+    gate = Gate(options.against)
     with tempfile.TemporaryDirectory() as folder:
         first, *others = rows(Path(folder), preset.names() if options.presets else presets).items()
         chosen = dict([first, *(row for row in others if options.only in row[0])])
-        measure(chosen, [new, old] if old else [new], options.rounds)
-    print(*table(chosen, new, old), sep="\n")
+        gate.measure_apart(chosen, options.rounds)
+    print(*table(chosen, gate, True), sep="\n")
     if options.save:
-        now = {name: new.median_s(name) for name in chosen}
+        now = {name: gate.new.median_s(name) for name in chosen}
         how = f"Medians of {options.rounds} rounds on one core of {_processor()}"
-        text = "\n".join([f"{how}, in {time.strftime('%B %Y')}:", "", *table(chosen, new), ""])
+        text = "\n".join(
+            [f"{how}, in {time.strftime('%B %Y')}:", "", *table(chosen, gate, False), ""]
+        )
         README.write_text(HEADLINE.sub(lambda _: headline(now), README.read_text("utf-8")), "utf-8")
         DOCUMENT.write_text(FIGURES.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8")
         draw({name: 1 / now[name] for name in reversed(chosen) if chosen[name].size > 1})

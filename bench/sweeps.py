@@ -17,10 +17,8 @@ from statistics import median
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.calls import SWEEP, program, time_of_sweep
-from bench.commits import build_commit
-from bench.gate import verdict
+from bench.gate import Gate
 from bench.speed import DOCUMENT
-from bench.timing import Version, measure
 from bench.workloads import POINT_TRIALS, sweeps
 
 FIGURES = re.compile(r"(?<=<!-- by bench/sweeps.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
@@ -42,13 +40,12 @@ def main() -> None:
         "| --- | --: | --: |",
     ]
     kinds = {name: program(SWEEP, x, time_of_sweep) for name, x in sweeps(options.points).items()}
-    new = Version()
-    old = Version(build_commit(options.against)) if options.against else None
-    measure(kinds, [new, old] if old else [new], options.rounds)
+    gate = Gate(options.against)
+    gate.measure_apart(kinds, options.rounds)
     for name in kinds:
-        labels = {new: name}
-        if old and name in old.runs:
-            labels[old] = f"the same in {options.against} ({verdict(new, old, name)})"
+        labels = {gate.new: f"{name} ({gate.row(name).verdict})" if gate.old else name}
+        if gate.old and name in gate.old.runs:
+            labels[gate.old] = f"the same in {options.against}"
         for version, label in labels.items():
             point_us = 1e6 * version.median_s(name) / options.points
             percent = 100 * median(run.main_s / run.total_s for run in version.runs[name])

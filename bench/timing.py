@@ -102,18 +102,6 @@ def add_run(workloads: Mapping[str, Workload], versions: list[Version]) -> None:
             version.close()
 
 
-def measure(workloads: Mapping[str, Workload], versions: list[Version], runs: int) -> None:
-    """Give each run of each workload its own process. Exit if the first version fails."""
-    for run in range(1, runs + 1):
-        print(f"round {run} of {runs}", file=sys.stderr)
-        for name, workload in workloads.items():
-            add_run({name: workload}, versions)
-            if name in versions[0].errors:
-                sys.exit(f"{name}: {versions[0].errors[name]}")
-    for name, error in versions[-1].errors.items():
-        print(f"the old version cannot run {name}: {error}", file=sys.stderr)
-
-
 def serve() -> None:
     """Time a round of each workload that arrives on the standard input."""
     responses = os.fdopen(os.dup(1), "wb", buffering=0)

@@ -51,8 +51,8 @@ def test_suspects_get_more_runs_and_errors_affect_only_their_workloads(tmp_path)
         name: Workload("trial", 10, (), partial(pkgutil.resolve_name, f"product:{name}"), rounds=2)
         for name in ("added", "broken", "steady", "slower", "unlucky")
     }
-    both = gate.Gate(tmp_path / "old")
-    both.new = Version(tmp_path / "new")
+    both = gate.Gate(None)
+    both.old, both.new = Version(tmp_path / "old"), Version(tmp_path / "new")
     both.measure(workloads)
     assert [*map(both.row, workloads)] == [
         ("added", None, 100, "new", ""),

@@ -279,7 +279,7 @@ WORKLOADS: Mapping[str, Workload] = {
     ),
     "many strategies": _trials(1_000, _RICH),
     "a formula": _trials(100_000, {"strategy": "slots"}),
-    "a formula in the event loop": _trials(10_000, {"strategy": "slots", "stop.on": "followed"}),
+    "a formula in the event loop": _trials(10_000, {"strategy": "slots", "network.ordered": True}),
     **{name: _trials(5_000, tables) for name, tables in LATER_TERMS.items()},
     "dynatune": _trials(200, {"preset": "etcd-3.5", "strategy": "dynatune"}),
     **{name: _trials(400 if "stalls" in name else 40, tables) for name, tables in HOURS.items()},

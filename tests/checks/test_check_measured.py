@@ -97,7 +97,7 @@ def test_the_thresholds_are_those_of_the_file(here: Folder) -> None:
     assert {metric: row["status"] for metric, row in rows.items()} == {
         "election_ms.p90": "breached",
         "election_ms.mean": "breached",  # An absolute limit does not replace the defaults.
-        "election_ms.p50": "undecided",
+        "election_ms.p50": "breached",  # The failures move the median to the former p60.
         "election_ms.p95": "breached",
         "rate.censored": "breached",
     }

@@ -28,7 +28,7 @@ ANSWERS = {
     "run -n 5 --samples s.parquet": "5 trials",
     "run -n 5 -p formula=200": "strategy 200",
     "check rejoin -n 5 --save b.json": "rejoin: digest",
-    f"check {ETCD} -p limit_ms=1000 --threshold over_9s<=1%": "trials ended before that deadline",
+    f"check {ETCD} -p limit_ms=1000 --threshold over_9s<=1%": "trials reached their limit",
     f"check {ETCD} --threshold p75<=9s --json": "election_ms.p75",
     f"compare {ETCD} -L latency=1,400 --metrics over_2s": "elections over 2 s occur",
     "compare paper -n 50 -L latency=1,100 --metrics longest_outage_ms.mean": "times as long",
@@ -40,7 +40,7 @@ ANSWERS = {
     "sweep many.db -j 1": "These are 12 of 21 environments",
     "top s.db --by over_200ms --format md": "share of elections over 200 ms",
     "top s.db --frontier followed_ms.mean": "No point has values of both",
-    "top sample.db --importance --by mean": "you can ignore network.duplicate",
+    "top sample.db --importance --by mean": "you can ignore duplicate",
     "trace --trial 0 --scenario partition-heal --format csv": ",partition,",
     "trace --trial 0 -p kind=steady -p writes_per_s=1 -p persist=50": "writes to its disk until",
 }

@@ -120,8 +120,8 @@ def _samples(tables: Tables, trials: int) -> dict[str, Values]:
 
 def _compare(model: Mapping[str, Summary], tables: Tables, trials: int) -> None:
     engine = _samples(tables, min(2 * trials, ENGINE_TRIALS_MAX[raftfast.backend]))
-    # The model has no leases, and need not learn each new metric.
-    assert model.keys() == (engine.keys() - {*UNDIGESTED}) | {"longest_outage_ms"}
+    # The model has no leases and no commits, and need not learn each new metric.
+    assert model.keys() == (engine.keys() - {*UNDIGESTED, "committed_ms"}) | {"longest_outage_ms"}
     assert list(_disagreements(model, engine)) == []
 
 

@@ -36,12 +36,13 @@ DIGESTED = COLUMNS[: COLUMNS.index("needless_campaigns") + 1]
 def by_definition(values):
     """The digest as `digest_of` and `block_digest` define it, computed value by value."""
     trials = values.shape[1]
-    hashes = [hashlib.sha256(name.encode()).digest() for name in [*DIGESTED, "trial"]]
+    values = np.vstack([values[: len(DIGESTED)], values[COLUMNS.index("committed_ms")] + 1])
+    hashes = [hashlib.sha256(x.encode()).digest() for x in [*DIGESTED, "committed_ms", "trial"]]
     *weights, base = [int.from_bytes(digest[:8], "little") | 1 for digest in hashes]
     whole = hashlib.sha256(str(trials).encode())
     for start in range(0, trials, 5000):
         part = hashlib.sha256()
-        rows = values[: len(DIGESTED), start : start + 5000].T.tolist()
+        rows = values[:, start : start + 5000].T.tolist()
         for first in range(0, len(rows), 4):
             number = 0
             for power, row in enumerate(rows[first : first + 4]):

@@ -77,7 +77,7 @@ def test_every_point_is_what_a_run_of_it_is(mixed):
             if metric in summary["rates"]:
                 continue
             for name in ("count", "mean", "sd", "min", "p50", "p99", "max", "restricted_mean"):
-                expected = entry.get(name)
+                expected = entry.get(name, entry["mean"])
                 close = None if expected is None else pytest.approx(expected, rel=2e-3)
                 assert row[f"{metric}.{name}"] == close, (row["point"], metric, name)
         for name, rate in summary["rates"].items():

@@ -35,7 +35,7 @@ points = 600
 def test_sampled_keys_are_put_into_bins(tmp_path):
     (tmp_path / "s.toml").write_text(SAMPLED)
     report = command("sweep", "s.toml", "-j", "1", cwd=tmp_path).stdout
-    assert "The best timeouts.election_ms.low is 150 to 200 for" in report
+    assert "the best range of election_ms.low for each" in report and " 150 to 200 " in report
     words = ["top", "s.db", "--per", "network.latency_ms", "--where", "election_ms.over_1s<1%"]
     text = command(*words, cwd=tmp_path).stdout
     assert len(text.splitlines()) < 25 and "needs at least 368 trials" in text
@@ -72,8 +72,8 @@ def test_a_lucky_run_of_points_is_no_safe_range():
 def test_a_grid_of_environments_gets_the_best_setting_for_each():
     words = "sweep -L network.latency_ms=1,90 -L timeouts.election_ms.low=100,400 -n 200 -j 1"
     text = " ".join(command(*words.split()).stdout.split())
-    assert "[100, 200] for network.latency_ms = 1, " in text
-    assert "[400, 800] for network.latency_ms = 90" in text
+    assert " 1 [100, 200] " in text
+    assert " 90 [400, 800] " in text
 
 
 def test_exports_have_the_names_of_points(tmp_path):

@@ -187,10 +187,13 @@ class FailoversReport(Report):
             texts.append(f"The only {self.noun} took {entry['p50']:.0f} ms.")
         elif entry["p50"] is not None:
             places = decimals([entry["ci95"]["p50"]], least=0)
-            slowest = "the slowest with a leader" if censored else f"the slowest of {size:,}"
+            slowest_ms = self.elections.sample_of(self.main).observed.exact.values[-1]
+            slowest = (
+                "the slowest with a leader" if entry["max"] is None else f"the slowest of {size:,}"
+            )
             texts.append(
                 f"The median {self.noun} takes {entry['p50']:.{places}f} ms, and {slowest} took "
-                f"{entry['max']:.{places}f} ms."
+                f"{slowest_ms:.{places}f} ms."
             )
         if (write_ms := self.summary["metrics"].get("committed_ms", {}).get("p50")) is not None:
             median = "a median of " if size > 1 else ""

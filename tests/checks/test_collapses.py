@@ -1,5 +1,6 @@
 """A collapse shows in every command, also in the files that 0.6.0 stored."""
 
+import csv
 import gzip
 import math
 from pathlib import Path
@@ -64,6 +65,14 @@ def test_censored_trials_miss_a_deadline_at_their_limit_also_in_histograms(colum
     raftfast.check("default", loss=0.3, save="b.json", **keys)
     verdict = raftfast.check("default", loss=0.7, against="b.json", allow_changed=True, **keys)
     assert verdict.results[0].status == "breached"
+
+
+@pytest.mark.parametrize("side", ["default -n 50 -p limit=171", "--measured a.csv"])
+def test_the_interval_of_an_unknown_mean_has_no_upper_end_in_csv(side, tmp_path):
+    np.savetxt("a.csv", [*range(150, 170), math.inf])
+    done = command("check", *side.split(), "--threshold=mean<=200", "--format=csv", cwd=tmp_path)
+    (row,) = (x for x in csv.DictReader(done.stdout.splitlines()) if x["threshold"] == "<=200")
+    assert row["ci95_low"] and not row["ci95_high"]
 
 
 def test_unchanged_censored_trials_pass_against_a_baseline_of_the_last_release():

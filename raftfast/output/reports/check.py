@@ -253,7 +253,9 @@ def _listed(names: Sequence[str]) -> str:
 
 def _cells(result: CheckResult, digests: Sequence[str | None]) -> list[Any]:
     text = None if result.threshold is None else result.threshold.text
-    values = [result.reference, result.value, *result.ends, result.more_trials]
+    # The upper end of a restricted mean's interval says nothing about the mean.
+    high = result.ends[1] if result.at_least[1] is None else result.evidence.ends[1]
+    values = [result.reference, result.value, result.ends[0], high, result.more_trials]
     value, reference = result.value, result.reference
     difference = None if value is None or reference is None else value - reference
     return [result.scenario, result.metric, text, result.status, *values, *digests, difference]

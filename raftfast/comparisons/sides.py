@@ -219,8 +219,7 @@ class TwoSides:
         extra = chosen.extra if isinstance(chosen, Named) else ()
         for metric in (*names(), *extra):
             column = Metric.of(metric).column
-            is_standard = column not in ON_REQUEST or column == self.both[0].stop.main_time
-            is_chosen = is_standard if chosen is None else chosen(metric)
+            is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
             if column == "lost_leases" and not isinstance(chosen, Named):
                 is_chosen = (chosen is None or is_chosen) and self._have_leases
             elif column in OF_LEASES and isinstance(chosen, Named) and column not in chosen.columns:

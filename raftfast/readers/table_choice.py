@@ -9,7 +9,15 @@ from contextlib import suppress
 
 from .._util.error_messages import listed
 from ..errors import InputError
-from .headings import ChosenColumn, Wanted, find_column, has_times, is_setting, may_hold_elections
+from .headings import (
+    ELECTIONS,
+    ChosenColumn,
+    Wanted,
+    find_column,
+    has_times,
+    is_setting,
+    may_hold_elections,
+)
 from .json_tables import LIST, joined_lists
 from .recognition import readable
 from .tables import Row, TextTable
@@ -156,12 +164,16 @@ def _is_range(table: TextTable, column: ChosenColumn, timed: Sequence[TextTable]
     """Return whether a short JSON list is a setting, such as election_timeout_ms = [150, 300]."""
     if table.file.counts != "item" or not table.name or len(table.rows) > 2:
         return False
-    is_beside_times = any(len(other.rows) > 3 for other in timed)
-    return is_setting(table, column) or (is_beside_times and table.name.endswith("election_ms"))
+    if column.name not in ELECTIONS:
+        return is_setting(table, column)
+    # Of the documented headings, only election_ms is also the name of a setting.
+    return table.name.endswith("election_ms") and any(len(other.rows) > 3 for other in timed)
 
 
 def _is_less_likely(table: TextTable, column: ChosenColumn, rival_rows: int) -> bool:
     if column.is_named:
         return False
-    is_likely = len(table.rows) > 2 and may_hold_elections(column.name, unit_suffices=False)
-    return is_setting(table, column) or (len(table.rows) <= rival_rows and not is_likely)
+    size = len(table.rows)
+    # A short list such as delays_ms may hold the values of a setting.
+    is_likely = size > 2 and may_hold_elections(column.name, unit_suffices=size > 4)
+    return is_setting(table, column) or (size <= rival_rows and not is_likely)

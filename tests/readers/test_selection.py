@@ -18,6 +18,7 @@ SETTINGS = [
     {"timeouts_ms": [150, 300, 450, 600, 750, 900, 1200, 2400]},
     {"config": {"election_ms": [150, 300]}},
     {"params": {"latency_ms": [21, 50]}},
+    {"delays_ms": [25, 50, 100]},
     {"ports": [2379, 2479, 2579]},
 ]
 
@@ -48,7 +49,13 @@ def test_a_range_is_read_only_on_request(tmp_path):
 def test_a_list_of_times_is_still_read_beside_another_table(tmp_path):
     requests = [{"send_ms": i + 3, "sync_ms": 7 * i} for i in range(0, 90, 3)]
     assert read(tmp_path, json.dumps({"samples_ms": TIMES_MS, "log": requests})) == TIMES_MS
+    assert read(tmp_path, json.dumps({"gaps_ms": TIMES_MS, "log": requests})) == TIMES_MS
     assert read(tmp_path, json.dumps({"election_ms": [210, 260]})) == [210, 260]
+
+
+def test_two_times_are_read_under_a_key_that_names_a_setting(tmp_path):
+    for times in {"failover_ms": [310, 420]}, [{"failover_ms": 310}, {"failover_ms": 420}]:
+        assert read(tmp_path, json.dumps({"timeout_150": times})) == [310, 420]
 
 
 @pytest.mark.parametrize("other", ["907,ops/s", "n2,", "0,ms", "-1,ms", "99.5%,"])

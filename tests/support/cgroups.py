@@ -15,3 +15,9 @@ def use_cgroups(
         (folder / name).write_text(text)
     patch.setattr(cgroups, "PROCESS", folder)
     patch.setattr(cgroups, "_ROOT", folder)
+
+
+def mount_line(root: str, folder: Path, kind: str, options: str) -> str:
+    """Return the line of /proc/self/mountinfo that mounts the group `root` on a folder."""
+    escaped = str(folder).replace("\\", r"\134").replace(" ", r"\040")
+    return f"35 25 0:30 {root} {escaped} rw,nosuid shared:15 - {kind} cgroup {options}\n"

@@ -104,3 +104,9 @@ def test_jraft_lowers_its_target_at_every_second_timeout(low, timeouts):
 def test_notes_and_refusals(words, text, is_said):
     done = command("run", *words.split(), "-n", "5")
     assert (text in " ".join((done.stdout + done.stderr).split())) == is_said
+
+
+def test_cockroachdb_names_the_version_that_remembers_its_leader():
+    scenario = raftfast.Scenario.preset("cockroachdb")
+    assert "remember-leader" in scenario.protocol.quirks
+    assert "CockroachDB 24.3" in command("presets", "cockroachdb").stdout

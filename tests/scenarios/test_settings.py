@@ -354,3 +354,26 @@ def test_a_setting_scales_with_another_unless_it_is_given():
     assert ends(raftMinTimeout=1200, raftMaxTimeout=2000) == (1200, 2000)
     with pytest.raises(InputError, match=r"MinTimeout.*MaxTimeout \(4200\) must be at most 3500"):
         ends(raftMinTimeout=1200)
+
+
+@pytest.mark.parametrize(
+    ("name", "setting", "second"),
+    [
+        ("ratis", "raft.server.rpc.timeout.min", "raft.server.rpc.timeout.max at 2 times"),
+        ("pysyncobj", "raftMinTimeout", "raftMaxTimeout at 3.5 times"),
+        ("nuraft", "election_timeout_lower_bound_", "with_election_timeout_upper(2 * T)"),
+        ("openraft", "election_timeout_min", "election_timeout_max: 2 * T"),
+        ("openraft-0.9.9", "election_timeout_min", "election_timeout_max: 2 * T"),
+    ],
+)
+def test_a_note_names_the_second_setting_that_changes(name, setting, second):
+    default = Scenario.preset(name)
+    assert second in " ".join(default.replace(**{setting: 601}).caveats)
+    assert second not in " ".join(default.caveats)
+    assert default.replace(**{setting: default.value(setting)}).caveats == default.caveats
+
+
+@pytest.mark.parametrize("override", ["raft.server.rpc.timeout.max=300", "election=200..300"])
+def test_no_note_names_a_second_setting_that_the_user_overrides(override):
+    scenario = Scenario.preset("ratis").overridden(["raft.server.rpc.timeout.min=250"])
+    assert scenario.overridden([override]).caveats == []

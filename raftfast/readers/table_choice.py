@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 import shlex
+import warnings
 from collections.abc import Sequence
 from contextlib import suppress
 
+from .._util.arguments import reworded
 from .._util.error_messages import listed
-from ..errors import InputError
+from ..errors import InputError, Notice
 from .headings import (
     ELECTIONS,
     ChosenColumn,
@@ -26,6 +28,9 @@ _SUMMARY = re.compile(
     r"(?:^|[._])(?:mean|avg|average|median|std\w*|p\d+)(?![a-z])|^m(?:in|ax)(?:_.?s)?$",
     re.IGNORECASE,
 )
+_TRIALS = re.compile(r"trials|runs|results|measurements|elections|failovers", re.IGNORECASE)
+_PARAMETERS = re.compile(r"param|options|args|cfg", re.IGNORECASE)
+_NUMBER = re.compile(r"\d{1,15}(?:\.\d+)?")
 
 
 def choose_table(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
@@ -118,7 +123,10 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
             tables, wanted = [table], within
             break
     is_selected = len(tables) < len(names)
-    table, column = _only(_candidates(tables, wanted, is_selected=is_selected), wanted)
+    timed = [table for table in tables if tables[1:] and has_times(table)]
+    table, column = _only(_candidates(tables, timed, wanted, is_selected=is_selected), wanted)
+    if not wanted.column:
+        _warn_if_doubtful(table, column, timed, wanted)
     if table.file.counts != "item":
         table.left_out["table"] += [name for name in names if name != table.name]
     if table.name and table.name != column.name:
@@ -127,21 +135,21 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
 
 
 def _candidates(
-    tables: Sequence[TextTable], wanted: Wanted, *, is_selected: bool
+    tables: Sequence[TextTable], timed: Sequence[TextTable], wanted: Wanted, *, is_selected: bool
 ) -> list[tuple[TextTable, ChosenColumn]]:
     """Return each table that may hold the samples, with its column.
 
-    A table does not win merely because the column of a likelier table is ambiguous.
+    `timed` lists the tables that seem to hold times. A table does not win merely because the column
+    of a likelier table is ambiguous.
     """
-    timed = [table for table in tables if tables[1:] and has_times(table)]
-    rivals: list[tuple[int, InputError]] = []
+    rivals: list[tuple[TextTable, InputError]] = []
 
     def column_of(table: TextTable) -> ChosenColumn:
         try:
             column = find_column(table, wanted)
         except InputError as error:
             if any(table is other for other in timed):
-                rivals.append((len(table.rows), error))
+                rivals.append((table, error))
             raise
         if not (is_selected or (wanted.column and column.is_named)) and _is_range(
             table, column, timed
@@ -154,8 +162,8 @@ def _candidates(
 
     found = readable(tables, column_of)
     if rivals:
-        size, error = max(rivals, key=lambda pair: pair[0])
-        if all(_is_less_likely(table, column, size) for table, column in found):
+        rival, error = max(rivals, key=lambda pair: len(pair[0].rows))
+        if all(_is_less_likely(table, column, rival) for table, column in found):
             raise error
     return found
 
@@ -166,14 +174,65 @@ def _is_range(table: TextTable, column: ChosenColumn, timed: Sequence[TextTable]
         return False
     if column.name not in ELECTIONS:
         return is_setting(table, column)
+    if not (_may_be_timeouts(table) and any(len(other.rows) > 3 for other in timed)):
+        return False
+    values = _values(table, column)
+    return values == sorted(values) and _seems_configured(table, column)
+
+
+def _may_be_timeouts(table: TextTable) -> bool:
     # Of the documented headings, only election_ms is also the name of a setting.
-    return table.name.endswith("election_ms") and any(len(other.rows) > 3 for other in timed)
+    return table.name.endswith("election_ms") and len(table.rows) <= 2
 
 
-def _is_less_likely(table: TextTable, column: ChosenColumn, rival_rows: int) -> bool:
+def _is_less_likely(table: TextTable, column: ChosenColumn, rival: TextTable) -> bool:
     if column.is_named:
         return False
+    if is_setting(table, column):
+        return True
+    if len(table.rows) > len(rival.rows) or _is_convincing(table, column):
+        return False
+    if _TRIALS.search(rival.name) or not may_hold_elections(column.name):
+        return True
+    return _seems_configured(table, column)
+
+
+def _is_convincing(table: TextTable, column: ChosenColumn) -> bool:
+    """Return whether the name and the length of a column suffice to take it for measured times."""
+    if column.is_named:
+        return not _may_be_timeouts(table)
     size = len(table.rows)
     # A short list such as delays_ms may hold the values of a setting.
-    is_likely = size > 2 and may_hold_elections(column.name, unit_suffices=size > 4)
-    return is_setting(table, column) or (size <= rival_rows and not is_likely)
+    return size > 2 and may_hold_elections(column.name, unit_suffices=size > 4)
+
+
+def _seems_configured(table: TextTable, column: ChosenColumn) -> bool:
+    """Return whether the key or the values of a short list suggest that a person chose them."""
+    values = _values(table, column)
+    if is_setting(table, column) or _PARAMETERS.search(table.name) or all(map(_is_round, values)):
+        return True
+    # People also choose ranges such as [150, 151], and series such as [64, 128, 256].
+    first, *others = values
+    has_round_minimum = len(others) == 1 and first % 50 == 0 and others[0].is_integer()
+    are_multiples = bool(first and others) and all(x % first == 0 for x in others)
+    return has_round_minimum or are_multiples
+
+
+def _is_round(value: float) -> bool:
+    """Return whether a value is a multiple of 5, or is small and has two significant digits."""
+    return value % 5 == 0 or (value < 50 and float(f"{value:.2g}") == value)
+
+
+def _values(table: TextTable, column: ChosenColumn) -> list[float]:
+    matches = (_NUMBER.search(row.cell(column.at)) for row in table.rows)
+    return [float(match[0]) for match in matches if match]
+
+
+def _warn_if_doubtful(
+    table: TextTable, column: ChosenColumn, timed: Sequence[TextTable], wanted: Wanted
+) -> None:
+    largest = max(timed, key=lambda other: len(other.rows), default=table)
+    if len(largest.rows) > len(table.rows) and not _is_convincing(table, column):
+        problem = f"read the times in {table.name}, although the table {largest.name} is larger"
+        remedy = reworded(f"confirm or change this choice with {wanted.option('column')}")
+        warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)

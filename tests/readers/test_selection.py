@@ -1,6 +1,7 @@
 """A reader selects its table and its rows first, and validates them afterwards."""
 
 import json
+import warnings
 
 import numpy as np
 import pytest
@@ -11,9 +12,17 @@ from raftfast.comparisons.elections import read_files
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
 TIMES_MS = [1055, 935, 1270, 995, 1165, 880]
+REQUESTS = [{"send_ms": i + 3, "sync_ms": 7 * i} for i in range(0, 90, 3)]
 SETTINGS = [
     {"election_timeout_ms": [150, 300]},
     {"election_ms": [150, 300]},
+    {"election_ms": [150, 151]},
+    {"election_ms": [128, 256]},
+    {"election_ms": ["120ms", "180ms"]},
+    {"election_ms": [1000]},
+    {"config": {"election_ms": [153, 287]}},
+    {"params": {"election_ms": [153, 287]}},
+    {"startup_ms": [312, 287, 301]},
     {"heartbeat_ms": [50]},
     {"timeouts_ms": [150, 300, 450, 600, 750, 900, 1200, 2400]},
     {"config": {"election_ms": [150, 300]}},
@@ -47,10 +56,40 @@ def test_a_range_is_read_only_on_request(tmp_path):
 
 
 def test_a_list_of_times_is_still_read_beside_another_table(tmp_path):
-    requests = [{"send_ms": i + 3, "sync_ms": 7 * i} for i in range(0, 90, 3)]
-    assert read(tmp_path, json.dumps({"samples_ms": TIMES_MS, "log": requests})) == TIMES_MS
-    assert read(tmp_path, json.dumps({"gaps_ms": TIMES_MS, "log": requests})) == TIMES_MS
+    assert read(tmp_path, json.dumps({"samples_ms": TIMES_MS, "log": REQUESTS})) == TIMES_MS
+    assert read(tmp_path, json.dumps({"gaps_ms": TIMES_MS, "log": REQUESTS})) == TIMES_MS
     assert read(tmp_path, json.dumps({"election_ms": [210, 260]})) == [210, 260]
+
+
+@pytest.mark.parametrize(
+    ("name", "times_ms"),
+    [
+        ("election_ms", [213]),
+        ("election_ms", [213, 267]),
+        ("election_ms", [260, 210]),
+        ("election_ms", [12.47, 18.03]),
+        ("gaps_ms", [213.4, 267.1]),
+        ("gaps_ms", [213, 267, 190, 305]),
+    ],
+    ids=str,
+)
+def test_a_few_irregular_times_beside_a_larger_table_are_read_with_a_warning(
+    tmp_path, name, times_ms
+):
+    text = json.dumps({name: times_ms, "log": REQUESTS})
+    with pytest.warns(raftfast.Notice, match="the table log is larger"):
+        assert read(tmp_path, text) == times_ms
+    with warnings.catch_warnings():
+        warnings.filterwarnings("error", ".*is larger")
+        assert read(tmp_path, text, column=name) == times_ms
+
+
+@pytest.mark.parametrize("values", [[25, 100, 50], [0.5, 1.2, 12], [64, 128, 256]], ids=str)
+def test_a_few_round_values_beside_a_larger_table_are_read_only_on_request(tmp_path, values):
+    text = json.dumps({"gaps_ms": values, "log": REQUESTS})
+    with pytest.raises(raftfast.InputError, match="--column"):
+        read(tmp_path, text)
+    assert read(tmp_path, text, column="gaps_ms") == values
 
 
 def test_two_times_are_read_under_a_key_that_names_a_setting(tmp_path):

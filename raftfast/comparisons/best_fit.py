@@ -12,7 +12,7 @@ from .._util.aliases import Progress
 from .._util.arguments import reworded
 from .._util.toml import inline
 from ..errors import InputError, Notice
-from ..readers.elections import ElectionTimes
+from ..readers.election_times import ElectionTimes
 from ..readers.method import Method
 from ..runs.api import run
 from ..runs.capacity import need_samples

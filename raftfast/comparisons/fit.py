@@ -13,8 +13,9 @@ import numpy as np
 from .._util.array_types import Floats
 from .._util.error_messages import listed
 from ..errors import InputError
+from ..readers.benchmark_times import default_name
 from ..readers.benchmarks import NO_ROUNDS
-from ..readers.elections import ElectionTimes, default_name
+from ..readers.election_times import ElectionTimes
 from ..readers.method import RESTARTS, UNSTATED, Method
 from ..runs.result import Result
 from ..statistics.differences import Difference, Ends

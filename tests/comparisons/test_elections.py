@@ -19,7 +19,7 @@ from raftfast.comparisons.elections import (
 )
 from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.comparisons.fit import compare_measured
-from raftfast.readers.elections import ElectionTimes
+from raftfast.readers.election_times import ElectionTimes
 from raftfast.readers.method import UNSTATED, Method
 
 INF = math.inf

@@ -1,0 +1,24 @@
+"""The Kruskal-Wallis test of whether times depend on the cells of another column."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Sequence
+from itertools import groupby
+
+
+def excess_over_chance(cells: Sequence[str], times_ms: Sequence[float]) -> float:
+    """Return how far the Kruskal-Wallis statistic exceeds its limit (p of about 0.001), or 0."""
+    comparable_ms = (math.inf if math.isnan(time_ms) else time_ms for time_ms in times_ms)
+    pairs = sorted(zip(comparable_ms, cells, strict=True))
+    ranks = defaultdict(list)
+    below = 0
+    for _, equal in groupby(pairs, key=lambda pair: pair[0]):
+        tied = [cell for _, cell in equal]
+        for cell in tied:
+            ranks[cell].append(below + (len(tied) - len(pairs)) / 2)
+        below += len(tied)
+    between = sum(sum(group) ** 2 / len(group) for group in ranks.values())
+    degrees = len(ranks) - 1
+    return max(0, 12 * between / (below * (below + 1)) - degrees - 7 * math.sqrt(2 * degrees))

@@ -12,6 +12,7 @@ import numpy as np
 
 from .._util.aliases import Progress
 from .._util.array_types import Floats
+from .._util.progress import DetailedProgress
 from ..errors import InputError
 from ..runs.api import run
 from .fit import compare_measured, delayed
@@ -40,12 +41,6 @@ _STEPS = 3
 """The number of kinds of change that need simulations, for the progress display."""
 
 Kind = Literal["size", "delay", "disk"]
-
-
-class _KindsDone(int):
-    """A count for a progress display that has so far counted trials."""
-
-    unit = "kinds of change"
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,10 +82,12 @@ def explain(
     kinds = [search.sizes() if not is_size_known else iter(()), search.delays()]
     kinds += (search.disks(varies) for varies in (False, True))
     candidates: list[_Candidate] = []
+    if isinstance(progress, DetailedProgress):
+        progress.begin("kinds of change")
     for done, kind in enumerate(kinds):
         candidates += kind
         if progress is not None:
-            progress(_KindsDone(done), _STEPS)
+            progress(done, _STEPS)
     # A constant and a varying write time are the same kind of change, but two sizes are not.
     best = min(candidates, key=lambda x: x.score)
     rivals = (x for x in candidates if x.kind != best.kind or (x.kind == "size" and x is not best))

@@ -15,7 +15,6 @@ from raftfast.cli import progress
 from raftfast.output.formats import table
 from raftfast.output.reports import words as show
 from raftfast.output.reports.document import Chart, Listing
-from raftfast.runs.batch import TrialsDone
 
 WORDS = st.lists(
     st.text(st.characters(codec="utf-8", exclude_characters="\n\0")), min_size=1, max_size=12
@@ -173,11 +172,9 @@ def test_the_rate_is_that_since_the_first_call() -> None:
 def test_the_finished_part_of_a_long_trial_counts() -> None:
     clock = Clock()
     reporter = progress.Reporter(2, clock=clock)
-    reporter(TrialsDone(0), 2)
+    reporter(0, 2)
     clock.now += 60
-    done = TrialsDone(0)
-    done.exact = 0.5
-    assert reporter.describe(done) == "0 of 2 trials (25 %), 0.00833/s, 3 min left"
+    assert reporter.describe(0, running=0.5) == "0 of 2 trials (25 %), 0.00833/s, 3 min left"
 
 
 @pytest.mark.parametrize("short", [False, True])

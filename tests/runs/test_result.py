@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
 
 from raftfast import InputError, Scenario, run
+from raftfast._util.progress import DetailedProgress
 from raftfast.runs.capacity import check_memory, fits_memory
 from raftfast.statistics.columns import COLUMNS
 from raftfast.statistics.summary import FLAGS
@@ -80,8 +82,9 @@ def test_the_progress_of_a_long_trial_is_reported(both):
     scenario = Scenario.from_dict(
         {"network": {"duplicate": 0.01}, "scenario": running, "stop": stop}
     )
-    parts = []
-    run(scenario, 1, progress=lambda done, _: parts.append(done.exact))
+    display = Mock(spec=DetailedProgress)
+    run(scenario, 1, progress=display)
+    parts = [done + running for (done, _, running), _ in display.call_args_list]
     assert 0 < parts[0] < 1 == parts[-1]
 
 

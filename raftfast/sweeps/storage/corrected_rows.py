@@ -45,9 +45,11 @@ class CorrectedRows:
         self._revision: object = None
 
     def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
-        wanted = [*dict.fromkeys([*names, *filter(None, map(_MEAN_OF.get, names)), "censored"])]
+        if self._places.keys().isdisjoint(names):  # Only statistics can need a correction.
+            return self._store.columns(names)
+        wanted = [*dict.fromkeys([*names, *filter(None, map(_MEAN_OF.get, names)), *_SIGNS])]
         read = dict(zip(wanted, self._store.columns(wanted), strict=True))
-        outdated = _outdated(*self._store.columns(_SIGNS)) if any(read["censored"]) else {}
+        outdated = _outdated(*(read[name] for name in _SIGNS)) if any(read["censored"]) else {}
         for name in self._places.keys() & names:
             cells = read[name] = [*read[name]]
             if name in _MEAN_OF:

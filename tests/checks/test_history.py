@@ -146,7 +146,9 @@ def test_steps_are_found_and_noise_is_none():
 
 def test_the_metrics_of_a_history_share_the_significance_level(creeping, monkeypatch):
     levels = []
-    monkeypatch.setattr("raftfast.checks.history.find_steps", lambda *x: levels.append(x[2]) or [])
+    monkeypatch.setattr(
+        "raftfast.checks.scenario_trends.find_steps", lambda *x: levels.append(x[2]) or []
+    )
     history(creeping, "--metrics", "election_ms.p50,election_ms.mean,messages.mean")
     assert len(levels) == 3 and sum(levels) == pytest.approx(0.05)
 

@@ -11,10 +11,11 @@ from raftfast import Scenario, run
 from raftfast.checks.baseline import Baseline, Record
 from raftfast.checks.checklist import Checklist, ChecklistEntry
 from raftfast.checks.evaluate import Evaluation
-from raftfast.checks.history import Version, trends
+from raftfast.checks.history import Version
 from raftfast.checks.power import AlarmBudget
 from raftfast.checks.runner import check
 from raftfast.checks.thresholds import BREACHED, chosen, read, read_measured
+from raftfast.checks.trends import trends
 from raftfast.comparisons.elections import Elections, elections
 
 

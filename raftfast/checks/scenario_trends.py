@@ -1,0 +1,83 @@
+"""Finds the steps and drifts in the results of a simulated scenario."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from itertools import pairwise
+
+import numpy as np
+
+from ..comparisons.metrics import AGAINST, plain
+from ..comparisons.sides import TwoSides
+from ..statistics.censoring import limit_ms
+from ..statistics.columns import COLUMNS
+from ..statistics.differences import UNKNOWN, Difference, unchanged
+from ..statistics.estimate import Estimate
+from ..statistics.histograms.on_request import estimate
+from ..statistics.intervals import Z
+from ..statistics.metric import Metric
+from ..statistics.steps import find_steps
+from .baseline import Record
+from .history import HistoryStep, Trend, Version
+from .thresholds import ALONE
+from .trend_points import points_of, proven_steps, variances_of
+
+_ALPHA = 0.05
+
+
+def scenario_trends(
+    name: str, versions: Sequence[Version], records: Mapping[int, Record], metrics: Sequence[str]
+) -> Iterator[Trend]:
+    def whole(i: int) -> Record:
+        load = versions[i].whole
+        assert load is not None
+        return load().scenarios[name]
+
+    records = {i: whole(i) if record.censored else record for i, record in records.items()}
+    is_censored = any(record.censored for record in records.values())
+    for metric in metrics:
+        named = Metric.of(metric)
+        # Restricted means can stand in for the means only if they have the same limit.
+        if is_censored and named.statistic == "mean":
+            limits_ms = {limit_ms(named.column, whole(i).stop) for i in records}
+            named = Metric.of(f"{named.column}.restricted_mean") if len(limits_ms) == 1 else named
+        estimates = {
+            i: _estimate(named, record, partial(whole, i)) for i, record in records.items()
+        }
+        points, known, bounds = points_of(estimates)
+        if not points:
+            continue
+        first, last = points[0].version, points[-1].version
+        total: Difference | None = unchanged(estimates[first].value)
+        if not records[last].repeats(records[first]):
+            total = TwoSides(whole(first).side(), whole(last).side(), paired=False).find(metric)
+        # Skip versions that repeat the previous result, because they add no evidence.
+        new = [points[0], *(b for a, b in pairwise(points) if a[1:] != b[1:])]
+        values = np.array([point.value for point in new])
+        places = find_steps(values, variances_of(new), _ALPHA / len(metrics))
+        jumps = [HistoryStep(b.version, a.value, b.value) for a, b in pairwise(new)]
+        own = [jumps[i - 1] for i in places]
+        # The trend is a drift if the small changes between steps add up to a significant change.
+        rest = values[-1] - values[0] - sum(step.after - step.before for step in own)
+        is_drift = bool(own) and abs(float(rest)) > Z * math.sqrt(2 * variances_of(new).mean())
+        steps = proven_steps(jumps if is_drift else own, points, bounds)
+        yield Trend(name, metric, known, total, steps, is_drift and bool(steps), bounds)
+
+
+def _estimate(metric: Metric, record: Record, whole: Callable[[], Record]) -> Estimate:
+    """Return a metric from the summary, or from the histograms if the summary has no interval."""
+    stored = record.stored(metric)
+    is_whole = stored.value is not None and (stored.ends != UNKNOWN or metric.statistic in ALONE)
+    if is_whole or metric.name in AGAINST or not (metric.column in COLUMNS or metric.is_computable):
+        return stored
+    mean = record.stored(Metric.of(plain(metric.name)))
+    if metric.statistic == "restricted_mean" and mean.value is not None:
+        return mean
+    computed = estimate(metric, whole().histograms(), whole().stop)
+    if stored.value is None:
+        return computed
+    # The value in the summary is exact, and the centre of its bin may lie on either side of it.
+    low, high = computed.ends
+    return Estimate(stored.value, low and min(low, stored.value), high and max(high, stored.value))

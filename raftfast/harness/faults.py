@@ -12,7 +12,8 @@ from ..comparisons.failovers import Failover
 from ..errors import RunError
 from ..readers.method import CUTS, cut_links
 from .cluster import RealCluster
-from .history import AT_ONCE_S, judge
+from .entries import AT_ONCE_S, EntryKind
+from .rows import judge
 
 _FULL_SETTLINGS, _SETTLINGS_MAX = 8, 20
 """If this many leaders in a row do not last for `settle_s`, the wait is shortened, or given up."""
@@ -43,10 +44,10 @@ class Injector:
         method, cluster = self.method, self.cluster
         self._schedule = random.Random(seed)
         self._length_s = self._schedule.uniform(*method.lengths_ms) / 1000
-        cluster.record("row")
+        cluster.record(EntryKind.ROW)
         if method.stalls_leader and not self._rows:
             self._settle()
-            self._replace_leader("force")  # This shows how long an election takes.
+            self._replace_leader(EntryKind.FORCE)  # This shows how long an election takes.
         settled_s = 0.0 if method.fault == "start" else self._settle()
         at_s = time.time()
         if method.fault == "start":
@@ -58,7 +59,7 @@ class Injector:
         elif method.stall_ms is not None:
             self._disturb()
         else:
-            self._replace_leader("fault")
+            self._replace_leader(EntryKind.FAULT)
         if cluster.servers:
             self._await_agreement()
         row = judge(self.history, method)
@@ -79,11 +80,11 @@ class Injector:
             self.cluster.await_all()  # This shows whether followers match `leads`, too.
             self.cluster.await_write(began_s, is_required=True)
         if self._await_election(began_s):
-            self.cluster.record("calm")
+            self.cluster.record(EntryKind.CALM)
 
     def _outage(self) -> None:
         """Cut off or kill all servers, and wait for the election after the repair."""
-        self._inject("fault", 0)
+        self._inject(EntryKind.FAULT, 0)
         self.cluster.sleep(self._length_s)
         earlier = len(self.history.episodes[-1].claims)
         repaired_s = self._repair(0)
@@ -94,18 +95,18 @@ class Injector:
     def _overlap(self) -> None:
         """Kill two leaders in a row, and bring back the first one, which has missed a term."""
         cluster, first = self.cluster, self.cluster.leader
-        if not self._await_election(self._inject("force", first)):
+        if not self._await_election(self._inject(EntryKind.FORCE, first)):
             cluster.close()
             return
         cluster.kill(first)
         cluster.sleep(self._random.uniform(0, self._spread_s()))
         second = cluster.leader
-        began_s = self._inject("fault", second)
+        began_s = self._inject(EntryKind.FAULT, second)
         cluster.kill(second)
         if not self.method.is_timed_from_repair:
             cluster.start_writes(second)
         cluster.sleep(self._length_s)
-        repaired_s = cluster.record("repair", first)
+        repaired_s = cluster.record(EntryKind.REPAIR, first)
         cluster.start(first)
         if self.method.is_timed_from_repair:
             began_s = repaired_s
@@ -121,9 +122,9 @@ class Injector:
         """
         cluster, old, limit_s = self.cluster, self.history.leader, self.system.limit_s
         assert old is not None
-        if self.history.given_up_s(old) < math.inf or limit_s < 2 * self._backoff_s:
+        if self.history.habits.given_up_s(old) < math.inf or limit_s < 2 * self._backoff_s:
             return
-        cluster.record("force", old.server)
+        cluster.record(EntryKind.FORCE, old.server)
         cluster.signal(old.server, signal.SIGSTOP)
         if cluster.wait(lambda: cluster.leader != old.server, max(self._patience_s(), limit_s / 4)):
             raise RunError(
@@ -132,14 +133,14 @@ class Injector:
                 "outage longer, or use --fault isolate"
             )
 
-    def _replace_leader(self, kind: str) -> None:
+    def _replace_leader(self, kind: EntryKind) -> None:
         cluster, old = self.cluster, self.cluster.leader
         began_s = self._inject(kind, old)
         cluster.start_writes(old)
         if not self._await_election(began_s):
             cluster.close()
             return
-        if kind == "fault":
+        if kind == EntryKind.FAULT:
             cluster.sleep(began_s + self._length_s - time.monotonic())
         watched_s = _WATCHED_HOLDS * self.history.hold_s - self.system.settle_s[0]
         cluster.sleep(cluster.elected_s + watched_s - time.monotonic())
@@ -153,7 +154,7 @@ class Injector:
         assert old is not None
         followers = [number for number in cluster.numbers if number != old.server]
         victim = old.server if self.method.stalls_leader else self._schedule.choice(followers)
-        self._inject("fault", victim)
+        self._inject(EntryKind.FAULT, victim)
         own_latency_ms = self.method.latency_ms if self.method.fault == "restart" else None
         if own_latency_ms:
             cluster.slow(victim, self._schedule.uniform(*own_latency_ms))
@@ -167,7 +168,7 @@ class Injector:
             self._has_change(watch_s)
         if own_latency_ms:
             cluster.slow(victim, 0.0)
-        if history.given_up_s(old) < math.inf and not self.method.stalls_leader:
+        if history.habits.given_up_s(old) < math.inf and not self.method.stalls_leader:
             cluster.wait(lambda: history.leader is not old, self.system.limit_s)
         if history.leader is not old:
             self._await_lasting()
@@ -176,9 +177,9 @@ class Injector:
         elif self.method.stalls_leader:
             # Many systems draw new timeouts only in a new term. Without one, followers with long
             # timeouts would outlast one stall after another, and the rows would not be independent.
-            self._replace_leader("force")
+            self._replace_leader(EntryKind.FORCE)
 
-    def _inject(self, kind: str, victim: int) -> float:
+    def _inject(self, kind: EntryKind, victim: int) -> float:
         """Begin the fault, and return its time. The victim 0 stands for all servers."""
         cluster, fault = self.cluster, self.method.fault
         began_s = cluster.record(kind, victim)
@@ -199,7 +200,7 @@ class Injector:
             if self.method.stall_ms is None:  # Vary the phase of the restarted server's ticks.
                 cluster.sleep(self._random.uniform(0, min(1.0, self._spread_s())))
         # Take the time first, because the servers can react before the act returns.
-        repaired_s = cluster.record("repair", victim)
+        repaired_s = cluster.record(EntryKind.REPAIR, victim)
         if fault in CUTS:
             cluster.cut([])
         elif fault == "pause":
@@ -247,7 +248,7 @@ class Injector:
         history, old = self.history, self.history.leader
         assert old is not None
         self.cluster.wait(lambda: history.leader is not old, wait_s)
-        if (given_up_s := history.given_up_s(old)) < math.inf:
+        if (given_up_s := history.habits.given_up_s(old)) < math.inf:
             left_s = given_up_s + self._patience_s() - time.monotonic()
             self.cluster.wait(lambda: history.leader is not old, left_s)
         return history.leader is not old
@@ -276,7 +277,7 @@ class Injector:
                 settled_s = min(settled_s, self.history.hold_s)
             # Wait out a doubt first, because its fixed length would fix the heartbeats' phase.
             if not self._has_change(0.0) and not self._has_change(settled_s):
-                cluster.record("calm")
+                cluster.record(EntryKind.CALM)
                 return settled_s
         if self.history.episodes[-1].rivals:
             raise cluster.followers_lead()

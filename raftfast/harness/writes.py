@@ -11,7 +11,7 @@ from functools import partial
 from typing import NamedTuple
 
 from .._util.interrupts import Background
-from .history import HistoryEntry
+from .entries import EntryKind, HistoryEntry
 from .processes import RunningCommand
 
 ATTEMPTS_MAX = 16
@@ -87,7 +87,7 @@ class WriteAttempts:
     def _follow(self, number: int, command: RunningCommand) -> None:
         succeeded, output = command.result()
         if succeeded:
-            self.successes.append(HistoryEntry(command.ended_s, "writes", number))
+            self.successes.append(HistoryEntry(command.ended_s, EntryKind.WRITES, number))
             self._is_over.set()
         elif output.strip():
             self.outputs[number] = output

@@ -6,7 +6,9 @@ import math
 
 import pytest
 
-from raftfast.harness.history import ClusterHistory, HistoryEntry, judge
+from raftfast.harness.entries import EntryKind, HistoryEntry
+from raftfast.harness.history import ClusterHistory
+from raftfast.harness.rows import judge
 from raftfast.readers.method import Method
 
 BOOT = "-3000 boot, -2000 follows 2, -2000 follows 3, -2000 leads 1"
@@ -20,7 +22,7 @@ def played(script, is_probed=False):
     history = ClusterHistory(0.25, is_probed)
     for line in script.split(", "):
         ms, kind, *numbers = line.split()
-        history.add(HistoryEntry(int(ms) / 1000, kind, *map(int, numbers), line=line))
+        history.add(HistoryEntry(int(ms) / 1000, EntryKind(kind), *map(int, numbers), line=line))
     return history
 
 
@@ -89,7 +91,7 @@ def test_a_leader_that_keeps_matching_both_patterns_does_not_flap(
     history = played(", ".join(script))
     row = judge(history, Method(servers=3, fault="kill"))
     assert (row.failover_ms, row.unplanned, row.rivals) == (300, 0, ())
-    assert history.given_up_s(history.leader) == math.inf
+    assert history.habits.given_up_s(history.leader) == math.inf
     # The former leader wakes from a pause.
     assert played(", ".join([*script, "9000 follows 1", "9001 leads 1"])).leader.server == 2
 

@@ -80,9 +80,13 @@ def main() -> None:
         options.csv.mkdir(exist_ok=True)
     for name in options.systems:
         measured = raftfast.measure(
-            FILES.get(name, name), trials=options.n, clusters=options.clusters, variables=settings,
-            stall_ms=options.stall_ms, output=options.csv and options.csv / f"{name}.csv",
-        )  # fmt: skip
+            FILES.get(name, name),
+            trials=options.n,
+            clusters=options.clusters,
+            variables=settings,
+            stall_ms=options.stall_ms,
+            output=options.csv and options.csv / f"{name}.csv",
+        )
         print(compared(measured, settings), flush=True)
 
 

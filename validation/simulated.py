@@ -46,8 +46,12 @@ def after_pauses(
     longest_ms = cluster.timeouts.election_ms[1]
     times = []
     for length_s in lengths_s:
-        pause = {"do": "pause", "who": "leader", "for_ms": 1000 * length_s,
-                 "at_ms": [2 * longest_ms, 3 * longest_ms]}  # fmt: skip
+        pause = {
+            "do": "pause",
+            "who": "leader",
+            "for_ms": 1000 * length_s,
+            "at_ms": [2 * longest_ms, 3 * longest_ms],
+        }
         scenario = cluster.replace(
             **{
                 "scenario.kind": "steady",

@@ -18,11 +18,14 @@ _NO_BLOB = "0" * 40
 _SETTINGS = [
     word
     for setting in (
-        "log.diffMerges=first-parent", "log.showRoot=true", "diff.relative=false",
-        "i18n.logOutputEncoding=UTF-8", "color.ui=never",
+        "log.diffMerges=first-parent",
+        "log.showRoot=true",
+        "diff.relative=false",
+        "i18n.logOutputEncoding=UTF-8",
+        "color.ui=never",
     )
     for word in ("-c", setting)
-]  # fmt: skip
+]
 """These override the user's settings, which must not change the history."""
 
 
@@ -48,8 +51,11 @@ def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
     try:
         done = subprocess.run(
             ["git", *_SETTINGS, "--literal-pathspecs", "-C", folder or ".", *words],
-            input=stdin, capture_output=True, check=False, env=_environment(),
-        )  # fmt: skip
+            input=stdin,
+            capture_output=True,
+            check=False,
+            env=_environment(),
+        )
     except OSError:
         raise InputError("needs git, which is not installed", source=source) from None
     if done.returncode:

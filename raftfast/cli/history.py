@@ -20,12 +20,15 @@ _CHECKS = "raftfast.toml"
 )
 @click.argument("paths", nargs=-1, metavar="[FILE]...")
 @click.option(
-    "--checks", metavar="FILE",
+    "--checks",
+    metavar="FILE",
     help=f"Show the metrics that have a threshold in this check file.  [default: {_CHECKS}]",
-)  # fmt: skip
+)
 @click.option(
-    "--metrics", metavar="A,B,...", help="Show these metrics instead, such as election_ms.p99.",
-)  # fmt: skip
+    "--metrics",
+    metavar="A,B,...",
+    help="Show these metrics instead, such as election_ms.p99.",
+)
 @column_options
 @picture_options
 @format_option(*formats.FORMATS)

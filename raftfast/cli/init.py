@@ -22,9 +22,14 @@ from .scenario_options import ScenarioSource, is_preset_name, keys_option
 _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/raftfast.yml"
 _SYSTEM, _CLUSTER = "system.toml", "cluster.toml"
 _USUAL_KEYS = (
-    "cluster.nodes", "network.latency_ms", "network.loss", "node.persist_ms",
-    "timeouts.election_ms", "timeouts.heartbeat_ms", "protocol.pre_vote",
-)  # fmt: skip
+    "cluster.nodes",
+    "network.latency_ms",
+    "network.loss",
+    "node.persist_ms",
+    "timeouts.election_ms",
+    "timeouts.heartbeat_ms",
+    "protocol.pre_vote",
+)
 _THRESHOLDS = """\
 # `raftfast init --check example.toml` writes a longer example, which explains all thresholds.
 
@@ -42,9 +47,10 @@ p99 = "<= +10%"\
 @keys_option("Set a key of the scenario, such as nodes=3. Repeatable.")
 @click.option("--check", is_flag=True, help=f"Write {_CHECK} for `raftfast check` instead.")
 @click.option(
-    "--workflow", is_flag=True,
+    "--workflow",
+    is_flag=True,
     help=f"Write {_WORKFLOW} instead, which runs the check on every pull request.",
-)  # fmt: skip
+)
 @click.option("--measure", is_flag=True, help=f"Write {_SYSTEM} for `raftfast measure` instead.")
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
 def command(

@@ -47,13 +47,20 @@ _DEFAULTS = {"name": "live", "nodes": 3, "heartbeat": "election.low/3"}
     point_option,
 )
 @click.option(
-    "--for", "--duration", "duration_s", type=seconds, metavar="TIME",
+    "--for",
+    "--duration",
+    "duration_s",
+    type=seconds,
+    metavar="TIME",
     help="Stop after this time, such as 500ms, 30s or 2m.  [default: run until Ctrl-C]",
-)  # fmt: skip
+)
 @click.option(
-    "--kill-leader-every", "kill_leader_every_s", type=seconds, metavar="TIME",
+    "--kill-leader-every",
+    "kill_leader_every_s",
+    type=seconds,
+    metavar="TIME",
     help="Crash the leader at this interval, to see new elections.",
-)  # fmt: skip
+)
 @seed_option
 def command(
     source: ScenarioSource,

@@ -22,9 +22,18 @@ if TYPE_CHECKING:
     from ..harness.verdicts import SuiteResult
 
 _FAULTS = (
-    "kill", "freeze", "pause", "start", "restart", "overlap", "restart-all", "isolate", "cut",
-    "rejoin", "outage",
-)  # fmt: skip
+    "kill",
+    "freeze",
+    "pause",
+    "start",
+    "restart",
+    "overlap",
+    "restart-all",
+    "isolate",
+    "cut",
+    "rejoin",
+    "outage",
+)
 
 
 def _duration_ms(text: str) -> float | tuple[float, float]:
@@ -56,86 +65,134 @@ def _loss(text: str) -> float:
 )
 @click.argument("systems", nargs=-1, required=True, metavar="SYSTEM ...")
 @click.option(
-    "-n", "--trials", "failovers", type=whole(1, 10**6), metavar="N",
+    "-n",
+    "--trials",
+    "failovers",
+    type=whole(1, 10**6),
+    metavar="N",
     help="Number of failovers of each variant, or of each round of --suite.  [default: 50, or 20 "
     "at first with --until]",
-)  # fmt: skip
+)
 @click.option(
-    "--servers", type=whole(1, 99), default=3, show_default=True, metavar="N",
+    "--servers",
+    type=whole(1, 99),
+    default=3,
+    show_default=True,
+    metavar="N",
     help="Number of servers in a cluster.",
-)  # fmt: skip
+)
 @click.option(
-    "--clusters", type=whole(1, 100), metavar="N",
+    "--clusters",
+    type=whole(1, 100),
+    metavar="N",
     help="Number of clusters of each variant that run side by side.  [default: 1, or 8 with "
     "--suite]",
-)  # fmt: skip
+)
 @click.option(
-    "--suite", is_flag=True,
+    "--suite",
+    is_flag=True,
     help="Run kill, restart-all, overlap, restart, isolate and rejoin, and give one verdict.",
-)  # fmt: skip
+)
 @click.option(
-    "--fault", metavar="FAULT", type=click.Choice(_FAULTS),
+    "--fault",
+    metavar="FAULT",
+    type=click.Choice(_FAULTS),
     help="One of the faults above.  [default: kill]",
-)  # fmt: skip
+)
 @click.option(
-    "--who", type=click.Choice(("leader", "follower")),
+    "--who",
+    type=click.Choice(("leader", "follower")),
     help="The server to kill, freeze or pause.  [default: leader]",
-)  # fmt: skip
+)
 @click.option(
-    "--for", "for_ms", type=_duration_ms, metavar="TIME",
+    "--for",
+    "for_ms",
+    type=_duration_ms,
+    metavar="TIME",
     help="Length of the fault, or a range LOW..HIGH. A leader stays away at least until it is "
     "replaced.  [default: 0 for overlap and restart-all, and 10s for the other faults]",
-)  # fmt: skip
+)
 @click.option(
-    "--latency-ms", type=_latency_ms, default="0", metavar="MS",
+    "--latency-ms",
+    type=_latency_ms,
+    default="0",
+    metavar="MS",
     help="One-way delay between the servers, or a range LOW..HIGH.",
-)  # fmt: skip
+)
 @click.option(
-    "--loss", type=_loss, default="0", metavar="SHARE",
+    "--loss",
+    type=_loss,
+    default="0",
+    metavar="SHARE",
     help="Share of the packets between the servers to drop, such as 1%.",
-)  # fmt: skip
+)
 @click.option(
-    "--stall-ms", type=lengths_ms, metavar="LOW..HIGH",
+    "--stall-ms",
+    type=lengths_ms,
+    metavar="LOW..HIGH",
     help="Pause the leader for this long, and report which pauses cost it the leadership.",
-)  # fmt: skip
+)
 @click.option(
-    "-p", "variables", metavar="NAME=VALUE", multiple=True,
+    "-p",
+    "variables",
+    metavar="NAME=VALUE",
+    multiple=True,
     help="Set a variable of the system file, or settle_s, limit_s, hold_ms or probe_ms. "
     "Repeatable.",
-)  # fmt: skip
+)
 @click.option(
-    "-L", "vary", metavar="NAME=A,B,...", multiple=True,
+    "-L",
+    "vary",
+    metavar="NAME=A,B,...",
+    multiple=True,
     help="Measure a variant for each of these values, and compare the variants. Repeatable.",
-)  # fmt: skip
+)
 @click.option(
-    "--until", type=click.Choice(("decided",)), help="Add failovers until the verdict is clear.",
-)  # fmt: skip
+    "--until",
+    type=click.Choice(("decided",)),
+    help="Add failovers until the verdict is clear.",
+)
 @click.option(
-    "--max-trials", type=whole(1, 10**6), metavar="N",
+    "--max-trials",
+    type=whole(1, 10**6),
+    metavar="N",
     help="Maximum number of failovers of each variant with --until.  [default: 1000]",
-)  # fmt: skip
+)
 @band_option
 @click.option(
-    "--check", "is_gate", is_flag=True,
+    "--check",
+    "is_gate",
+    is_flag=True,
     help="Exit with 3 if a later variant is clearly worse than the first, as `check` decides. A "
     "certain breach ends the measurement.",
-)  # fmt: skip
+)
 @click.option(
-    "--threshold", "limits", metavar="'METRIC LIMIT'", multiple=True,
+    "--threshold",
+    "limits",
+    metavar="'METRIC LIMIT'",
+    multiple=True,
     help="A threshold for --check, such as 'rate.censored <= 0'. Repeatable.",
-)  # fmt: skip
+)
 @click.option(
-    "--strict", is_flag=True,
+    "--strict",
+    is_flag=True,
     help="Exit with 4 if a threshold is unchecked, or if a sample could not have shown a doubling.",
-)  # fmt: skip
+)
 @click.option(
-    "-o", "--out", "--output", "output", type=OUTPUT, metavar="FILE.csv",
+    "-o",
+    "--out",
+    "--output",
+    "output",
+    type=OUTPUT,
+    metavar="FILE.csv",
     help="Write each failover to this file, for `compare`, `check` and `history`.",
-)  # fmt: skip
+)
 @click.option(
-    "--logs", type=click.Path(file_okay=False), metavar="FOLDER",
+    "--logs",
+    type=click.Path(file_okay=False),
+    metavar="FOLDER",
     help="Keep the servers' logs, and the history of each cluster.",
-)  # fmt: skip
+)
 @picture_options
 @format_option(*FORMATS)
 @quiet_option

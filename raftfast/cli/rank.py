@@ -52,49 +52,71 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
 )
 @strategy_option("Repeatable.  [default: all named strategies]", multiple=True)
 @click.option(
-    "-P", "ranges", metavar="KEY=LOW..HIGH", multiple=True,
+    "-P",
+    "ranges",
+    metavar="KEY=LOW..HIGH",
+    multiple=True,
     help="Search timeouts.parameters.NAME or timeouts.election_ms.ratio in this range, for the "
     "strategies that use it. The range widens a strategy's own bounds, and never narrows them. "
     "With a step, as in LOW..HIGH:STEP, -P works like -L. Repeatable.",
-)  # fmt: skip
+)
 @click.option(
-    "--fixed-parameters", is_flag=True,
+    "--fixed-parameters",
+    is_flag=True,
     help="Keep the ratio of the timeout range and all parameters as they are.",
-)  # fmt: skip
+)
 @click.option(
-    "-L", "lists", metavar="KEY=A,B,...", multiple=True,
+    "-L",
+    "lists",
+    metavar="KEY=A,B,...",
+    multiple=True,
     help="Rank in an environment for each of these values. Repeat it for all combinations.",
-)  # fmt: skip
+)
 @click.option(
-    "--suite", is_flag=True,
+    "--suite",
+    is_flag=True,
     help="Rank in seven built-in environments: racks, regions, loss, slow disks and a lagging log.",
-)  # fmt: skip
+)
 @click.option(
-    "--needless", type=rate, metavar="RATE", default="1/month", show_default=True,
+    "--needless",
+    type=rate,
+    metavar="RATE",
+    default="1/month",
+    show_default=True,
     help="The rate of needless elections to which every strategy's timeouts are scaled.",
-)  # fmt: skip
+)
 @stall_options(
     "How often the leader stalls. The default is 1/day, for a lognormal time with a median of a "
     "quarter of the shortest timeout."
 )
 @click.option(
-    "--by", metavar="METRIC", default="failover_tail_ms", show_default=True,
+    "--by",
+    metavar="METRIC",
+    default="failover_tail_ms",
+    show_default=True,
     help="Rank by failover_tail_ms (mean of the slowest tenth), failover_ms or failover_p99_ms.",
-)  # fmt: skip
+)
 @click.option(
-    "--band", type=percentage, metavar="PERCENT", default="2", show_default=True,
+    "--band",
+    type=percentage,
+    metavar="PERCENT",
+    default="2",
+    show_default=True,
     help="Count a lead of up to this percentage as a tie.",
-)  # fmt: skip
+)
 @click.option(
-    "--no-verify", is_flag=True,
+    "--no-verify",
+    is_flag=True,
     help="Do not check the winner by plain runs and under lasting faults.",
-)  # fmt: skip
+)
 @preset_option("Start from this preset, instead of the one that the file names.")
 @keys_option("Set a scenario key, such as cluster.nodes=7. Repeatable.")
 @click.option(
-    "--save", type=OUTPUT, metavar="FILE.toml",
+    "--save",
+    type=OUTPUT,
+    metavar="FILE.toml",
     help="Save the winner as a scenario file, for the first environment.",
-)  # fmt: skip
+)
 @output_option
 @picture_options
 @partial(run_options, trials_help="Number of crashes behind each figure.  [default: 4000]")
@@ -146,9 +168,15 @@ def command(
     try:
         with reporting(0, "fits") as progress:
             board = rank(
-                base, strategy, environments=environments, seed=settings.seed, jobs=settings.jobs,
-                progress=progress, on_estimate=None if asked("quiet") else _announce, **options,
-            )  # fmt: skip
+                base,
+                strategy,
+                environments=environments,
+                seed=settings.seed,
+                jobs=settings.jobs,
+                progress=progress,
+                on_estimate=None if asked("quiet") else _announce,
+                **options,
+            )
     except RankingInterrupted as interrupt:
         _write(interrupt.leaderboard, settings, is_whole=False)
         raise KeyboardInterrupt from None

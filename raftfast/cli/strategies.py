@@ -54,9 +54,11 @@ def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
 )
 @click.argument("name", required=False, metavar="[NAME]", shell_complete=_complete)
 @click.option(
-    "-v", "--verbose", is_flag=True,
+    "-v",
+    "--verbose",
+    is_flag=True,
     help="Also list real systems' timers and voting rules. Only the table format omits them.",
-)  # fmt: skip
+)
 @format_option(*formats.FORMATS)
 def command(name: str | None, verbose: bool) -> None:
     """List the timeout strategies, or show the definition and the source of the strategy NAME.

@@ -39,9 +39,12 @@ def _trial(text: str) -> int | str:
 )
 @scenario_options
 @click.option(
-    "--trial", type=_trial, metavar="K|worst", required=True,
+    "--trial",
+    type=_trial,
+    metavar="K|worst",
+    required=True,
     help="Trial number, counted from 0, or 'worst' for the slowest trial of the run.",
-)  # fmt: skip
+)
 @click.option("--summary", is_flag=True, help="Write a line for each term instead of each event.")
 @partial(run_options, formats=("text", *formats.FORMATS))
 @picture_options

@@ -40,12 +40,17 @@ _FOR_SEVERAL = {
 }
 """Hints for commands that were given more than one scenario."""
 _OTHER_WORDS = {
-    "--by": ("--sort", "--sort-by", "--order-by"), "--worst": ("--reverse", "--desc"),
-    "--where": ("--filter",), "--per": ("--group-by",), "--preset": ("--system",),
-    "--threshold": ("--require", "--limit"), "--against": ("--baseline",),
+    "--by": ("--sort", "--sort-by", "--order-by"),
+    "--worst": ("--reverse", "--desc"),
+    "--where": ("--filter",),
+    "--per": ("--group-by",),
+    "--preset": ("--system",),
+    "--threshold": ("--require", "--limit"),
+    "--against": ("--baseline",),
     "--needless": ("--target", "--budget"),
-    "--reference": ("--baseline", "--against"), "--limit": ("--top", "--count"),
-}  # fmt: skip
+    "--reference": ("--baseline", "--against"),
+    "--limit": ("--top", "--count"),
+}
 """What other tools call some options."""
 
 

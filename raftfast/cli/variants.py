@@ -150,8 +150,9 @@ def _check(words: Sequence[str], common: ScenarioSource, axes: Sequence[Axis]) -
         raise InputError(problem, key=axes[0].source)
     keys = [key for axis in axes for key in axis.keys]
     if sum(map(len, axes)) == len(axes):
-        raise InputError("has one value; must have at least two, such as A,B", key=keys[0],
-                         source=axes[0].source)  # fmt: skip
+        raise InputError(
+            "has one value; must have at least two, such as A,B", key=keys[0], source=axes[0].source
+        )
     overridden = {split_override(text)[0] for text in common.overrides}
     for axis in axes:
         (key,) = axis.keys

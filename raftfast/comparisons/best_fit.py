@@ -132,9 +132,13 @@ class Fitter:
         if best.p >= SIGNIFICANT or None in medians or result.scenario.stop.on == "duration":
             return fit
         explanation = explain(
-            times, result, delay_ms=self.delay_ms, is_size_known=method.servers is not None,
-            jobs=self.jobs, progress=self.progress,
-        )  # fmt: skip
+            times,
+            result,
+            delay_ms=self.delay_ms,
+            is_size_known=method.servers is not None,
+            jobs=self.jobs,
+            progress=self.progress,
+        )
         return replace(fit, explanation=explanation, was_searched=True)
 
     def _run(self, name: str, overrides: Sequence[str], method: Method) -> Result:

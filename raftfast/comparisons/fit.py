@@ -133,10 +133,11 @@ def experiment_keys(method: Method, *, commits: bool = False) -> dict[str, Any]:
     if method.fault != "isolate":
         event["for_ms"] = _uniform(*lengths_ms)
     return keys | {
-        "scenario.kind": "steady", "cluster.leader": 0,
+        "scenario.kind": "steady",
+        "cluster.leader": 0,
         "scenario.event": [event | {"at_ms": [*_SETTLED_MS]}],
         "stop.duration_ms": _SETTLED_MS[1] + 2 * lengths_ms[1] + _WATCHED_MS,
-    }  # fmt: skip
+    }
 
 
 def _uniform(low: float, high: float) -> object:
@@ -184,9 +185,15 @@ def compare_measured(
     quantiles = tuple(_side_by_side(name, measured, simulated) for name in QUANTILES)
     finite = int(np.isfinite(times_ms).sum())
     return MeasuredComparison(
-        measured.size, simulated.size, float(test.statistic), float(test.pvalue), quantiles,
-        measured.size - finite, simulated.size - simulated.seen, finite - measured.seen,
-    )  # fmt: skip
+        measured.size,
+        simulated.size,
+        float(test.statistic),
+        float(test.pvalue),
+        quantiles,
+        measured.size - finite,
+        simulated.size - simulated.seen,
+        finite - measured.seen,
+    )
 
 
 def _upto(values_ms: Floats, limit_ms: float) -> Floats:

@@ -147,10 +147,16 @@ def measure(
     rules = _rules(len(named), suite, check, thresholds, strict)
     if suite:
         options = {
-            "--fault": fault, "--who": who, "--for": for_ms, "--latency-ms": latency_ms or None,
-            "--loss": loss or None, "--stall-ms": stall_ms, "--until": until,
-            "--max-trials": max_trials, "--band": None if band == BAND else band,
-        }  # fmt: skip
+            "--fault": fault,
+            "--who": who,
+            "--for": for_ms,
+            "--latency-ms": latency_ms or None,
+            "--loss": loss or None,
+            "--stall-ms": stall_ms,
+            "--until": until,
+            "--max-trials": max_trials,
+            "--band": None if band == BAND else band,
+        }
         refuse_given("does not apply to --suite, which has its own faults and rounds", **options)
     sizes = sizes_of(trials, until, max_trials, len(named))
     method = with_network(method_of(servers, fault, who, for_ms, stall_ms), latency_ms, loss)

@@ -87,10 +87,13 @@ def method_of(
     # Two servers have no majority after a crash.
     servers = whole(servers, "--servers", 1 if fault == "start" else 3)
     return Method(
-        servers=servers, fault=fault, who=who, for_ms=high_ms,
+        servers=servers,
+        fault=fault,
+        who=who,
+        for_ms=high_ms,
         for_range_ms=(low_ms, high_ms) if low_ms < high_ms else None,
         stall_ms=(low_ms, high_ms) if is_survivable else stall_ms,
-    )  # fmt: skip
+    )
 
 
 def with_network(method: Method, latency_ms: object, loss: object) -> Method:

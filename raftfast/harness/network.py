@@ -85,11 +85,21 @@ class SwitchedNetwork:
         self._control, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with theirs:
             self.process = subprocess.Popen(
-                [unshare, *spaces, sys.executable, "-I", "-S", switch.__file__,
-                 json.dumps([size, latency_ms or (0, 0), loss])],
-                stdin=theirs.fileno(), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
-                env={**os.environ, "PATH": search_path()}, start_new_session=True,
-            )  # fmt: skip
+                [
+                    unshare,
+                    *spaces,
+                    sys.executable,
+                    "-I",
+                    "-S",
+                    switch.__file__,
+                    json.dumps([size, latency_ms or (0, 0), loss]),
+                ],
+                stdin=theirs.fileno(),
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.PIPE,
+                env={**os.environ, "PATH": search_path()},
+                start_new_session=True,
+            )
         try:
             self._namespaces = self._ask()[0]["namespaces"]
         except ConnectionError:

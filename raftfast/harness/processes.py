@@ -44,10 +44,13 @@ class ProcessGroups:
         self._starting = 0
         program = str(Path(__file__).with_name("guard.py"))
         self._guard = subprocess.Popen(
-            [sys.executable, "-I", "-S", program, str(self.folder)], bufsize=0,
-            stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+            [sys.executable, "-I", "-S", program, str(self.folder)],
+            bufsize=0,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
             start_new_session=True,
-        )  # fmt: skip
+        )
 
     def start(
         self, words: Sequence[str], folder: Path, environment: Mapping[str, str], output: int
@@ -59,9 +62,14 @@ class ProcessGroups:
             self._starting += 1
         try:  # On a busy machine, holding the lock here would make all clusters wait in line.
             return subprocess.Popen(
-                ["/bin/sh", "-c", _LAUNCH, "sh", *words], cwd=folder, stdin=self._guard.stdin,
-                stdout=output, stderr=output, env=environment, start_new_session=True,
-            )  # fmt: skip
+                ["/bin/sh", "-c", _LAUNCH, "sh", *words],
+                cwd=folder,
+                stdin=self._guard.stdin,
+                stdout=output,
+                stderr=output,
+                env=environment,
+                start_new_session=True,
+            )
         finally:
             with self._lock:
                 self._starting -= 1

@@ -64,6 +64,8 @@ def _outcome(
     if old and old.term is not None and new.term is not None:
         row = row._replace(terms=new.term - old.term)
     return row._replace(
-        election_ms=since_ms(claims[0].at_s), failover_ms=since_ms(new.at_s), new_leader=new.server,
+        election_ms=since_ms(claims[0].at_s),
+        failover_ms=since_ms(new.at_s),
+        new_leader=new.server,
         followed_ms=None if followed_s is None else since_ms(followed_s),
-    )  # fmt: skip
+    )

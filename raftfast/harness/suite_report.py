@@ -47,18 +47,24 @@ class FaultSuiteReport(Report):
         result = self.result
         faults = [
             {
-                "fault": name, "status": fault.status, "error": fault.error and str(fault.error),
+                "fault": name,
+                "status": fault.status,
+                "error": fault.error and str(fault.error),
                 "breaches": [f"{x.scenario}: {x}" for x in fault.breaches],
                 "command": shlex.join(result.command(name)),
                 "variants": [variant.summary() for variant in fault.variants if variant],
             }
             for name, fault in result.faults.items()
-        ]  # fmt: skip
+        ]
         return {
-            "raftfast": {"version": VERSION}, "passed": result.passed,
-            "interrupted": result.is_interrupted, "unit_ms": result.unit_ms,
-            "caveats": result.caveats, "faults": faults, "results": result.rows(),
-        }  # fmt: skip
+            "raftfast": {"version": VERSION},
+            "passed": result.passed,
+            "interrupted": result.is_interrupted,
+            "unit_ms": result.unit_ms,
+            "caveats": result.caveats,
+            "faults": faults,
+            "results": result.rows(),
+        }
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         rows = self.result.rows()

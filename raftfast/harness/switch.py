@@ -51,10 +51,13 @@ def _make_host(number: int, size: int) -> tuple[int, socket.socket]:
     low = FIRST_PORT + BLOCK * number
     high, last = low + BLOCK - 1, FIRST_PORT + BLOCK * (size + 1) - 1
     settings = {
-        "conf/all/route_localnet": 1, "conf/all/accept_local": 1, "conf/all/rp_filter": 0,
-        "conf/default/rp_filter": 0, "ip_local_port_range": f"{low + LISTENING} {high}",
+        "conf/all/route_localnet": 1,
+        "conf/all/accept_local": 1,
+        "conf/all/rp_filter": 0,
+        "conf/default/rp_filter": 0,
+        "ip_local_port_range": f"{low + LISTENING} {high}",
         "tcp_tw_reuse": 1,
-    }  # fmt: skip
+    }
     for name, value in settings.items():
         with open(f"/proc/sys/net/ipv4/{name}", "w", encoding="ascii") as file:
             file.write(str(value))

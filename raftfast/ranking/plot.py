@@ -28,10 +28,15 @@ def draw_leaderboard(
     for i, one in enumerate(ranked):
         x, y = zip(*curves[one.strategy], strict=True)
         axes.plot(
-            x, y, label=f"{one.place}. {shorten(one.strategy, _NAME_CHARACTERS)}",
-            linewidth=2.6 if one.place == 1 else 1.3, zorder=3 - i / 100,
-            marker=_MARKERS[i % len(_MARKERS)], markersize=5, **line_style(i),
-        )  # fmt: skip
+            x,
+            y,
+            label=f"{one.place}. {shorten(one.strategy, _NAME_CHARACTERS)}",
+            linewidth=2.6 if one.place == 1 else 1.3,
+            zorder=3 - i / 100,
+            marker=_MARKERS[i % len(_MARKERS)],
+            markersize=5,
+            **line_style(i),
+        )
         texts = [
             f"{one.strategy}\n{number(ms)} ms at up to {number(rate)} needless elections a month"
             for rate, ms in curves[one.strategy]

@@ -227,7 +227,17 @@ def _slow_member(cluster: Cluster, unit_ms: float) -> Tables:
 _BUILTIN: Mapping[str, Callable[[Cluster, float], Tables]] = {
     function.__name__[1:].replace("_", "-"): function
     for function in (
-        _leader_crash, _rolling_restart, _partition_heal, _bridge, _deaf, _slow_disk, _flaky_link,
-        _rejoin, _rolling_upgrade, _site_loss, _member_down, _slow_member,
+        _leader_crash,
+        _rolling_restart,
+        _partition_heal,
+        _bridge,
+        _deaf,
+        _slow_disk,
+        _flaky_link,
+        _rejoin,
+        _rolling_upgrade,
+        _site_loss,
+        _member_down,
+        _slow_member,
     )
-}  # fmt: skip
+}

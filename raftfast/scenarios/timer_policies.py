@@ -47,9 +47,17 @@ SIMPLE_POLICIES = ("redraw", "keep", "fixed", "boot")
 """The policies that work without the simulator and are offered by `runs.live.machine.Raft`."""
 
 TIMER_EVENTS = (
-    "start", "contact", "vote-granted", "new-term", "follow-leader", "candidate-step-down",
-    "leader-step-down", "pre-campaign", "campaign", "campaign-skipped",
-)  # fmt: skip
+    "start",
+    "contact",
+    "vote-granted",
+    "new-term",
+    "follow-leader",
+    "candidate-step-down",
+    "leader-step-down",
+    "pre-campaign",
+    "campaign",
+    "campaign-skipped",
+)
 """The events that timeouts.restart_on and timeouts.redraw_on can list."""
 ALWAYS_REDRAW = ("start", "leader-step-down")
 """The events before which a server has no timeout that it could keep."""
@@ -81,9 +89,11 @@ def policy(
 
 
 def with_events(
-    timers: TimersConfig, restart_on: Iterable[str] | None, redraw_on: Iterable[str] | None,
+    timers: TimersConfig,
+    restart_on: Iterable[str] | None,
+    redraw_on: Iterable[str] | None,
     adjusted: int,
-) -> TimersConfig:  # fmt: skip
+) -> TimersConfig:
     """Return a policy with one or both of its lists of events replaced.
 
     The events in the bit mask `adjusted` keep their effect unless a new list names them. An expired

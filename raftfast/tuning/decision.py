@@ -25,11 +25,32 @@ from .._util.units import MONTH_DAYS
 from ..statistics.counts import poisson_tail
 
 Reason = Literal[
-    "longer", "shorter", "chosen", "round trips", "profiles", "leases", "longer for leases", "keep",
-    "lower bound", "few days", "stalls", "unexplained", "chance", "changed", "cause", "unseen",
-    "incident", "no rate", "counters", "hidden", "misfit", "unknown change", "too small",
-    "no leader", "unknown timeout",
-]  # fmt: skip
+    "longer",
+    "shorter",
+    "chosen",
+    "round trips",
+    "profiles",
+    "leases",
+    "longer for leases",
+    "keep",
+    "lower bound",
+    "few days",
+    "stalls",
+    "unexplained",
+    "chance",
+    "changed",
+    "cause",
+    "unseen",
+    "incident",
+    "no rate",
+    "counters",
+    "hidden",
+    "misfit",
+    "unknown change",
+    "too small",
+    "no leader",
+    "unknown timeout",
+]
 """The reason why a timeout is recommended.
 
 Reasons for changing the timeout:
@@ -64,9 +85,16 @@ Reasons for keeping the current timeout:
 - "unknown timeout": The data speak against the default timeout, but do not show the real timeout.
 """
 WITHOUT_RATES = (
-    "incident", "no rate", "counters", "hidden", "misfit", "too small", "no leader",
-    "unknown timeout", "unexplained",
-)  # fmt: skip
+    "incident",
+    "no rate",
+    "counters",
+    "hidden",
+    "misfit",
+    "too small",
+    "no leader",
+    "unknown timeout",
+    "unexplained",
+)
 """The reasons with which the simulated rates say nothing about the cluster."""
 
 Shortfall = Literal["few days", "upper bound", "no rate"]
@@ -249,9 +277,13 @@ def _why_no_rate(evidence: Evidence) -> Reason:
 
 
 def _longer(
-    shortest: Callable[[float], int], current: int, expected: float, least: float, accepted: float,
+    shortest: Callable[[float], int],
+    current: int,
+    expected: float,
+    least: float,
+    accepted: float,
     evidence: Evidence,
-) -> Decision:  # fmt: skip
+) -> Decision:
     """Decide whether to lengthen a timeout that causes `expected` needless elections a month."""
     reliable = evidence.reliable_per_month
     is_settling = evidence.is_changed and expected <= _FAR_ABOVE * max(accepted, reliable)

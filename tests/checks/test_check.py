@@ -370,8 +370,11 @@ def test_ctrl_c_ends_a_check_and_leaves_the_baseline(tmp_path: Path) -> None:
     process = subprocess.Popen(
         [sys.executable, "-c", EAGER, "check", "--save", "b.json", "--progress", "plain"],
         cwd=tmp_path,
-        env=environment(), stderr=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-    )  # fmt: skip
+        env=environment(),
+        stderr=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+    )
     assert "trials" in process.stderr.readline()
     process.send_signal(signal.SIGINT)
     out, err = process.communicate(timeout=PATIENCE_S)

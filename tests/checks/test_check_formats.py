@@ -322,9 +322,11 @@ MISTAKES = {
     # docs/guides/checks-in-ci.md halves the timeout.
     "twice the timeout": (TIMEOUT, "election-timeout = 2000", OUTAGES),
     "no pre-vote": (
-        TIMEOUT, "protocol.pre_vote = 'off'", ["leader_changes.mean", *OUTAGES],
+        TIMEOUT,
+        "protocol.pre_vote = 'off'",
+        ["leader_changes.mean", *OUTAGES],
     ),
-}  # fmt: skip
+}
 
 
 @pytest.mark.slow

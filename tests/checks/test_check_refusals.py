@@ -38,7 +38,7 @@ BAD_FILES = {
     "[[scenario]]\nname = ''": "raftfast.toml: scenario[0].name: missing",
     "[[scenario]]\nname = 3": "raftfast.toml: scenario[0].name: value 3: must be a string",
     "[[scenario]]\nname = 'a\\u0000'".replace("'", '"'): "scenario[0].name: value",
-    "[[scenario]]\nname = ' a'": "scenario[0].name: value \" a\": must not begin",
+    "[[scenario]]\nname = ' a'": 'scenario[0].name: value " a": must not begin',
     one("") + one(""): 'raftfast.toml: scenario[1].name: value "wan": another scenario has this',
     "trials = 0\n" + one(""): "raftfast.toml: trials: value 0: must be a whole number from 1",
     "seed = 'x'\n" + one(""): 'raftfast.toml: seed: value "x": must be a whole number',
@@ -60,7 +60,7 @@ BAD_FILES = {
     one("thresholds.'rate.availability' = '>= 99%'"): "it needs stop.on = ",
     one("thresholds.followed_ms.p99 = '<= 500'"): 'it needs stop.on = "followed"',
     "thresholds.followed_ms.p99 = '<= 500'\n" + one(""): "followed_ms.p99: no scenario has this",
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("text", BAD_FILES, ids=range(len(BAD_FILES)))

@@ -47,8 +47,12 @@ def test_settings_do_not_change_the_history(monkeypatch):
     run("merge", "--no-ff", "-m", "merge", "topic")
     run("mv", "old", "new")
     run("commit", "-m", "move")
-    for setting in ("log.diffMerges combined", "log.showRoot false", "diff.relative true",
-                    "i18n.logOutputEncoding UTF-16"):  # fmt: skip
+    for setting in (
+        "log.diffMerges combined",
+        "log.showRoot false",
+        "diff.relative true",
+        "i18n.logOutputEncoding UTF-16",
+    ):
         run("config", *setting.split())
     monkeypatch.setenv("GIT_DIR", ".git")
     assert [x.subject for x in git.commits("new/lan.json")] == ["old/lan.json", "merge", "move"]
@@ -76,10 +80,14 @@ def test_the_first_pull_request_gets_no_error_annotation(tmp_path):
 
 @pytest.mark.parametrize(
     ("given", "order"),
-    [("r1.csv r10.csv r2.csv", [0, 2, 1]), ("v1.10/t v1.9/t", [1, 0]),
-     ("r10.csv r1.csv r2.csv", [1, 2, 0]),
-     ("r2.csv r10.csv r1.csv", [0, 1, 2]),
-     ("10fa.csv 2b.csv", [0, 1]), ("after10 before2", [0, 1])],
-)  # fmt: skip
+    [
+        ("r1.csv r10.csv r2.csv", [0, 2, 1]),
+        ("v1.10/t v1.9/t", [1, 0]),
+        ("r10.csv r1.csv r2.csv", [1, 2, 0]),
+        ("r2.csv r10.csv r1.csv", [0, 1, 2]),
+        ("10fa.csv 2b.csv", [0, 1]),
+        ("after10 before2", [0, 1]),
+    ],
+)
 def test_numbered_files_in_the_order_of_a_shell_are_sorted(given, order):
     assert in_numeric_order(given.split()) == [given.split()[i] for i in order]

@@ -91,8 +91,11 @@ def test_shallow_untracked_renamed_and_damaged(creeping, tmp_path):
     (folder / "a b.json").write_text(f"{content}\n")
     document = history(folder, "a b.json")
     assert [version["subject"] for version in document["versions"]][1:] == [
-        "Raise the timeout, 7", "Rename it", "Edit it", "not committed"
-    ]  # fmt: skip
+        "Raise the timeout, 7",
+        "Rename it",
+        "Edit it",
+        "not committed",
+    ]
     for words in ("Left out: 1 version", "was called baseline.json", "git fetch --unshallow"):
         assert words in " ".join(document["notes"])
     assert "shallow" in raftfast("check", "--against", "v1:baseline.json", cwd=folder).stderr
@@ -131,9 +134,11 @@ def test_files_with_a_step_in_their_times_and_one_in_their_failures(tmp_path):
         x["metric"]: [y["version"] for y in x["steps"]] for x in history(tmp_path, *names)["trends"]
     }
     assert steps == {
-        "election_ms.p50": ["07.csv"], "election_ms.mean": ["07.csv", "13.csv"],
-        "rate.censored": ["13.csv"], "election_ms.p95": ["07.csv", "13.csv"],
-    }  # fmt: skip
+        "election_ms.p50": ["07.csv"],
+        "election_ms.mean": ["07.csv", "13.csv"],
+        "rate.censored": ["13.csv"],
+        "election_ms.p95": ["07.csv", "13.csv"],
+    }
     assert "is not a baseline" in raftfast("history", names[0], cwd=tmp_path).stderr
 
 

@@ -72,7 +72,7 @@ def test_every_format_has_the_values_of_a_trend():
     assert [row[2:] for row in shown.csv()[1][1:]] == [
         ["v1", "day 1", "Edit 1", 200, 199, 202, False, None],
         ["v2", "day 2", "Edit 2", 250, 249, 252, True, None],
-    ]  # fmt: skip
+    ]
 
 
 def test_a_step_of_measured_times_lies_between_the_averages_of_the_files(tmp_path):

@@ -70,9 +70,25 @@ def test_help_lists_every_command() -> None:
     groups = out.partition("exit.\n\nSweep parameters:\n")[2].partition("\n\n  Examples")[0]
     listed = [line for line in groups.splitlines() if line.startswith(" ")]
     assert [line.split()[0] for line in listed] == [
-        "run", "sweep", "status", "top", "export", "merge", "compare", "rank", "strategies",
-        "check", "history", "measure", "init", "presets", "trace", "live", "info", "tune",
-    ]  # fmt: skip
+        "run",
+        "sweep",
+        "status",
+        "top",
+        "export",
+        "merge",
+        "compare",
+        "rank",
+        "strategies",
+        "check",
+        "history",
+        "measure",
+        "init",
+        "presets",
+        "trace",
+        "live",
+        "info",
+        "tune",
+    ]
     assert all(len(line.split()) > 2 for line in listed)
 
 

@@ -120,9 +120,9 @@ def test_the_table_says_who_is_best_and_by_how_much(here, capsys):
 
 def test_every_metric_is_in_the_json_and_the_csv(here, capsys):
     found = document(capsys, "before.toml", "after.toml")
-    rows = list(csv.DictReader(io.StringIO(compare(
-        capsys, "before.toml", "after.toml", "--format", "csv"
-    ))))  # fmt: skip
+    rows = list(
+        csv.DictReader(io.StringIO(compare(capsys, "before.toml", "after.toml", "--format", "csv")))
+    )
     assert [row["metric"] for row in rows] == [row["metric"] for row in found["comparisons"]]
     assert len(rows) > 20
     for row, expected in zip(rows, found["comparisons"], strict=True):
@@ -177,12 +177,12 @@ def test_corrections(here, capsys):
     ps = {
         name: [
             row["p_corrected"]
-            for row in document(
-                capsys, "before.toml", "after.toml", "--correction", name
-            )["comparisons"]
+            for row in document(capsys, "before.toml", "after.toml", "--correction", name)[
+                "comparisons"
+            ]
         ]
         for name in ("holm", "bh", "none")
-    }  # fmt: skip
+    }
     assert all(x >= y >= z for x, y, z in zip(*ps.values(), strict=True))
     assert ps["holm"] != ps["bh"] != ps["none"]
 
@@ -244,7 +244,7 @@ def test_points_of_a_sweep(here, capsys, results):
     assert all(len(line) <= 80 for line in out.splitlines() if results not in line)
     assert "timeouts.timer = keep" in compare(
         capsys, results, "--by", "network.loss", "--format", "md"
-    )  # fmt: skip
+    )
 
 
 # Measured failovers.
@@ -336,9 +336,11 @@ def test_several_files_against_a_scenario_are_all_used(two_files, capsys):
     assert both[1] == alone
     out = compare(capsys, "--measured", "before.csv", "--measured", "after.csv", "etcd-3.5")
     assert out.count("Kolmogorov-Smirnov") == 2
-    rows = list(csv.DictReader(io.StringIO(compare(
-        capsys, *two_files, "etcd-3.5", "-n", "500", "--format", "csv"
-    ))))  # fmt: skip
+    rows = list(
+        csv.DictReader(
+            io.StringIO(compare(capsys, *two_files, "etcd-3.5", "-n", "500", "--format", "csv"))
+        )
+    )
     assert [row["file"] for row in rows[::5]] == two_files
 
 

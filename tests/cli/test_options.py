@@ -158,8 +158,11 @@ def test_rank_has_an_environment_for_each_value_of_a_list_or_a_range_with_a_step
     got = passed(RANK, line)
     places = [*got["environments"].values()]
     assert [(x.cluster.nodes, x.network.loss) for x in places] == [
-        (5, 0), (5, 0.1), (7, 0), (7, 0.1),
-    ]  # fmt: skip
+        (5, 0),
+        (5, 0.1),
+        (7, 0),
+        (7, 0.1),
+    ]
     assert (got["scenario"], got["bounds"]) == (places[0], {})
     assert (places[3].seed, places[3].timeouts) == (6, Scenario.preset("consul").timeouts)
 

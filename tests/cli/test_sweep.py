@@ -44,7 +44,7 @@ def digests(text: str) -> list[str]:
         # Events lie over the stop rule of the file, as with --scenario.
         (["-L", "under=leader-crash,deaf"], [["--scenario", x] for x in ("leader-crash", "deaf")]),
     ],
-)  # fmt: skip
+)
 def test_each_point_is_a_run_of_the_scenario(
     folder: Path, varied: list[str], options: list[list[str]]
 ) -> None:

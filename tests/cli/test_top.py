@@ -29,10 +29,16 @@ def ranking(
     """Points with these values, the best of `total`; `half` is half the width of each interval."""
     names = [f"protocol.key_{k}" for k in range(keys)]
     rows = [
-        {"point": i, **dict.fromkeys(names, f"value {i}"), by: x, f"{by}.low": x - half,
-         f"{by}.high": x + half, "messages.mean": 9.0}
+        {
+            "point": i,
+            **dict.fromkeys(names, f"value {i}"),
+            by: x,
+            f"{by}.low": x - half,
+            f"{by}.high": x + half,
+            "messages.mean": 9.0,
+        }
         for i, x in enumerate(values)
-    ]  # fmt: skip
+    ]
     ends = [f"{by}.low", f"{by}.high"]
     group = Group({}, [*range(total or len(rows))], rows)
     return BestPoints(by, False, (), (), None, [group], 0, names, (), ends, ["messages.mean"])

@@ -77,13 +77,24 @@ def test_the_document_is_strict_json_with_the_contracts_keys():
     assert json.loads(json.dumps(found, allow_nan=False)) == found
     assert {"reference", "trials", "paired", "comparisons"} <= set(found)
     wanted = {
-        "name", "metric", "reference", "value", "difference", "ci95", "ratio", "p", "p_corrected",
+        "name",
+        "metric",
+        "reference",
+        "value",
+        "difference",
+        "ci95",
+        "ratio",
+        "p",
+        "p_corrected",
         "verdict",
-    }  # fmt: skip
+    }
     assert all(wanted <= set(row) for row in found["comparisons"])
     assert {row["verdict"] for row in found["comparisons"]} <= {
-        "same", "lower", "higher", "undecided",
-    }  # fmt: skip
+        "same",
+        "lower",
+        "higher",
+        "undecided",
+    }
 
 
 def test_metrics_are_chosen_by_name_column_or_group():
@@ -135,9 +146,14 @@ def test_trials_are_added_until_every_verdict_stands():
     assert "undecided" in {row.verdict for row in before.pairs[0].rows}
     counted = []
     found = raftfast.compare(
-        PAPER, nearly, trials=200, until="decided", max_trials=102_400,
-        progress=lambda *done: counted.append(done), **options,
-    )  # fmt: skip
+        PAPER,
+        nearly,
+        trials=200,
+        until="decided",
+        max_trials=102_400,
+        progress=lambda *done: counted.append(done),
+        **options,
+    )
     assert 1 < found.look <= found.looks == 10
     assert found.trials == 200 * 2 ** (found.look - 1)
     assert "undecided" not in {row.verdict for row in found.pairs[0].rows}
@@ -149,17 +165,21 @@ def test_trials_are_added_until_every_verdict_stands():
 
 
 def test_rows_that_no_trials_would_settle_are_not_waited_for():
-    found = raftfast.compare(
-        PAPER, LATER, trials=100, until="decided", metrics=["rate.censored"]
-    )  # fmt: skip
+    found = raftfast.compare(PAPER, LATER, trials=100, until="decided", metrics=["rate.censored"])
     assert (found.look, found.pairs[0].rows[0].verdict) == (1, "undecided")
 
 
 def test_it_ends_at_the_most_trials():
     found = raftfast.compare(
-        PAPER, LOSSY, trials=60, seed=3, until="decided", max_trials=100, band=0.0,
+        PAPER,
+        LOSSY,
+        trials=60,
+        seed=3,
+        until="decided",
+        max_trials=100,
+        band=0.0,
         metrics=["election_ms.p99.9"],
-    )  # fmt: skip
+    )
     assert (found.look, found.looks, found.trials) == (2, 2, 100)
     assert not found.is_settled
 
@@ -314,13 +334,22 @@ def test_the_document_describes_the_weakest_pair_and_every_side():
     found = Compared("a", sides, pairs, 0.02, "bh", 9, look=2, looks=3)
     assert found.violations == 5
     assert found.to_dict() == found.to_dict() | {
-        "trials": 60, "paired": False, "band": 0.02, "correction": "bh", "tests": 9,
+        "trials": 60,
+        "paired": False,
+        "band": 0.02,
+        "correction": "bh",
+        "tests": 9,
         "looks": {"done": 2, "planned": 3},
-    }  # fmt: skip
+    }
     assert found.to_dict()["sides"][1] == {
-        "point": 0, "name": "b", "trials": 70, "seed": 6, "censored": 4, "violations": 3,
+        "point": 0,
+        "name": "b",
+        "trials": 70,
+        "seed": 6,
+        "censored": 4,
+        "violations": 3,
         "digest": "y",
-    }  # fmt: skip
+    }
 
 
 def test_the_longest_stable_period_is_suggested_for_all_sides():

@@ -112,9 +112,16 @@ def test_the_summary_of_stalls_counts_leader_changes_by_length():
     ranges = [[*x.values()][:5] for x in summary["by_stall_ms"]]
     assert ranges == [[200, 1000, 2, 0, 0], [1000, 1800, 3, 2, 2 / 3]]
     assert dict([*measured.rows()[1].items()][:9]) == {
-        "election_ms": 300, "stall_ms": 1000.3, "leader_changed": 1, "cluster": 4, "old_leader": 1,
-        "new_leader": 3, "settled_s": 2.35, "unplanned": 1, "at": "1970-01-02T00:00:00.500+00:00",
-    }  # fmt: skip
+        "election_ms": 300,
+        "stall_ms": 1000.3,
+        "leader_changed": 1,
+        "cluster": 4,
+        "old_leader": 1,
+        "new_leader": 3,
+        "settled_s": 2.35,
+        "unplanned": 1,
+        "at": "1970-01-02T00:00:00.500+00:00",
+    }
 
 
 @pytest.mark.parametrize(("size", "step_ms"), [(40, 250), (59, 200), (250, 100)])

@@ -110,8 +110,11 @@ def test_measured_times_are_plotted_beside_their_simulations():
     Path("n.csv").write_text(Path("m.csv").read_text().replace("servers: 3", "servers: 5"))
     legend = compare("m.csv", "n.csv", "paper", trials=50).plot().get_legend()
     assert [text.get_text() for text in legend.get_texts()] == [
-        "m.csv", "paper (simulated) for m.csv", "n.csv", "paper (simulated) for n.csv",
-    ]  # fmt: skip
+        "m.csv",
+        "paper (simulated) for m.csv",
+        "n.csv",
+        "paper (simulated) for n.csv",
+    ]
     assert main(["compare", "m.csv", "etcd", "-n50", "--plot=m.svg", "--report=m.html"]) == 0
     assert all("etcd-3.5 (simulated)" in Path(x).read_text() for x in ("m.svg", "m.html"))
 

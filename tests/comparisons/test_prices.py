@@ -106,9 +106,19 @@ def test_the_stored_prices_are_those_of_today(capsys):
 def test_the_command_says_and_draws_which_are_worth_considering(tmp_path):
     picture = tmp_path / "frontier.svg"
     done = run_command(
-        "compare", "etcd-3.5", "etcd-3.4", "raft-rs", "--stalls", "1/day",
-        "--stall-ms", "200..2000", "-n", "100", "--plot", str(picture),
-    )  # fmt: skip
+        "compare",
+        "etcd-3.5",
+        "etcd-3.4",
+        "raft-rs",
+        "--stalls",
+        "1/day",
+        "--stall-ms",
+        "200..2000",
+        "-n",
+        "100",
+        "--plot",
+        str(picture),
+    )
     assert done.returncode == 0
     assert "fastest failover first: etcd-3.5 and raft-rs" in " ".join(done.stdout.split())
     (beaten,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
@@ -157,10 +167,13 @@ def test_the_most_available_strategy_comes_first():
 @pytest.mark.parametrize(
     ("costs", "wins"),
     [
-        ((96.9, 10.9), True), ((97.1, 9.1), False), ((96.9, 11.1), False),
-        ((102.9, 8.9), True), ((103.1, 8.9), False),
+        ((96.9, 10.9), True),
+        ((97.1, 9.1), False),
+        ((96.9, 11.1), False),
+        ((102.9, 8.9), True),
+        ((103.1, 8.9), False),
     ],
-)  # fmt: skip
+)
 def test_three_per_cent_of_failover_and_ten_of_elections_decide_nothing(costs, wins):
     assert beats(costs, (100, 10)) == wins
 

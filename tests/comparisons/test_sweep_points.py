@@ -66,8 +66,10 @@ def test_with_samples_points_of_one_seed_are_paired(tmp_path):
     wanted = raftfast.compare(*sides, trials=400, metrics=["election_ms", "rate"])
     for row, expected in zip(found.pairs[0].rows, wanted.pairs[0].rows, strict=True):
         assert (row.difference, row.ci95, row.p) == (
-            expected.difference, expected.ci95, expected.p,
-        )  # fmt: skip
+            expected.difference,
+            expected.ci95,
+            expected.p,
+        )
 
 
 def test_points_with_different_seeds_are_not_paired(tmp_path):

@@ -84,10 +84,14 @@ def script(tmp_path, monkeypatch):
     clock = SimpleNamespace(monotonic=lambda: script.now_s, time=lambda: 1000 + script.now_s)
     middle = SimpleNamespace(uniform=lambda low, high: (low + high) / 2, choice=max)
     for name, value in {
-        "cluster.time": clock, "cluster.random": middle, "cluster.send": script.send,
-        "cluster.RealServer": script.start, "faults.time": clock, "faults.random": middle,
+        "cluster.time": clock,
+        "cluster.random": middle,
+        "cluster.send": script.send,
+        "cluster.RealServer": script.start,
+        "faults.time": clock,
+        "faults.random": middle,
         "cluster.SwitchedNetwork": lambda *_: SimpleNamespace(close=object),
-    }.items():  # fmt: skip
+    }.items():
         monkeypatch.setattr(f"raftfast.harness.{name}", value)
     middle.Random = lambda *_: middle
     return script
@@ -95,10 +99,12 @@ def script(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     ("fault", "acts"),
-    [("kill", ["SIGKILL 1", "start 1", "SIGKILL 2", "start 2"]),
-     ("pause", ["SIGSTOP 1", "SIGCONT 1", "SIGSTOP 2", "SIGCONT 2"]),
-     ("freeze", ["SIGSTOP 1", "start 1", "SIGSTOP 2", "start 2"])],
-)  # fmt: skip
+    [
+        ("kill", ["SIGKILL 1", "start 1", "SIGKILL 2", "start 2"]),
+        ("pause", ["SIGSTOP 1", "SIGCONT 1", "SIGSTOP 2", "SIGCONT 2"]),
+        ("freeze", ["SIGSTOP 1", "start 1", "SIGSTOP 2", "start 2"]),
+    ],
+)
 def test_a_row_has_the_time_from_the_fault_and_no_unplanned_change(script, fault, acts):
     trial = script.prepare(fault, for_ms=9000)
     first = trial()
@@ -140,16 +146,22 @@ def test_the_random_wait_begins_once_a_leader_that_also_follows_is_trusted(scrip
 
 def test_a_row_waits_for_a_leader_that_lasts_and_for_its_followers(script):
     script.instead["SIGKILL 1"] = [
-        (2, "leads", 0.3), (2, "follows", 0.4), (2, "leads", 3), (3, "follows", 5)
-    ]  # fmt: skip
+        (2, "leads", 0.3),
+        (2, "follows", 0.4),
+        (2, "leads", 3),
+        (3, "follows", 5),
+    ]
     row = script.prepare()()
     assert (row.election_ms, row.failover_ms, row.followed_ms) == (300, 3000, 5000)
 
 
 def test_a_short_wait_does_not_hide_a_leader_that_soon_gives_up(script):
     script.instead["SIGKILL 1"] = [
-        (2, "leads", 0.1), (3, "follows", 0.1), (2, "follows", 1), (3, "leads", 1.1)
-    ]  # fmt: skip
+        (2, "leads", 0.1),
+        (3, "follows", 0.1),
+        (2, "follows", 1),
+        (3, "leads", 1.1),
+    ]
     trial = script.prepare(settle_s=[0, 0.1])
     assert (trial().unplanned, trial().old_leader) == (1, 3)
 
@@ -171,10 +183,13 @@ def test_rivals_get_time_to_give_way_and_otherwise_end_the_cluster(script, gives
 
 @pytest.mark.parametrize(
     ("stall_ms", "instead", "expected"),
-    [(300, {}, (None, 2, False, 0)), (500, {}, (400, 3, True, 0)),
-     (300, {"SIGCONT 2": [(3, "leads", 0.5)]}, (800, 3, True, 0)),
-     (300, {"SIGCONT 2": [(2, "leads", 0.5)]}, (800, 2, True, 0))],
-)  # fmt: skip
+    [
+        (300, {}, (None, 2, False, 0)),
+        (500, {}, (400, 3, True, 0)),
+        (300, {"SIGCONT 2": [(3, "leads", 0.5)]}, (800, 3, True, 0)),
+        (300, {"SIGCONT 2": [(2, "leads", 0.5)]}, (800, 2, True, 0)),
+    ],
+)
 def test_a_stall_costs_the_leadership_if_an_election_follows(script, stall_ms, instead, expected):
     script.instead |= instead
     row = script.prepare("pause", stall_ms=(stall_ms, stall_ms))()
@@ -192,10 +207,13 @@ def test_a_forced_election_that_fails_is_not_blamed_on_the_stall(script):
 
 @pytest.mark.parametrize(
     ("fault", "who", "acts"),
-    [("kill", "follower", ["SIGKILL 3", "start 3"]), ("cut", None, ["cut [(1, 3)]", "heal"]),
-     ("pause", "follower", ["SIGSTOP 3", "SIGCONT 3"]),
-     ("rejoin", None, ["cut [(1, 3), (2, 3)]", "heal"])],
-)  # fmt: skip
+    [
+        ("kill", "follower", ["SIGKILL 3", "start 3"]),
+        ("cut", None, ["cut [(1, 3)]", "heal"]),
+        ("pause", "follower", ["SIGSTOP 3", "SIGCONT 3"]),
+        ("rejoin", None, ["cut [(1, 3), (2, 3)]", "heal"]),
+    ],
+)
 def test_the_result_of_a_fault_of_a_follower_is_whether_the_leader_changed(
     script, fault, who, acts
 ):

@@ -86,13 +86,15 @@ def said(*words):
 @pytest.mark.sampled
 @pytest.mark.parametrize(
     ("cells", "metric", "words"),
-    [({"unplanned": 2}, "rate.unplanned", "unplanned elections"),
-     ({"restarts": 1}, "rate.restarts", "forced restarts"),
-     ({"reclaims": 3}, "rate.reclaims", "and then `leads` again"),
-     ({"rivals": ("a", "b")}, "rate.rivals", "two leaders"),
-     ({"failover_ms": 1200}, "failover_ms.p50", "leader that lasts"),
-     ({"followed_ms": 1200}, "followed_ms.p50", "follow a new leader too late")],
-)  # fmt: skip
+    [
+        ({"unplanned": 2}, "rate.unplanned", "unplanned elections"),
+        ({"restarts": 1}, "rate.restarts", "forced restarts"),
+        ({"reclaims": 3}, "rate.reclaims", "and then `leads` again"),
+        ({"rivals": ("a", "b")}, "rate.rivals", "two leaders"),
+        ({"failover_ms": 1200}, "failover_ms.p50", "leader that lasts"),
+        ({"followed_ms": 1200}, "followed_ms.p50", "follow a new leader too late"),
+    ],
+)
 def test_a_faster_build_with_a_defect_fails_and_is_not_called_faster(
     monkeypatch, cells, metric, words
 ):
@@ -143,10 +145,15 @@ def test_a_column_with_another_definition_is_not_compared():
 
 @pytest.mark.parametrize(
     "fact",
-    [{"latency_ms": (2.0, 3.5)}, {"loss": 1e-5}, {"for_ms": 8000.0}, {"who": "follower"},
-     {"for_range_ms": (1.5, 8000.0)},
-     {"fault": "rejoin", "for_ms": 8000.0, "stall_ms": (8000, 8000)}],
-)  # fmt: skip
+    [
+        {"latency_ms": (2.0, 3.5)},
+        {"loss": 1e-5},
+        {"for_ms": 8000.0},
+        {"who": "follower"},
+        {"for_range_ms": (1.5, 8000.0)},
+        {"fault": "rejoin", "for_ms": 8000.0, "stall_ms": (8000, 8000)},
+    ],
+)
 def test_a_check_notices_another_experiment(fact):
     assert raftfast.check(measured=variant("old", method=fact), against="old.csv")
     with pytest.raises(raftfast.BaselineError, match=f"differs in {min(fact)}.*save=.FILE"):
@@ -179,10 +186,13 @@ def test_the_output_of_a_benchmark_tool_serves_as_a_baseline_but_a_damaged_one_d
 
 @pytest.mark.parametrize(
     ("method", "low_ms", "high_ms"),
-    [({"latency_ms": (75, 75)}, 1450, 1700), ({"fault": "isolate"}, 1100, 1350),
-     ({"fault": "outage", "for_ms": 20_000}, 10, 15_000),
-     ({"fault": "outage", "for_ms": 300}, -1, 500)],
-)  # fmt: skip
+    [
+        ({"latency_ms": (75, 75)}, 1450, 1700),
+        ({"fault": "isolate"}, 1100, 1350),
+        ({"fault": "outage", "for_ms": 20_000}, 10, 15_000),
+        ({"fault": "outage", "for_ms": 300}, -1, 500),
+    ],
+)
 def test_the_simulator_repeats_the_network_and_the_fault(monkeypatch, method, low_ms, high_ms):
     monkeypatch.setattr("raftfast.comparisons.best_fit.explain", lambda *_, **__: None)
     variant("real", method=method)
@@ -256,9 +266,15 @@ def changes(name, lost, size):
 
 @pytest.mark.parametrize(
     ("before", "after", "size", "code", "words"),
-    [(0, 0, 60, 0, ""), (1, 0, 12, 0, "a rise of"), (2, 2, 60, 0, ""),
-     (10, 11, 12, 4, "too few"), (12, 12, 12, 4, ""), (0, 0, 2, 4, "")],
-)  # fmt: skip
+    [
+        (0, 0, 60, 0, ""),
+        (1, 0, 12, 0, "a rise of"),
+        (2, 2, 60, 0, ""),
+        (10, 11, 12, 4, "too few"),
+        (12, 12, 12, 4, ""),
+        (0, 0, 2, 4, ""),
+    ],
+)
 def test_a_rate_is_tested_if_it_has_room_to_rise(before, after, size, code, words):
     old, new = changes("old", before, size), changes("new", after, size)
     verdict = raftfast.check(measured=new, against=old, strict=True)

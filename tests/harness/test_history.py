@@ -75,9 +75,9 @@ def test_a_row_tells_what_happened_after_the_first_claim(start, rest, expected):
 
 @pytest.mark.parametrize("followers_repeat", [False, True])
 @pytest.mark.parametrize(
-    ("period_ms", "lag_ms"), [(100, 1), (100, 50), (600, 1), (600, 300), (600, 599), (2500, 1),
-                              (2500, 2499), (5000, 2500)],
-)  # fmt: skip
+    ("period_ms", "lag_ms"),
+    [(100, 1), (100, 50), (600, 1), (600, 300), (600, 599), (2500, 1), (2500, 2499), (5000, 2500)],
+)
 def test_a_leader_that_keeps_matching_both_patterns_does_not_flap(
     period_ms, lag_ms, followers_repeat
 ):

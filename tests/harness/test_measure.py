@@ -54,9 +54,14 @@ def rows_of(path):
 @pytest.mark.sampled
 @pytest.mark.parametrize(
     ("fault", "habit", "keys"),
-    [("kill", "forks", {}), ("freeze", "floods", {}), ("pause", "plain", {"time": r"^(\S+)"}),
-     ("start", "plain", {}), ("pause", "plain", {"probe": "cat role", "probe_ms": 5})],
-)  # fmt: skip
+    [
+        ("kill", "forks", {}),
+        ("freeze", "floods", {}),
+        ("pause", "plain", {"time": r"^(\S+)"}),
+        ("start", "plain", {}),
+        ("pause", "plain", {"probe": "cat role", "probe_ms": 5}),
+    ],
+)
 def test_each_fault_is_timed(tmp_path, fault, habit, keys):
     system, output = write_system(tmp_path, **keys), tmp_path / "times.csv"
     options = {"fault": fault, "variables": {"habit": habit}, "output": output}
@@ -96,9 +101,13 @@ def test_a_failure_names_the_key_and_shows_the_log(tmp_path, keys, habit, said):
 @pytest.mark.sampled
 @pytest.mark.parametrize(
     ("habits", "options", "code"),
-    [("plain,crashes", ["--check"], 3), ("plain,crashes", [], 1), ("plain,exits", ["--check"], 3),
-     ("crashes,crashes", ["--check"], 1)],
-)  # fmt: skip
+    [
+        ("plain,crashes", ["--check"], 3),
+        ("plain,crashes", [], 1),
+        ("plain,exits", ["--check"], 3),
+        ("crashes,crashes", ["--check"], 1),
+    ],
+)
 def test_a_breakdown_of_only_a_later_variant_fails_the_gate(tmp_path, habits, options, code):
     done = command("measure", str(write_system(tmp_path)), "-L", f"habit={habits}", *options)
     assert done.returncode == code
@@ -221,9 +230,13 @@ def test_a_full_disk_is_not_blamed_on_a_server(tmp_path, name):
 def test_a_limit_of_the_process_is_named_and_leaves_whole_rows(tmp_path, limit, said):
     words = [*COMMAND, "measure", write_system(tmp_path), "--clusters=8", "-o", "t.csv"]
     done = subprocess.run(
-        ["sh", "-c", f'ulimit {limit}; exec "$@"', "sh", *words], cwd=tmp_path, text=True,
-        env={**environment(), "PYTHONDONTWRITEBYTECODE": "1"}, capture_output=True, check=False,
-    )  # fmt: skip
+        ["sh", "-c", f'ulimit {limit}; exec "$@"', "sh", *words],
+        cwd=tmp_path,
+        text=True,
+        env={**environment(), "PYTHONDONTWRITEBYTECODE": "1"},
+        capture_output=True,
+        check=False,
+    )
     assert (done.returncode, said in done.stderr) == (1, True), done.stderr
     assert all(path.read_text().endswith("\n") for path in tmp_path.glob("t.csv"))
 

@@ -65,7 +65,14 @@ def test_benchmarks_are_counted_by_their_verdict():
     )
     assert table.rows[:2] == [
         ["a", "slower", "200.0", "250.0", "+25.0 %", "+10.0 to +50.0 %", "0.002"],
-        ["b, no leader", "more failures", "10.0 %", "30.0 %", "+20.0 points", "+10.0 to +40.0",
-         "0.002"],
-    ]  # fmt: skip
+        [
+            "b, no leader",
+            "more failures",
+            "10.0 %",
+            "30.0 %",
+            "+20.0 points",
+            "+10.0 to +40.0",
+            "0.002",
+        ],
+    ]
     assert unmatched == "Not compared: s, t, u, v, w and 2 more of new."

@@ -24,9 +24,13 @@ pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
 GATE = "measure fake.toml -L habit=old,new --suite --check"
 BUGS = {
-    "kill": "times-out-late", "restart-all": "forgets-term", "overlap": "stale-voter-sulks",
-    "restart": "campaigns-at-restart", "isolate": "crashes-if-deposed", "rejoin": "skips-pre-vote",
-}  # fmt: skip
+    "kill": "times-out-late",
+    "restart-all": "forgets-term",
+    "overlap": "stale-voter-sulks",
+    "restart": "campaigns-at-restart",
+    "isolate": "crashes-if-deposed",
+    "rejoin": "skips-pre-vote",
+}
 
 
 @pytest.fixture(autouse=True)
@@ -172,9 +176,18 @@ def test_an_interrupted_suite_shows_its_rows_without_a_verdict(rows):
 
 @pytest.mark.parametrize(
     "option",
-    ["--fault kill", "--who leader", "--for 1s", "--latency-ms 5", "--loss 1%", "--stall-ms 5",
-     "--until decided", "--max-trials 9", "--band 7"],
-)  # fmt: skip
+    [
+        "--fault kill",
+        "--who leader",
+        "--for 1s",
+        "--latency-ms 5",
+        "--loss 1%",
+        "--stall-ms 5",
+        "--until decided",
+        "--max-trials 9",
+        "--band 7",
+    ],
+)
 def test_the_options_of_a_single_fault_are_refused(rows, option):
     assert said(f"{GATE} {option}")[0] == 2
 
@@ -222,8 +235,11 @@ def test_each_fault_finds_a_bug_of_its_kind(monkeypatch, fault):
         network_or_skip(2).close()
     monkeypatch.setattr(suite, "FAULTS", {fault: suite.FAULTS[fault]})
     system = write_system(
-        ".", command=f"{{python}} -S {SERVER.with_name('toy_raft.py')} {{bug}} {{port}} {{others}}",
-        peer="{port}", leads=r"leads (?P<term>\d+)", variables={"bug": "none"},
-    )  # fmt: skip
+        ".",
+        command=f"{{python}} -S {SERVER.with_name('toy_raft.py')} {{bug}} {{port}} {{others}}",
+        peer="{port}",
+        leads=r"leads (?P<term>\d+)",
+        variables={"bug": "none"},
+    )
     result = raftfast.measure(system, vary={"bug": ["none", BUGS[fault]]}, suite=True, trials=8)
     assert result.breached == [fault], str(result)

@@ -51,17 +51,22 @@ def test_a_wrong_file_is_refused(tmp_path, keys, variables, said):
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        ("--servers 2", "at least 3"), ("--until decided", "needs two variants"),
-        ("--band 2", "needs two variants"), ("--max-trials 9", "needs --until decided"),
-        ("--stall-ms 1..2 --fault kill", "needs --fault pause"), ("-L habit=a", "at least two"),
-        ("-p habit=a -L habit=a,b", "both set and varied"), ("-p habit", "must be NAME=VALUE"),
-        ("-o fake.toml", "would overwrite"), ("-o no/t.csv", "cannot be written"),
+        ("--servers 2", "at least 3"),
+        ("--until decided", "needs two variants"),
+        ("--band 2", "needs two variants"),
+        ("--max-trials 9", "needs --until decided"),
+        ("--stall-ms 1..2 --fault kill", "needs --fault pause"),
+        ("-L habit=a", "at least two"),
+        ("-p habit=a -L habit=a,b", "both set and varied"),
+        ("-p habit", "must be NAME=VALUE"),
+        ("-o fake.toml", "would overwrite"),
+        ("-o no/t.csv", "cannot be written"),
         ("-L habit=a,b --servers 5 --clusters 31", "would start 310 servers"),
         ("--loss much", "must be a share"),
         ("--strict", "needs --check"),
         ("-p servers=5", "use --servers"),
     ],
-)  # fmt: skip
+)
 def test_wrong_options_are_refused(tmp_path, words, said):
     done = command("measure", write_system(tmp_path).name, *words.split(), cwd=tmp_path)
     assert (done.returncode, said in done.stderr) == (2, True), done.stderr
@@ -133,10 +138,13 @@ def test_a_timestamp_in_a_log_is_moved_to_the_monotonic_clock(monkeypatch, stamp
 
 @pytest.mark.parametrize(
     ("options", "sizes", "looks"),
-    [({}, [50], 1), ({"until": "decided", "max_trials": 8}, [8], 1),
-     ({"until": "decided", "max_trials": 70, "band": 1e-4}, [20, 40, 70], 3),
-     ({"until": "decided", "trials": 30, "band": 0.5}, [30], 7)],
-)  # fmt: skip
+    [
+        ({}, [50], 1),
+        ({"until": "decided", "max_trials": 8}, [8], 1),
+        ({"until": "decided", "max_trials": 70, "band": 1e-4}, [20, 40, 70], 3),
+        ({"until": "decided", "trials": 30, "band": 0.5}, [30], 7),
+    ],
+)
 def test_failovers_are_collected_until_the_verdict_is_clear(
     tmp_path, monkeypatch, options, sizes, looks
 ):
@@ -178,11 +186,16 @@ def test_etcd_inherits_no_settings_and_gets_pre_vote_only_if_it_is_set(monkeypat
 
 @pytest.mark.parametrize(
     ("words", "said"),
-    [("--for 8", "with a unit"), ("--fault start --for 1s", "cannot be combined"),
-     ("--fault cut --who follower", "needs --fault kill"), ("--loss 5", "below 1"),
-     ("--latency-ms 1 --servers 27", "from 2 to 26"), ("--check", "needs two variants"),
-     ("-L hold_ms=1,2", "the same for all")],
-)  # fmt: skip
+    [
+        ("--for 8", "with a unit"),
+        ("--fault start --for 1s", "cannot be combined"),
+        ("--fault cut --who follower", "needs --fault kill"),
+        ("--loss 5", "below 1"),
+        ("--latency-ms 1 --servers 27", "from 2 to 26"),
+        ("--check", "needs two variants"),
+        ("-L hold_ms=1,2", "the same for all"),
+    ],
+)
 def test_an_impossible_experiment_is_refused(tmp_path, words, said):
     done = command("measure", str(write_system(tmp_path)), *words.split())
     assert (done.returncode, said in done.stderr) == (2, True), done.stderr

@@ -33,9 +33,15 @@ TIMES = (
     lambda _: 0,
 )
 KEYS = (
-    {}, {"loss": 1}, {"loss": 0.5}, {"election": [150, 150], "latency": 1}, {"pre_vote": "on"},
-    {"election": [150, 155]}, {"election": [1500, 3000]}, {"nodes": 3},
-)  # fmt: skip
+    {},
+    {"loss": 1},
+    {"loss": 0.5},
+    {"election": [150, 150], "latency": 1},
+    {"pre_vote": "on"},
+    {"election": [150, 155]},
+    {"election": [1500, 3000]},
+    {"nodes": 3},
+)
 
 
 @pytest.fixture(autouse=True)

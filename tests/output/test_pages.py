@@ -24,9 +24,16 @@ PAGES = {
     "tune": ("tune", "--preset", "consul", "--stalls", "2/week", "--stall-ms", "100..5000"),
 }
 AMOUNTS = {
-    "1,638.2 (1,617.7 to 1,654.8)": 1638.2, "-0.5": -0.5, "<.001": 0.001, "1e-05": 1e-5, "~12": 12,
-    "500 ms": 0.5, "2 s": 2, "3 an hour": 2190, "hardly any": 0,
-}  # fmt: skip
+    "1,638.2 (1,617.7 to 1,654.8)": 1638.2,
+    "-0.5": -0.5,
+    "<.001": 0.001,
+    "1e-05": 1e-5,
+    "~12": 12,
+    "500 ms": 0.5,
+    "2 s": 2,
+    "3 an hour": 2190,
+    "hardly any": 0,
+}
 """Cells of tables, and by what they are sorted."""
 VIOLATIONS = {"resultTypes": ["violations"]}
 AUDIT = "options => axe.run(options).then(results => results.violations)"
@@ -34,9 +41,11 @@ CLIPPED = """[...document.querySelectorAll("main, .scroll, pre")]
     .filter(x => x.scrollWidth > x.clientWidth + 1 || x.scrollHeight > x.clientHeight + 1)
     .map(x => x.outerHTML.slice(0, 80))"""
 OFFLINE = (
-    "--disable-background-networking", "--disable-component-update", "--disable-sync",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
     "--no-first-run",
-)  # fmt: skip
+)
 
 
 @pytest.fixture(scope="module")

@@ -55,6 +55,9 @@ def test_the_ends_of_intervals_stay_in_their_order():
     assert_says([page], "t | 20.0 (10.0 to 40.0) | 70.0 (60.0 to ?) | 90.0 /")
     summary = {"seed": 7, "metrics": {"t": entry}, "rates": {"r": {"value": 2, "ci95": [1, 3]}}}
     assert statistic_rows(summary, ["seed"])[1] == [
-        ["run", "seed", 7, None, None], ["t", "mean", 20, 10, 40], ["t", "p99", 70, 60, None],
-        ["t", "max", 90, None, None], ["r", "rate", 2, 1, 3],
-    ]  # fmt: skip
+        ["run", "seed", 7, None, None],
+        ["t", "mean", 20, 10, 40],
+        ["t", "p99", 70, 60, None],
+        ["t", "max", 90, None, None],
+        ["r", "rate", 2, 1, 3],
+    ]

@@ -13,11 +13,21 @@ FILE = TextFile("t.csv", Origin("key"))
 @pytest.mark.parametrize(
     ("cell", "time_ms"),
     [
-        ("1 day, 2:03:04.5", 93_784_500), ("P1DT2H3M4,5S", 93_784_500), ("2:03:04.5", 7_384_500),
-        ("3:04,5", 184_500), ("0:03:04", 184_000), ("PT2M", 120_000), ("~1.5*", 1500), ("0", 0),
-        ("250 us", 0.25), ("1000000", 1e9), ("1000001", None), ("9:30:00", None), ("1_000", None),
+        ("1 day, 2:03:04.5", 93_784_500),
+        ("P1DT2H3M4,5S", 93_784_500),
+        ("2:03:04.5", 7_384_500),
+        ("3:04,5", 184_500),
+        ("0:03:04", 184_000),
+        ("PT2M", 120_000),
+        ("~1.5*", 1500),
+        ("0", 0),
+        ("250 us", 0.25),
+        ("1000000", 1e9),
+        ("1000001", None),
+        ("9:30:00", None),
+        ("1_000", None),
     ],
-)  # fmt: skip
+)
 def test_a_cell_in_a_column_of_seconds(cell, time_ms):
     assert TimeReader(FILE, [cell], unit=Unit(1e3, "--unit"), is_latency=False).ms(cell) == time_ms
 
@@ -25,13 +35,18 @@ def test_a_cell_in_a_column_of_seconds(cell, time_ms):
 @pytest.mark.parametrize(
     ("cells", "others", "is_latency", "time_ms"),
     [
-        (["1,180", "2,5"], ["2.5"], False, 1.18), (["1,180"], ["2.5"], False, 1180),
-        (["1.180"], ["2,5"], False, 1180), (["59.999"], [], False, None),
-        (["1.180", "60.000"], [], False, 1.18), (["1.180", "98"], [], True, 1.18),
-        (["1.180", "980"], [], True, None), (["2.180", "980"], [], True, 2.18),
-        (["1.180 us"], [], True, None), (["1,180"], [], True, None),
+        (["1,180", "2,5"], ["2.5"], False, 1.18),
+        (["1,180"], ["2.5"], False, 1180),
+        (["1.180"], ["2,5"], False, 1180),
+        (["59.999"], [], False, None),
+        (["1.180", "60.000"], [], False, 1.18),
+        (["1.180", "98"], [], True, 1.18),
+        (["1.180", "980"], [], True, None),
+        (["2.180", "980"], [], True, 2.18),
+        (["1.180 us"], [], True, None),
+        (["1,180"], [], True, None),
     ],
-)  # fmt: skip
+)
 def test_other_cells_or_plausible_times_settle_a_separator(cells, others, is_latency, time_ms):
     options = {"unit": None, "is_latency": is_latency, "others": others}
     if time_ms is None:
@@ -48,13 +63,21 @@ def test_numbers_know_their_decimal_places():
 @pytest.mark.parametrize(
     ("heading", "title", "unit_ms"),
     [
-        ("failover (s)", "times in us", 1e3), ("ms_total (us)", "", 1e-3), ("rtt_min", "", None),
-        ("RTT in us-east", "", None), ("Latency US", "", None), ("us_total", "", None),
-        ("failover (m)", "", None), ("", "Our cluster in US", None), ("", "Made by us", None),
-        ("", "time_us", 1e-3), ("", "heartbeat in s; times in us", 1e-3),
-        ("", "Times (us) with timeout: 5", 1e-3), ("", "Mean time (s): 1.5", None),
+        ("failover (s)", "times in us", 1e3),
+        ("ms_total (us)", "", 1e-3),
+        ("rtt_min", "", None),
+        ("RTT in us-east", "", None),
+        ("Latency US", "", None),
+        ("us_total", "", None),
+        ("failover (m)", "", None),
+        ("", "Our cluster in US", None),
+        ("", "Made by us", None),
+        ("", "time_us", 1e-3),
+        ("", "heartbeat in s; times in us", 1e-3),
+        ("", "Times (us) with timeout: 5", 1e-3),
+        ("", "Mean time (s): 1.5", None),
     ],
-)  # fmt: skip
+)
 def test_a_unit_counts_only_where_it_describes_the_values(heading, title, unit_ms):
     unit = named_unit(FILE, heading, [title], "")
     assert (unit and unit.ms) == unit_ms

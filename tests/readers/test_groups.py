@@ -25,8 +25,10 @@ def comments(method):
 def test_rows_are_grouped_by_headings_and_by_numbers(tmp_path):
     lines = "Disk,failover_ms,zone", "a,210,p", "a,220,q", "b,230,p", "a,240,p"
     assert {k: x.times_ms for k, x in read(tmp_path, *lines, per="3, DISK").items()} == {
-        "zone=p, Disk=a": [210, 240], "zone=q, Disk=a": [220], "zone=p, Disk=b": [230]
-    }  # fmt: skip
+        "zone=p, Disk=a": [210, 240],
+        "zone=q, Disk=a": [220],
+        "zone=p, Disk=b": [230],
+    }
     with pytest.raises(InputError, match="no column 4 for --per, only Disk, failover_ms, zone"):
         read(tmp_path, *lines, per="4")
 
@@ -35,11 +37,14 @@ def test_rows_are_grouped_by_headings_and_by_numbers(tmp_path):
     ("heading", "labels", "is_refused"),
     [
         # For two groups of n that do not overlap, H = 3n²/(2n + 1), and the limit is 10.9.
-        ("disk", "p" * 8 + "q" * 8, True), ("disk", "p" * 7 + "q" * 7, False),
-        ("disk", "pq" * 8, True), ("disk", "pqqp" * 4, False), ("mode", "pqqp" * 4, True),
+        ("disk", "p" * 8 + "q" * 8, True),
+        ("disk", "p" * 7 + "q" * 7, False),
+        ("disk", "pq" * 8, True),
+        ("disk", "pqqp" * 4, False),
+        ("mode", "pqqp" * 4, True),
         ("leader", "pq" * 8, False),
     ],
-)  # fmt: skip
+)
 def test_times_that_clearly_vary_with_a_setting_are_refused(tmp_path, heading, labels, is_refused):
     rows = [f"{x},{(200 if x == 'p' else 900) + i * i}" for i, x in enumerate(labels)]
     if is_refused:

@@ -158,12 +158,16 @@ def test_pairs_of_places(tmp_path, text):
 @pytest.mark.parametrize(
     ("above", "below", "rtt"),
     [
-        ("", "All times in seconds", "0.03"), ("", "# unit: us", "30000"),
-        ("", "Source: a survey in US regions", "30"), ("", "Pings (every 10 s)", "30"),
-        ("Round trips (one ping per 10 s)", "", "30"), ("RTT [2 pings per second]", "", "30"),
-        ("Round trips in us (over 60 s)", "", "30000"), ("RTT (p50, s)", "", "0.03"),
+        ("", "All times in seconds", "0.03"),
+        ("", "# unit: us", "30000"),
+        ("", "Source: a survey in US regions", "30"),
+        ("", "Pings (every 10 s)", "30"),
+        ("Round trips (one ping per 10 s)", "", "30"),
+        ("RTT [2 pings per second]", "", "30"),
+        ("Round trips in us (over 60 s)", "", "30000"),
+        ("RTT (p50, s)", "", "0.03"),
     ],
-)  # fmt: skip
+)
 def test_only_the_unit_of_the_values_is_taken_from_around_a_matrix(tmp_path, above, below, rtt):
     (tmp_path / "rtt.csv").write_text(f"{above}\nsite,a,b\na,0,{rtt}\nb,{rtt},0\n\n{below}\n")
     assert read_latencies("rtt.csv", Origin("key"), tmp_path, round_trip=True).matrix[0] == (0, 15)

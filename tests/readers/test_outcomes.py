@@ -54,15 +54,30 @@ def read(text, **options):
 @pytest.mark.parametrize(
     "column",
     [
-        "status,ok,timeout", "Status,true,false", "status,new_leader,no_leader", "success,1,0",
-        "status_code,200,503", "exit_code,0,137", "exit_code,0,255", "returnCode,0,200",
-        "timed_out,false,true", "error,<nil>,connection refused", "leader_found,1,0",
-        "has_leader,yes,no", "new_leader,n2,none", "failure_reason,,lost quorum",
-        "election_failed,0,1", "outcome,split_vote,error: no quorum", "how,passed,timeout",
-        "status,failed_over,failed_to_elect", "leader_ok,1,0", "status,ok,500", "failures,0,1",
+        "status,ok,timeout",
+        "Status,true,false",
+        "status,new_leader,no_leader",
+        "success,1,0",
+        "status_code,200,503",
+        "exit_code,0,137",
+        "exit_code,0,255",
+        "returnCode,0,200",
+        "timed_out,false,true",
+        "error,<nil>,connection refused",
+        "leader_found,1,0",
+        "has_leader,yes,no",
+        "new_leader,n2,none",
+        "failure_reason,,lost quorum",
+        "election_failed,0,1",
+        "outcome,split_vote,error: no quorum",
+        "how,passed,timeout",
+        "status,failed_over,failed_to_elect",
+        "leader_ok,1,0",
+        "status,ok,500",
+        "failures,0,1",
         "Fails,0,1",
     ],
-)  # fmt: skip
+)
 def test_a_documented_column_marks_failures_whatever_their_times(column):
     assert read(table(*column.split(","))) == FAILED
     assert read(table(*column.split(",")), failed_if="none") == TIMES
@@ -71,11 +86,19 @@ def test_a_documented_column_marks_failures_whatever_their_times(column):
 @pytest.mark.parametrize(
     "column",
     [
-        "failed_leader,n1,n2", "election_timeout,150-300,150-300", "failure,sigkill,partition",
-        "failures,1,1", "leader_exit_code,137,0", "failed,n1,n2", "timeout,1s,2s", "error,0.3,±2",
-        "trigger,timeout,transfer", "split_vote,false,true", "leader_failed,true,true",
+        "failed_leader,n1,n2",
+        "election_timeout,150-300,150-300",
+        "failure,sigkill,partition",
+        "failures,1,1",
+        "leader_exit_code,137,0",
+        "failed,n1,n2",
+        "timeout,1s,2s",
+        "error,0.3,±2",
+        "trigger,timeout,transfer",
+        "split_vote,false,true",
+        "leader_failed,true,true",
     ],
-)  # fmt: skip
+)
 def test_a_column_that_describes_the_experiment_is_no_outcome(column):
     assert read(table(*column.split(","))) == TIMES
 
@@ -83,11 +106,17 @@ def test_a_column_that_describes_the_experiment_is_no_outcome(column):
 @pytest.mark.parametrize(
     "column",
     [
-        "errors,0,1", "notes,,split vote; second timeout", "outcome,clean,split_vote", "status,0,1",
-        "first_write,ok,timeout", "new_leader,n2,", "timeout,1,1", "exit_code,137,143",
+        "errors,0,1",
+        "notes,,split vote; second timeout",
+        "outcome,clean,split_vote",
+        "status,0,1",
+        "first_write,ok,timeout",
+        "new_leader,n2,",
+        "timeout,1,1",
+        "exit_code,137,143",
         "status,ok,timeout_then_ok",
     ],
-)  # fmt: skip
+)
 def test_a_doubt_about_ordinary_times_is_a_warning(column):
     with pytest.warns(Notice, match="--failed-if none"):
         assert read(table(*column.split(","))) == TIMES

@@ -469,8 +469,11 @@ def test_servers_at_one_place_are_as_far_apart_as_the_diagonal_says(tmp_path: Pa
     put(tmp_path, ",us-east,eu\nus-east,3,80\neu,90,0\n")
     read = read_latencies("data", Origin("m"), tmp_path, round_trip=True)
     assert read.between(["EU", "us.east", "US_East", "eu"]) == (
-        (0, 45, 45, 0.5), (40, 0, 1.5, 40), (40, 1.5, 0, 40), (0.5, 45, 45, 0)
-    )  # fmt: skip
+        (0, 45, 45, 0.5),
+        (40, 0, 1.5, 40),
+        (40, 1.5, 0, 40),
+        (0.5, 45, 45, 0),
+    )
 
 
 @pytest.mark.parametrize(

@@ -35,10 +35,17 @@ NAMES = [
 ]
 TITLES = ["Failover tests", "Results of March 2026", "Timeout 5 s", "Our cluster in US", "Run 7"]
 SUMMARIES = {
-    "Mean": statistics.mean, "Average": statistics.mean, "Mittelwert": statistics.mean,
-    "SD": statistics.stdev, "St. dev.": statistics.stdev, "Total": sum, "Totale": sum,
-    "Median": statistics.median, "Max": max, "Min": min,
-}  # fmt: skip
+    "Mean": statistics.mean,
+    "Average": statistics.mean,
+    "Mittelwert": statistics.mean,
+    "SD": statistics.stdev,
+    "St. dev.": statistics.stdev,
+    "Total": sum,
+    "Totale": sum,
+    "Median": statistics.median,
+    "Max": max,
+    "Min": min,
+}
 
 
 class Writer:

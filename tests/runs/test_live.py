@@ -63,8 +63,12 @@ def test_after_each_kill_another_leader_is_elected(engine: str, clock: Clock) ->
 @pytest.mark.slow
 def test_a_restarted_server_keeps_its_vote(engine: str, clock: Clock) -> None:
     """Votes are once a term, over all restarts and contested terms (the paper, section 5.2)."""
-    scenario = quick("cluster.nodes=5", "timeouts.election_ms=[20, 24]", "timeouts.heartbeat_ms=5",
-                     "network.latency_ms={uniform=[0, 8]}")  # fmt: skip
+    scenario = quick(
+        "cluster.nodes=5",
+        "timeouts.election_ms=[20, 24]",
+        "timeouts.heartbeat_ms=5",
+        "network.latency_ms={uniform=[0, 8]}",
+    )
     result, lines = run(scenario, engine, 6, 0.1)
     votes = [(voter, term) for voter, _, term in found(VOTE, lines)]
     assert len(votes) == len(set(votes)) > 100
@@ -186,21 +190,47 @@ def test_unsupported_values(override: str, right: str) -> None:
 def test_every_key_is_followed_or_refused() -> None:
     """A new key fails here until somebody has decided what `live` does with it."""
     followed = {
-        "cluster.nodes", "cluster.down", "cluster.log", "cluster.quorum", "timeouts.election_ms",
-        "timeouts.candidate_ms", "timeouts.heartbeat_ms", "network.latency_ms", "network.loss",
-        "network.duplicate", "network.ordered", "network.matrix_ms", "network.matrix_rtt_ms",
-        "network.places", "network.link", "network.matrix", "scenario.crash_phase",
-        "timeouts.first_ms", "timeouts.poll_ms", "timeouts.polled_by", "timeouts.poll_step_ms",
-        "protocol.repoll_ms", "protocol.repoll_denied", "network.overhead_ms",
-    }  # fmt: skip
+        "cluster.nodes",
+        "cluster.down",
+        "cluster.log",
+        "cluster.quorum",
+        "timeouts.election_ms",
+        "timeouts.candidate_ms",
+        "timeouts.heartbeat_ms",
+        "network.latency_ms",
+        "network.loss",
+        "network.duplicate",
+        "network.ordered",
+        "network.matrix_ms",
+        "network.matrix_rtt_ms",
+        "network.places",
+        "network.link",
+        "network.matrix",
+        "scenario.crash_phase",
+        "timeouts.first_ms",
+        "timeouts.poll_ms",
+        "timeouts.polled_by",
+        "timeouts.poll_step_ms",
+        "protocol.repoll_ms",
+        "protocol.repoll_denied",
+        "network.overhead_ms",
+    }
     # They matter only with the value of another key that is refused.
     dependent = {
-        "timeouts.backoff_factor", "timeouts.backoff_ms", "timeouts.backoff_max_ms",
-        "timeouts.tick_phase", "protocol.check_quorum_ms", "protocol.check_quorum_factor",
-        "protocol.recheck_ms", "network.connection_timeout_ms",
-        "protocol.priorities", "node.writes_block", "timeouts.parameters", "timeouts.code",
+        "timeouts.backoff_factor",
+        "timeouts.backoff_ms",
+        "timeouts.backoff_max_ms",
+        "timeouts.tick_phase",
+        "protocol.check_quorum_ms",
+        "protocol.check_quorum_factor",
+        "protocol.recheck_ms",
+        "network.connection_timeout_ms",
+        "protocol.priorities",
+        "node.writes_block",
+        "timeouts.parameters",
+        "timeouts.code",
         "scenario.time_unit_ms",
-    }  # fmt: skip
+    }
     refused = {*live_cluster._SUPPORTED, *(f"node.{name}" for name in live_cluster._COSTS)}
     tables = ("cluster", "timeouts", "protocol", "network", "node", "scenario")
     keys = {

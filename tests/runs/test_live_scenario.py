@@ -33,17 +33,32 @@ def test_servers_have_the_settings_of_the_scenario(
 
     monkeypatch.setattr(live_cluster, "Raft", record)
     scenario = quick(
-        "cluster.nodes=4", "cluster.quorum=3", "cluster.down=[1]", "cluster.log=[7, 9, 9, 2]",
-        "timeouts.timer=keep", "timeouts.candidate_ms=[30, 40]", "protocol.pre_vote=on",
+        "cluster.nodes=4",
+        "cluster.quorum=3",
+        "cluster.down=[1]",
+        "cluster.log=[7, 9, 9, 2]",
+        "timeouts.timer=keep",
+        "timeouts.candidate_ms=[30, 40]",
+        "protocol.pre_vote=on",
         "protocol.step_down_timer=redraw",
-    )  # fmt: skip
+    )
     run(scenario, engine, 0.01, seed=5)
     alike = {
-        "nodes": 4, "quorum": 3, "election_ms": (60, 120), "candidate_ms": (30, 40),
-        "heartbeat_ms": 20, "timer": "keep", "pre_vote": True, "step_down_timer": "redraw",
-        "term": 0, "voted_for": None, "seed": 5, "engine": engine, "now_ns": 5_000_000_000,
+        "nodes": 4,
+        "quorum": 3,
+        "election_ms": (60, 120),
+        "candidate_ms": (30, 40),
+        "heartbeat_ms": 20,
+        "timer": "keep",
+        "pre_vote": True,
+        "step_down_timer": "redraw",
+        "term": 0,
+        "voted_for": None,
+        "seed": 5,
+        "engine": engine,
+        "now_ns": 5_000_000_000,
         "first_ms": None,
-    }  # fmt: skip
+    }
     # Logs are only compared, so their ranks are enough.
     assert made == [{"server": i, "log": log, **alike} for i, log in ((0, 1), (2, 2), (3, 0))]
 
@@ -85,8 +100,12 @@ def test_messages_overtake_each_other_unless_ordered(engine: str, ordered: bool)
 @pytest.mark.parametrize("ordered", ["true", "false"])
 def test_lost_and_duplicated_messages(engine: str, clock: Clock, ordered: str) -> None:
     """Of 2 * 50 heartbeats a second 0.3 are lost, and 0.5 of the others come twice: 105."""
-    scenario = quick("network.loss=0.3", "network.duplicate=0.5", f"network.ordered={ordered}",
-                     "timeouts.election_ms=[300, 400]")  # fmt: skip
+    scenario = quick(
+        "network.loss=0.3",
+        "network.duplicate=0.5",
+        f"network.ordered={ordered}",
+        "timeouts.election_ms=[300, 400]",
+    )
     result, lines = run(scenario, engine, 12)
     assert result["violations"] == 0
     votes = [(voter, term) for voter, _, term in found(VOTE, lines)]
@@ -114,8 +133,9 @@ def test_distinct_logs_are_a_permutation(engine: str, clock: Clock) -> None:
 
 @pytest.mark.parametrize("phase", ["uniform", "synchronised"])
 def test_a_leader_crash_starts_without_its_leader(engine: str, clock: Clock, phase: str) -> None:
-    scenario = quick("scenario.kind=leader-crash", f"scenario.crash_phase={phase}",
-                     "network.latency_ms=7")  # fmt: skip
+    scenario = quick(
+        "scenario.kind=leader-crash", f"scenario.crash_phase={phase}", "network.latency_ms=7"
+    )
     result, lines = run(scenario, engine, 2)
     [crash] = [line for line in lines if line.endswith("leader of term 1, crashes")]
     crashed = int(crash.split("server ")[1][0])

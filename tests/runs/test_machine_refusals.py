@@ -31,24 +31,48 @@ from ..support.machines import MS, NOW, candidate, expire, server
 @pytest.mark.parametrize(
     ("name", "value"),
     [
-        ("server", 3), ("server", -1), ("server", "0"), ("server", True), ("server", 0.0),
-        ("nodes", 0), ("nodes", 1024), ("nodes", None),
-        ("election_ms", (300, 150)), ("election_ms", 0), ("election_ms", (1, 2, 3)),
-        ("election_ms", float("nan")), ("election_ms", (0, 1)), ("election_ms", 1e10),
-        ("election_ms", "150"), ("election_ms", ()),
-        ("candidate_ms", -1), ("candidate_ms", (2, 1)),
-        ("heartbeat_ms", 0), ("heartbeat_ms", float("inf")), ("heartbeat_ms", None),
+        ("server", 3),
+        ("server", -1),
+        ("server", "0"),
+        ("server", True),
+        ("server", 0.0),
+        ("nodes", 0),
+        ("nodes", 1024),
+        ("nodes", None),
+        ("election_ms", (300, 150)),
+        ("election_ms", 0),
+        ("election_ms", (1, 2, 3)),
+        ("election_ms", float("nan")),
+        ("election_ms", (0, 1)),
+        ("election_ms", 1e10),
+        ("election_ms", "150"),
+        ("election_ms", ()),
+        ("candidate_ms", -1),
+        ("candidate_ms", (2, 1)),
+        ("heartbeat_ms", 0),
+        ("heartbeat_ms", float("inf")),
+        ("heartbeat_ms", None),
         ("heartbeat_ms", True),
-        ("pre_vote", "on"), ("pre_vote", 1),
-        ("timer", "poll"), ("step_down_timer", "drop"),
-        ("quorum", 0), ("quorum", 4), ("quorum", "majority"),
-        ("log", -1), ("log", COUNT_MAX + 1), ("term", -1), ("term", 1.5),
-        ("voted_for", 3), ("voted_for", -1),
-        ("seed", -1), ("seed", 2**64),
-        ("now_ns", 0.5), ("now_ns", 2**62),
+        ("pre_vote", "on"),
+        ("pre_vote", 1),
+        ("timer", "poll"),
+        ("step_down_timer", "drop"),
+        ("quorum", 0),
+        ("quorum", 4),
+        ("quorum", "majority"),
+        ("log", -1),
+        ("log", COUNT_MAX + 1),
+        ("term", -1),
+        ("term", 1.5),
+        ("voted_for", 3),
+        ("voted_for", -1),
+        ("seed", -1),
+        ("seed", 2**64),
+        ("now_ns", 0.5),
+        ("now_ns", 2**62),
         ("engine", "fast"),
     ],
-)  # fmt: skip
+)
 def test_invalid_arguments(engine: str, name: str, value: Any) -> None:
     with pytest.raises(ValueError, match=rf"^{name}: must be "):
         Raft(**{"server": 0, "nodes": 3, "engine": engine, name: value})
@@ -63,10 +87,21 @@ GOOD = [
     PreVoteResponse(1, 0, 1, 1),
 ]
 BAD_FIELDS: list[tuple[str, Any]] = [
-    ("to", 1), ("to", None), ("sender", 0), ("sender", 3), ("sender", -1), ("sender", "1"),
-    ("term", -1), ("term", COUNT_MAX + 1), ("term", None),
-    ("log", -1), ("log", None), ("granted", None), ("granted", -1), ("success", 1),
-]  # fmt: skip
+    ("to", 1),
+    ("to", None),
+    ("sender", 0),
+    ("sender", 3),
+    ("sender", -1),
+    ("sender", "1"),
+    ("term", -1),
+    ("term", COUNT_MAX + 1),
+    ("term", None),
+    ("log", -1),
+    ("log", None),
+    ("granted", None),
+    ("granted", -1),
+    ("success", 1),
+]
 
 
 @pytest.mark.parametrize(
@@ -110,9 +145,13 @@ def test_other_objects_raise_a_type_error(engine: str, message: Any) -> None:
 def test_handlers_accept_only_their_message(engine: str) -> None:
     raft = server(engine)
     handlers: list[Any] = [
-        raft.on_vote_request, raft.on_vote_response, raft.on_append_request,
-        raft.on_append_response, raft.on_pre_vote_request, raft.on_pre_vote_response,
-    ]  # fmt: skip
+        raft.on_vote_request,
+        raft.on_vote_response,
+        raft.on_append_request,
+        raft.on_append_response,
+        raft.on_pre_vote_request,
+        raft.on_pre_vote_response,
+    ]
     for handler, own in zip(handlers, GOOD, strict=True):
         for message in GOOD:
             if message is not own:

@@ -56,11 +56,18 @@ def test_every_threshold_can_be_breached_or_is_unchecked(under):
 @pytest.mark.parametrize(
     "limit",
     [
-        "election_ms.p99<=+5%", "election_ms.over_3s<=+0", "censored<=+0", "lost_leases.mean<=+5%",
-        "won_by_7<=+0", "unavailable_ms.max<=1h", "longest_outage_ms.over_1h<=+0",
-        "unavailable_ms.mean<=+70s", "unavailable_ms.mean<=+9000%", "detect_ms.p50<=+100s",
+        "election_ms.p99<=+5%",
+        "election_ms.over_3s<=+0",
+        "censored<=+0",
+        "lost_leases.mean<=+5%",
+        "won_by_7<=+0",
+        "unavailable_ms.max<=1h",
+        "longest_outage_ms.over_1h<=+0",
+        "unavailable_ms.mean<=+70s",
+        "unavailable_ms.mean<=+9000%",
+        "detect_ms.p50<=+100s",
     ],
-)  # fmt: skip
+)
 def test_an_idle_threshold_is_a_gap_and_leaves_the_defaults_in_force(limit):
     check = partial(raftfast.check, "etcd", under="site-loss", n=50, thresholds=limit)
     check(save="b.json")

@@ -50,8 +50,9 @@ def test_a_split_vote() -> None:
     assert not any(one.receiver == 3 for one in shown.messages)
     # Server 2 starts its timer again when it votes.
     assert [one for one in shown.timers if one.server == 2] == [
-        RunningTimer(2, 101, 1101, 1101), RunningTimer(2, 0, 101, 1000)
-    ]  # fmt: skip
+        RunningTimer(2, 101, 1101, 1101),
+        RunningTimer(2, 0, 101, 1000),
+    ]
 
 
 def test_timers_expire_when_their_trace_says(engine: str) -> None:
@@ -138,8 +139,11 @@ def test_pre_votes_do_not_look_like_votes() -> None:
     axes, below = figure.axes
     arrows = {str(one.get_label()): one for one in axes.findobj(LineCollection)}
     assert {kind: len(one.get_segments()) for kind, one in arrows.items()} == {
-        "pre-vote request": 3, "pre-vote granted": 3, "vote request": 3, "vote granted": 2
-    }  # fmt: skip
+        "pre-vote request": 3,
+        "pre-vote granted": 3,
+        "vote request": 3,
+        "vote granted": 2,
+    }
     for answer in ("request", "granted"):
         dashes = [arrows[f"{kind} {answer}"].get_linestyle()[0][1] for kind in ("vote", "pre-vote")]
         assert dashes[0] is None
@@ -186,15 +190,22 @@ def test_each_fault_has_a_caption_and_marks_the_smaller_side_until_it_ends():
         {"do": "isolate", "who": 2, "at_ms": 1990},
     )
     assert shown.troubles == [
-        Stretch(1, "paused", 10, 15), Stretch(2, "cut off", 20, 25), Stretch(1, "cut off", 30, 35),
+        Stretch(1, "paused", 10, 15),
+        Stretch(2, "cut off", 20, 25),
+        Stretch(1, "cut off", 30, 35),
         Stretch(2, "cut off", 1990, math.inf),
-    ]  # fmt: skip
+    ]
     assert [one.text for one in shown.captions[1:]] == [
-        "S1 pauses in term 1", "S1 resumes in term 1", "partition: S0 S1 | S2",
-        "partition ends: S0 S1 | S2", "links S0 -> S1, S2 -> S1 blocked", "all links healed",
-        "link S0 -> S2 slower by 3 ms", "delay of link S0 -> S2 by 3 ms ends",
+        "S1 pauses in term 1",
+        "S1 resumes in term 1",
+        "partition: S0 S1 | S2",
+        "partition ends: S0 S1 | S2",
+        "links S0 -> S1, S2 -> S1 blocked",
+        "all links healed",
+        "link S0 -> S2 slower by 3 ms",
+        "delay of link S0 -> S2 by 3 ms ends",
         "all links of S2 blocked",
-    ]  # fmt: skip
+    ]
     assert (shown.finding, shown.from_ms, shown.to_ms) == ("S0 led all the time.", 0, 2000)
 
 

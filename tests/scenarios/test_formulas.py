@@ -57,8 +57,15 @@ def _combined(parts):
     )
 
 
-UNARY = ["(-{})", "(not {})", "abs({})", "sqrt(abs({}))", "log(1 + abs({}))", "exp(min({}, 4))",
-         "(1.5 ** min({}, 9))"]  # fmt: skip
+UNARY = [
+    "(-{})",
+    "(not {})",
+    "abs({})",
+    "sqrt(abs({}))",
+    "log(1 + abs({}))",
+    "exp(min({}, 4))",
+    "(1.5 ** min({}, 9))",
+]
 ATOMS = st.sampled_from([*formulas.INPUTS, "u", "u", "lost", "0", "2", "0.1", "25", "True"])
 EXPRESSIONS = st.recursive(ATOMS, _combined, max_leaves=8)
 

@@ -297,9 +297,12 @@ def test_only_some_keys_can_be_unset() -> None:
 
 def test_numpy_values_are_accepted() -> None:
     scenario = Scenario.from_dict({}).replace(
-        **{"cluster.nodes": np.int64(7), "network.loss": np.float32(0.5),
-           "timeouts.election_ms": np.array([100, 200])}
-    )  # fmt: skip
+        **{
+            "cluster.nodes": np.int64(7),
+            "network.loss": np.float32(0.5),
+            "timeouts.election_ms": np.array([100, 200]),
+        }
+    )
     assert (scenario.cluster.nodes, scenario.network.loss) == (7, 0.5)
     assert json.dumps(scenario.to_dict()["timeouts"]["election_ms"]) == "[100, 200]"
 

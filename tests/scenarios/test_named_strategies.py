@@ -192,9 +192,15 @@ def test_named_strategies_are_listed_first_and_beside_older_names():
 
 
 VARIANTS = [
-    {}, {"timeouts.timer": "keep"}, {"timeouts.timer": "fixed"}, {"network.loss": 0.6},
-    {"network.loss": 1}, {"strategy": "slots"}, {"protocol.pre_vote": "on"}, {"cluster.nodes": 1},
-]  # fmt: skip
+    {},
+    {"timeouts.timer": "keep"},
+    {"timeouts.timer": "fixed"},
+    {"network.loss": 0.6},
+    {"network.loss": 1},
+    {"strategy": "slots"},
+    {"protocol.pre_vote": "on"},
+    {"cluster.nodes": 1},
+]
 
 
 def of_run(result, summary, metric):

@@ -15,8 +15,10 @@ pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without 
 
 LATEST_MS = {
     "braft": 2000,  # Its timer is 1 to 2 s, whereas election_ms is the lease.
-    "vault": 30_000, "vault-1.17": 30_000, "openbao": 30_000,  # The first timeout is tripled.
-}  # fmt: skip
+    "vault": 30_000,
+    "vault-1.17": 30_000,
+    "openbao": 30_000,  # The first timeout is tripled.
+}
 
 
 def run(name, trials=2000, **keys):

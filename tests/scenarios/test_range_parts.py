@@ -36,9 +36,13 @@ def test_any_two_parts_determine_any_range(key, parts):
 
 @pytest.mark.parametrize(
     ("part", "expected"),
-    [("low=0.2s", (200, 600)), ("high=400", (100, 400)), ("width=50ms", (100, 150)),
-     ("ratio=1.1", (100, 110))],
-)  # fmt: skip
+    [
+        ("low=0.2s", (200, 600)),
+        ("high=400", (100, 400)),
+        ("width=50ms", (100, 150)),
+        ("ratio=1.1", (100, 110)),
+    ],
+)
 def test_one_part_keeps_the_ratio_or_the_low_end(part, expected):
     base = {"timeouts": {"election_ms": [100, 300]}}
     assert ends(f"{KEY}.{part}", **base) == expected
@@ -144,9 +148,13 @@ def test_ranges_with_units(text, values):
 
 @pytest.mark.parametrize(
     ("written", "says"),
-    [("1..5s", "a unit after every number"), ("1s..5s:1", "a unit after every number"),
-     ("100ms..1s", "needs a step"), ("1%..5%", "a unit that does not suit this key")],
-)  # fmt: skip
+    [
+        ("1..5s", "a unit after every number"),
+        ("1s..5s:1", "a unit after every number"),
+        ("100ms..1s", "needs a step"),
+        ("1%..5%", "a unit that does not suit this key"),
+    ],
+)
 def test_ranges_with_doubtful_units_are_refused(written, says):
     with pytest.raises(InputError, match=says):
         parse_range(f"timeouts.heartbeat_ms={written}")

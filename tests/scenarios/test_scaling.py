@@ -15,10 +15,18 @@ def test_every_timeout_and_delay_is_scaled_and_no_other_time():
     def tables(k):
         own = {"id": 1, "election_ms": [110 * k, 120 * k], "candidate_ms": [130 * k, 140 * k]}
         timeouts = {
-            "election_ms": [100 * k, 200 * k], "candidate_ms": 70 * k, "first_ms": [k, 9 * k],
-            "rank_ms": 11 * k, "escape_ms": 12 * k, "fast_forward_ms": 13 * k, "backoff_ms": 14 * k,
-            "backoff_max_ms": 15 * k, "server": [own], "poll_ms": [1, 2], "scale": 3,
-        }  # fmt: skip
+            "election_ms": [100 * k, 200 * k],
+            "candidate_ms": 70 * k,
+            "first_ms": [k, 9 * k],
+            "rank_ms": 11 * k,
+            "escape_ms": 12 * k,
+            "fast_forward_ms": 13 * k,
+            "backoff_ms": 14 * k,
+            "backoff_max_ms": 15 * k,
+            "server": [own],
+            "poll_ms": [1, 2],
+            "scale": 3,
+        }
         protocol = {"sticky": 16 * k, "check_quorum_ms": 17 * k, "repoll_ms": 18}
         scenario = Scenario.from_dict({"timeouts": timeouts, "protocol": protocol})
         return scenario.timeouts, scenario.protocol

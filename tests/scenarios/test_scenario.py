@@ -445,9 +445,19 @@ def test_override_values(text: str, key: str, value: object) -> None:
 
 
 @pytest.mark.parametrize(
-    "text", ["foo", "=5", "seed=", "cluster..nodes=5", "cluster.nodes=[1,", "preset=paper", "",
-             "seed=1\ntrials=2", 'cluster.log="equal'],
-)  # fmt: skip
+    "text",
+    [
+        "foo",
+        "=5",
+        "seed=",
+        "cluster..nodes=5",
+        "cluster.nodes=[1,",
+        "preset=paper",
+        "",
+        "seed=1\ntrials=2",
+        'cluster.log="equal',
+    ],
+)
 def test_override_without_key_or_value(text: str) -> None:
     with pytest.raises(InputError) as caught:
         Scenario.from_dict({}, overrides=[text])

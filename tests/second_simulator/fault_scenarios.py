@@ -24,16 +24,21 @@ def _steady(
     trials: int, *events: Tables, ms: float = 500, network: Tables = SLOW, **tables: Tables
 ) -> tuple[int, Tables]:
     return trials, {
-        "timeouts": CONTESTED, "network": network, "stop": lasting(ms),
-        "scenario": {"kind": "steady", "event": list(events)}, **tables,
-    }  # fmt: skip
+        "timeouts": CONTESTED,
+        "network": network,
+        "stop": lasting(ms),
+        "scenario": {"kind": "steady", "event": list(events)},
+        **tables,
+    }
 
 
 def _cold(trials: int, *events: Tables, **tables: Tables) -> tuple[int, Tables]:
     return trials, {
-        "timeouts": CONTESTED, "network": SLOW, **tables,
+        "timeouts": CONTESTED,
+        "network": SLOW,
+        **tables,
         "scenario": {"kind": "cold-start", "event": list(events)},
-    }  # fmt: skip
+    }
 
 
 NO_PERSISTENCE = {"persistence": "none"}

@@ -29,17 +29,22 @@ PRIORITIES = [1000, 800, 600, 400, 200]
 def _protocol(trials: int, timeouts: Tables | None = None, **keys: Any) -> tuple[int, Tables]:
     """A leader crash with message loss and a fixed duration, with these keys of [protocol]."""
     return trials, {
-        "timeouts": timeouts or CONTESTED, "network": LOSSY, "scenario": CRASH,
-        "stop": lasting(400), "protocol": keys,
-    }  # fmt: skip
+        "timeouts": timeouts or CONTESTED,
+        "network": LOSSY,
+        "scenario": CRASH,
+        "stop": lasting(400),
+        "protocol": keys,
+    }
 
 
 def _learning(trials: int, learners: list[int], **tables: Tables) -> tuple[int, Tables]:
     """The same with learners."""
     base = _protocol(trials)[1]
     return trials, {
-        **base, **tables, "cluster": {**tables.get("cluster", {}), "learners": learners},
-    }  # fmt: skip
+        **base,
+        **tables,
+        "cluster": {**tables.get("cluster", {}), "learners": learners},
+    }
 
 
 # Servers 0 and 1 have a longer lease, and server 2 a shorter one.
@@ -260,30 +265,39 @@ def mixes(number: int) -> dict[str, tuple[int, Tables]]:
     found = {}
     for i in range(number):
         backoff = pick(["none", "none", "failures", "lost-elections", "kafka-2024"])
-        found[f"mix {i}"] = 250, {
-            "cluster": {
-                "nodes": pick([3, 4, 5, 7]), "log": pick(["equal", "distinct"]),
-                "learners": [[], [1], [0]][i % 3],
+        found[f"mix {i}"] = (
+            250,
+            {
+                "cluster": {
+                    "nodes": pick([3, 4, 5, 7]),
+                    "log": pick(["equal", "distinct"]),
+                    "learners": [[], [1], [0]][i % 3],
+                },
+                "timeouts": {
+                    "election_ms": [60, pick([75, 90, 120])],
+                    "heartbeat_ms": pick([15, 25]),
+                    "timer": pick(["redraw", "keep", "boot", "fixed"]),
+                    "backoff": backoff,
+                    "candidate_ms": [40, 90],
+                    "rank_ms": 0,
+                    "poll_ms": pick([0, 0, 10]),
+                },
+                "protocol": {
+                    "pre_vote": pick(["off", "on"]) if backoff == "none" else "off",
+                    "sticky": pick(["off", "min", "max", "until-own-timer"]),
+                    "refusals": pick(["explicit", "silent"]),
+                    "check_quorum": pick([False, True]),
+                    "on_rejection": "wait" if backoff != "none" else pick(["wait", "follower"]),
+                    "wait_for": pick(["quorum", "all"]) if backoff == "none" else "quorum",
+                    "repoll_ms": pick([0, 0, 13]),
+                    "repoll_denied": True,
+                    "step_down_timer": pick(["keep", "redraw"]),
+                    "priority": pick(["none", "none", "tie-break"]),
+                },
+                "network": pick([SLOW, LOSSY, LOSING, LONG_TAIL]),
+                "node": {"persist_ms": pick([0, {"uniform": [0, 8]}])},
+                "scenario": pick([{}, CRASH]),
+                "stop": {**pick([lasting(250), staying(100), {}]), "limit_ms": 2000},
             },
-            "timeouts": {
-                "election_ms": [60, pick([75, 90, 120])], "heartbeat_ms": pick([15, 25]),
-                "timer": pick(["redraw", "keep", "boot", "fixed"]), "backoff": backoff,
-                "candidate_ms": [40, 90], "rank_ms": 0, "poll_ms": pick([0, 0, 10]),
-            },
-            "protocol": {
-                "pre_vote": pick(["off", "on"]) if backoff == "none" else "off",
-                "sticky": pick(["off", "min", "max", "until-own-timer"]),
-                "refusals": pick(["explicit", "silent"]),
-                "check_quorum": pick([False, True]),
-                "on_rejection": "wait" if backoff != "none" else pick(["wait", "follower"]),
-                "wait_for": pick(["quorum", "all"]) if backoff == "none" else "quorum",
-                "repoll_ms": pick([0, 0, 13]), "repoll_denied": True,
-                "step_down_timer": pick(["keep", "redraw"]),
-                "priority": pick(["none", "none", "tie-break"]),
-            },
-            "network": pick([SLOW, LOSSY, LOSING, LONG_TAIL]),
-            "node": {"persist_ms": pick([0, {"uniform": [0, 8]}])},
-            "scenario": pick([{}, CRASH]),
-            "stop": {**pick([lasting(250), staying(100), {}]), "limit_ms": 2000},
-        }  # fmt: skip
+        )
     return found

@@ -239,12 +239,20 @@ class Timers(World):
             uniform = ticks[int(u * len(ticks))] * model.tick / NS
         times = {"low_ms": low, "high_ms": high, "uniform_ms": uniform}
         names = {
-            "sqrt": math.sqrt, "log": math.log, "exp": math.exp, "u": u, "now_ms": self.now / NS,
-            "server": server.id, "nodes": model.n, "priority": model.priorities[server.id],
-            "campaigning": server.draws_as_candidate, "lost": server.lost, "term": server.term,
+            "sqrt": math.sqrt,
+            "log": math.log,
+            "exp": math.exp,
+            "u": u,
+            "now_ms": self.now / NS,
+            "server": server.id,
+            "nodes": model.n,
+            "priority": model.priorities[server.id],
+            "campaigning": server.draws_as_candidate,
+            "lost": server.lost,
+            "term": server.term,
             **{name: ms / of["scale"] for name, ms in times.items()},
             **{k: x[server.id] if isinstance(x, list) else x for k, x in of["parameters"].items()},
-        }  # fmt: skip
+        }
         return eval(of["formula"], names) * of["scale"]
 
     def is_overdue(self, server: Server) -> bool:

@@ -16,20 +16,38 @@ _NAMES_COMMAND = re.compile(
 )
 NOT_FOLLOWED = {
     "names an option or a command without suggesting it": [
-        "cannot be combined with", "cannot be written", "not a baseline of", "--strict: {}",
-        "it runs `raftfast check`", "only the last -p", "etcd's --election-timeout",
-        "--scenario, -p, -P and -L", "history to read from", "--since applies only",
-        "does not apply to --suite", "--suite: {}", "::notice", "--save rounds up", "(ping -q?)",
-        "--per cannot group", "--failed-if overrules", "run was with --samples", "(--crashes: {})",
+        "cannot be combined with",
+        "cannot be written",
+        "not a baseline of",
+        "--strict: {}",
+        "it runs `raftfast check`",
+        "only the last -p",
+        "etcd's --election-timeout",
+        "--scenario, -p, -P and -L",
+        "history to read from",
+        "--since applies only",
+        "does not apply to --suite",
+        "--suite: {}",
+        "::notice",
+        "--save rounds up",
+        "(ping -q?)",
+        "--per cannot group",
+        "--failed-if overrules",
+        "run was with --samples",
+        "(--crashes: {})",
     ],
     "is part of --help": ["(see `raftfast run --help`)", "a name from `", "To vary it, use"],
     "is the installation, with which .ci/run begins": ["pip install -e ."],
     "changes the machine's security settings": ["sudo sysctl"],
     "needs a deployed cluster": [
-        "journalctl -u etcd", "--pre-vote=true", "etcd --config-file", "kubectl -n", "oc patch",
+        "journalctl -u etcd",
+        "--pre-vote=true",
+        "etcd --config-file",
+        "kubectl -n",
+        "oc patch",
     ],
     "needs a Java project": ["scores of JMH"],
-}  # fmt: skip
+}
 
 
 class Message(NamedTuple):

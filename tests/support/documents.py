@@ -85,9 +85,14 @@ def _output_of_command(line: str) -> str:
     if line:
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         shell = subprocess.run(
-            line, shell=True, check=False, env=environment({"PATH": path}), input=output,
-            capture_output=True, encoding="utf-8",
-        )  # fmt: skip
+            line,
+            shell=True,
+            check=False,
+            env=environment({"PATH": path}),
+            input=output,
+            capture_output=True,
+            encoding="utf-8",
+        )
         # Progress, which a slow machine prints on stderr, is not shown; errors are.
         output = shell.stdout or shell.stderr
     return output

@@ -14,9 +14,13 @@ def write_system(folder, name="fake.toml", **keys):
     """Every server has `folder` among its arguments, by which `servers_of` finds it."""
     table = {
         "command": f"{{python}} -S {SERVER} {{id}} {{delay_ms}} {{habit}} {{here}}",
-        "leads": "became leader", "follows": "follows", "settle_s": [0.01, 0.03], "hold_ms": 20,
-        "variables": {"delay_ms": 20, "habit": "plain"}, **keys,
-    }  # fmt: skip
+        "leads": "became leader",
+        "follows": "follows",
+        "settle_s": [0.01, 0.03],
+        "hold_ms": 20,
+        "variables": {"delay_ms": 20, "habit": "plain"},
+        **keys,
+    }
     path = Path(folder) / name
     path.write_text("\n".join(pairs(table)) + "\n")
     return path

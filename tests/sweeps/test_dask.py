@@ -37,13 +37,28 @@ def cluster():
     address = f"tcp://127.0.0.1:{free_port()}"
     quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
     scheduler = [
-        sys.executable, "-m", "distributed.cli.dask_scheduler", "--host", "127.0.0.1",
-        "--port", address.rpartition(":")[2], "--no-dashboard", "--no-show",
-    ]  # fmt: skip
+        sys.executable,
+        "-m",
+        "distributed.cli.dask_scheduler",
+        "--host",
+        "127.0.0.1",
+        "--port",
+        address.rpartition(":")[2],
+        "--no-dashboard",
+        "--no-show",
+    ]
     worker = [
-        sys.executable, "-m", "distributed.cli.dask_worker", address, "--nthreads", "1",
-        "--nworkers", "1", "--no-dashboard", "--no-nanny",
-    ]  # fmt: skip
+        sys.executable,
+        "-m",
+        "distributed.cli.dask_worker",
+        address,
+        "--nthreads",
+        "1",
+        "--nworkers",
+        "1",
+        "--no-dashboard",
+        "--no-nanny",
+    ]
     with ExitStack() as stack:
         processes = []
         for command in (scheduler, worker, worker):

@@ -176,11 +176,23 @@ def _spec(db: sqlite3.Connection, rng: random.Random) -> None:
     holder, key = rng.choice(places)
     value = holder[key]
     other_holder, other = rng.choice(places)
-    new = rng.choice((
-        None, True, [], {}, rng.choice(_NUMBERS), rng.choice(_TEXTS), [value], {"a": value},
-        [value, value], {"samples": "/etc/passwd"}, {"ping": "/dev/zero"}, "/etc/passwd",
-        other_holder[other],
-    ))  # fmt: skip
+    new = rng.choice(
+        (
+            None,
+            True,
+            [],
+            {},
+            rng.choice(_NUMBERS),
+            rng.choice(_TEXTS),
+            [value],
+            {"a": value},
+            [value, value],
+            {"samples": "/etc/passwd"},
+            {"ping": "/dev/zero"},
+            "/etc/passwd",
+            other_holder[other],
+        )
+    )
     match rng.randrange(4):
         case 0:
             del holder[key]

@@ -56,10 +56,12 @@ KNOWN: dict[str, tuple[dict[str, Any], str, Callable[[Mapping[str, Any]], float]
     "gaps": ({"sweep": GRID, "exclude": GAPS}, "detect_ms.mean", first_timeout),
     "sample": ({"sample": SAMPLE}, "detect_ms.mean", first_timeout),
     "rate": (
-        {"sweep": {LATENCY: [7.5, 15, 30], NODES: [3, 5]}}, "rate.split_first_term", split_vote
+        {"sweep": {LATENCY: [7.5, 15, 30], NODES: [3, 5]}},
+        "rate.split_first_term",
+        split_vote,
     ),
     "zip": ({"sweep": {NODES: [3, 5, 7]}, "zip": [ZIP]}, "first_term_candidates.mean", candidates),
-}  # fmt: skip
+}
 
 
 def of(spec: Mapping[str, Any], by: str, **how: Any) -> Importance:
@@ -107,8 +109,10 @@ def test_effects_cover_the_truth_if_points_share_their_random_numbers() -> None:
 
 
 def test_the_strongest_interaction() -> None:
-    found = of({"sweep": {LATENCY: [7.5, 15, 30], NODES: [3, 5], "network.loss": [0]}},
-               "rate.split_first_term").interactions[0]  # fmt: skip
+    found = of(
+        {"sweep": {LATENCY: [7.5, 15, 30], NODES: [3, 5], "network.loss": [0]}},
+        "rate.split_first_term",
+    ).interactions[0]
     assert (found.best, found.worst) == ({LATENCY: 7.5}, {LATENCY: 30})
     assert (found.at_least, found.at_most) == ({NODES: 5}, {NODES: 3})
     for nodes, effect in ((5, found.least), (3, found.most)):
@@ -151,8 +155,9 @@ def test_quantiles_beyond_the_limit_count_as_the_limit() -> None:
     assert found.effects[0].keys == [TIMEOUT]
     assert found.effects[0].worst == {TIMEOUT: TIMEOUTS[2]}
     json.dumps(asdict(found), allow_nan=False)
-    (nodes,) = of({**limit, "sweep": {NODES: [3, 5]}, "base": {"stop": {"limit_ms": 9}}},
-                  "election_ms.p99").effects  # fmt: skip
+    (nodes,) = of(
+        {**limit, "sweep": {NODES: [3, 5]}, "base": {"stop": {"limit_ms": 9}}}, "election_ms.p99"
+    ).effects
     assert (nodes.difference, nodes.ci95) == (0, (0, 0))
 
 

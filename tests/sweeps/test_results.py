@@ -31,12 +31,19 @@ def swept():
 @pytest.mark.parametrize(
     ("text", "holds"),
     [
-        ("x<2", [1, 0, 0]), ("x<=2", [1, 1, 0]), ("x>2", [0, 0, 1]), ("x>=2", [0, 1, 1]),
-        ("x!=1,3", [0, 1, 0]), ("x>1 AND x<3", [0, 1, 0]), ("x>1&&x!=2", [0, 0, 1]),
-        ("election_ms.p50=2000us", [0, 1, 0]), ("rate.censored<=100%", [1, 0, 0]),
-        ("network.loss<=100%", [1, 0, 0]), ("election_ms.over_1s>=100%", [1, 1, 1]),
+        ("x<2", [1, 0, 0]),
+        ("x<=2", [1, 1, 0]),
+        ("x>2", [0, 0, 1]),
+        ("x>=2", [0, 1, 1]),
+        ("x!=1,3", [0, 1, 0]),
+        ("x>1 AND x<3", [0, 1, 0]),
+        ("x>1&&x!=2", [0, 0, 1]),
+        ("election_ms.p50=2000us", [0, 1, 0]),
+        ("rate.censored<=100%", [1, 0, 0]),
+        ("network.loss<=100%", [1, 0, 0]),
+        ("election_ms.over_1s>=100%", [1, 1, 1]),
     ],
-)  # fmt: skip
+)
 def test_conditions_on_one_two_and_three(text, holds):
     each = (condition.holds([1, 2.0, 3]) for condition in parse_conditions(text, str, ()))
     assert [*map(all, zip(*each, strict=True))] == holds

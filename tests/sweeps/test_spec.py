@@ -384,9 +384,12 @@ def test_points_are_the_combinations_without_the_excluded(data: st.DataObject) -
 @pytest.mark.parametrize("name", builtin.names())
 def test_a_built_in_scenario_has_the_longest_unit_whatever_changes_the_timeouts(name):
     changes = [
-        {"timeouts.scale": 4}, {"timeouts.election_ms.high": 2500}, {"election-timeout": 700},
-        {"strategy": "slots"}, {"cluster.nodes": 7},
-    ]  # fmt: skip
+        {"timeouts.scale": 4},
+        {"timeouts.election_ms.high": 2500},
+        {"election-timeout": 700},
+        {"strategy": "slots"},
+        {"cluster.nodes": 7},
+    ]
     base = {"preset": "etcd-3.5", "under": name, "node.persist_ms": 1}
     spec = Spec.from_dict({"base": base, "point": changes})
     unit = ["time_unit=8000"] if builtin.has_times(name) else []

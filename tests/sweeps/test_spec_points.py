@@ -88,11 +88,14 @@ def test_effective_values_of_keys_that_a_point_does_not_set(tmp_path: Path) -> N
         [7, 4, None, None, points[2][latency], 2, "leader", None, None],
         [3, 4, None, None, None, None, "stable", "paper", "three.csv"],
     ]
-    parts = Spec.from_dict({**tables, "point": [{plus: 1, "network.latency_ms.constant": 5}]},
-                           folder=tmp_path)  # fmt: skip
+    parts = Spec.from_dict(
+        {**tables, "point": [{plus: 1, "network.latency_ms.constant": 5}]}, folder=tmp_path
+    )
     assert parts.effective_values(0) == {
-        "cluster.nodes": 5, plus: None, "network.latency_ms.constant": None
-    }  # fmt: skip
+        "cluster.nodes": 5,
+        plus: None,
+        "network.latency_ms.constant": None,
+    }
 
 
 def test_default_seed_and_trials_are_those_of_the_base_file(tmp_path: Path) -> None:

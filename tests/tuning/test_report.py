@@ -25,10 +25,22 @@ OPTIONS = {
     for ms, *monthly in [(500, 9, 5e3, 0, 0), (1000, 6, 9e3, 0.5, 9e3), (2000, 3, 18e3, 0.25, 4e3)]
 }
 DATA = ClusterData(
-    (Member("1", "a", 8), Member("2", None, 8)), "1", None, "etcd-3.5", 100, 1000, ((0.0,),), None,
-    40, tuple(Stall(3600 * i, ms, "1", "fsync") for i, ms in enumerate([1700, 300, 1300], 1)), 200,
-    tuple(Election(3600, 2, "1", "2", x, 1000) for x in ("stall", "stall", "unknown")), 8, 7, (),
-)  # fmt: skip
+    (Member("1", "a", 8), Member("2", None, 8)),
+    "1",
+    None,
+    "etcd-3.5",
+    100,
+    1000,
+    ((0.0,),),
+    None,
+    40,
+    tuple(Stall(3600 * i, ms, "1", "fsync") for i, ms in enumerate([1700, 300, 1300], 1)),
+    200,
+    tuple(Election(3600, 2, "1", "2", x, 1000) for x in ("stall", "stall", "unknown")),
+    8,
+    7,
+    (),
+)
 
 
 def report(reason, best=1000, data=None, evidence=None, **limits):
@@ -93,11 +105,19 @@ def test_json_has_what_was_observed():
     data = replace(DATA, unmeasured_stalls=5, stalls_from="metrics")
     found = report("shorter", 500, data, crashes_per_month=4).json()
     assert found["observed"] == {
-        "days": 7, "members": ["a", "2"], "stalls": 3, "stall_ms": [1700, 300, 1300], "notes": (),
-        "settings": OPTIONS[1000].settings, "syncs_per_s": 40,
-        "elections": {"stall": 2, "unknown": 1}, "round_trip_ms": ((0,),),
-        "stalls_of_unknown_length": 5, "stall_lengths": "estimated", "hides_elections": False,
-    }  # fmt: skip
+        "days": 7,
+        "members": ["a", "2"],
+        "stalls": 3,
+        "stall_ms": [1700, 300, 1300],
+        "notes": (),
+        "settings": OPTIONS[1000].settings,
+        "syncs_per_s": 40,
+        "elections": {"stall": 2, "unknown": 1},
+        "round_trip_ms": ((0,),),
+        "stalls_of_unknown_length": 5,
+        "stall_lengths": "estimated",
+        "hides_elections": False,
+    }
     assert [found[x]["failover_ms"] for x in ("recommended", "present")] == [600, 1200]
     assert [found["bounds"][x]["timeout_ms"] for x in ("lowest", "highest")] == [500, 9000]
     assert found["crashes"] == {"per_month": 4, "source": "given"}
@@ -177,14 +197,21 @@ def test_a_finding_has_its_evidence(kind, more, expected):
 
 def test_rates_have_a_convenient_unit():
     assert [*map(rates.often, (0.004, 0.006, 1.004, 9.96, 60, 61, 1460, 1462))] == [
-        "hardly any", "0.01 a month", "1 a month", "10 a month", "60 a month", "2.0 a day",
-        "48 a day", "2.0 an hour",
-    ]  # fmt: skip
+        "hardly any",
+        "0.01 a month",
+        "1 a month",
+        "10 a month",
+        "60 a month",
+        "2.0 a day",
+        "48 a day",
+        "2.0 an hour",
+    ]
     assert [*map(rates.without_leader, (2.52e7, 7.9e7))] == ["7 h/month", "3 % of time"]
     lengths = {
-        "of 200 ms to 2 s": (200, 2000), "of 3 s": (3000, 3000),
+        "of 200 ms to 2 s": (200, 2000),
+        "of 3 s": (3000, 3000),
         "(lognormal, median 80 ms, sigma 1.5)": {"lognormal": [80, 1.5]},
-    }  # fmt: skip
+    }
     for words, ms in lengths.items():
         assert rates.stalls_text(1, ms) == f"30 stalls a month {words}"
 

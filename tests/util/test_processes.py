@@ -188,9 +188,15 @@ def test_any_program_can_use_workers(tmp_path, start, method, is_guarded, calls,
     program = PROGRAM.format(guard=guard, method=method, calls=", ".join(calls))
     (tmp_path / "script.py").write_text(program)
     done = subprocess.run(
-        [sys.executable, start, program], input=program, cwd=tmp_path, env=environment(),
-        capture_output=True, text=True, timeout=PATIENCE_S, check=False,
-    )  # fmt: skip
+        [sys.executable, start, program],
+        input=program,
+        cwd=tmp_path,
+        env=environment(),
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE_S,
+        check=False,
+    )
     assert (done.stderr, done.stdout.split()) == ("", ["started", expected])
 
 

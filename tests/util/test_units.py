@@ -140,9 +140,16 @@ def _quantities(text):
 
 @pytest.mark.parametrize(
     ("text", "time_ms"),
-    [("1m1.5s", 61_500), ("1.5 Seconds", 1500), ("1,5 s", 1500), ("1 h 30 min", 5.4e6),
-     ("0.25 month", 657_450_000), ("2500000µs", 2500), ("1 500 ms", 1500)],
-)  # fmt: skip
+    [
+        ("1m1.5s", 61_500),
+        ("1.5 Seconds", 1500),
+        ("1,5 s", 1500),
+        ("1 h 30 min", 5.4e6),
+        ("0.25 month", 657_450_000),
+        ("2500000µs", 2500),
+        ("1 500 ms", 1500),
+    ],
+)
 def test_a_time_is_the_same_everywhere(text, time_ms):
     assert [read() for read in _quantities(text)] == pytest.approx([time_ms] * 6)
 
@@ -168,9 +175,22 @@ def test_counts_with_a_fraction_and_a_unit_are_whole():
 
 
 def test_every_unit_has_its_factor():
-    times = {"7ns": 7e-6, "7us": 0.007, "7ms": 7, "7s": 7e3, "7min": 42e4, "2h": 72e5,
-             "2d": 1728e5, "2w": 12096e5, "12 months": 315576e5, "1y": 315576e5,
-             "1h2m3s4ms": 3_723_004, "1s 1min": None, "1m1s x": None, "7%": None}  # fmt: skip
+    times = {
+        "7ns": 7e-6,
+        "7us": 0.007,
+        "7ms": 7,
+        "7s": 7e3,
+        "7min": 42e4,
+        "2h": 72e5,
+        "2d": 1728e5,
+        "2w": 12096e5,
+        "12 months": 315576e5,
+        "1y": 315576e5,
+        "1h2m3s4ms": 3_723_004,
+        "1s 1min": None,
+        "1m1s x": None,
+        "7%": None,
+    }
     assert {text: units.parse(text, units.TIMES_MS) for text in times} == times
     assert [units.parse(x, units.SHARES) for x in ("7%", "7‰", "1m1s")] == [0.07, 0.007, None]
     counts = ("2K", "2M", "2 million", "2 thousand")
@@ -181,11 +201,19 @@ def test_every_unit_has_its_factor():
 
 @pytest.mark.parametrize(
     ("number", "mark", "with_point", "with_comma"),
-    [("1.250", None, 1.25, 1250), ("1,250", None, 1250, 1.25), ("0,250", ",", 0.25, 0.25),
-     ("1234.567", ".", 1234.567, 1234.567), ("1.234.567", ",", 1234567, 1234567),
-     ("1,234,567", ".", 1234567, 1234567), ("-1.234,5", ",", -1234.5, -1234.5),
-     ("1'234.5", ".", 1234.5, 1234.5), ("1 234", None, 1234, 1234), ("12", None, 12, 12)],
-)  # fmt: skip
+    [
+        ("1.250", None, 1.25, 1250),
+        ("1,250", None, 1250, 1.25),
+        ("0,250", ",", 0.25, 0.25),
+        ("1234.567", ".", 1234.567, 1234.567),
+        ("1.234.567", ",", 1234567, 1234567),
+        ("1,234,567", ".", 1234567, 1234567),
+        ("-1.234,5", ",", -1234.5, -1234.5),
+        ("1'234.5", ".", 1234.5, 1234.5),
+        ("1 234", None, 1234, 1234),
+        ("12", None, 12, 12),
+    ],
+)
 def test_the_decimal_mark_matters_only_if_a_number_implies_none(
     number, mark, with_point, with_comma
 ):

@@ -159,6 +159,10 @@ def draw_comparison(
     above.axis("off")
     above.legend(
         *axes.get_legend_handles_labels(),
-        loc="lower left", ncols=columns, fontsize=9, borderaxespad=0, borderpad=0,
-    )  # fmt: skip
+        loc="lower left",
+        ncols=columns,
+        fontsize=9,
+        borderaxespad=0,
+        borderpad=0,
+    )
     return figure

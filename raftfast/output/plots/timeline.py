@@ -118,8 +118,13 @@ def draw_timeline(transcript: Transcript) -> Figure:
     of_label = dict(zip(*reversed(axes.get_legend_handles_labels()), strict=True))
     below.legend(
         handles=[of_label[label] for label in _LEGEND if label in of_label],
-        loc="upper left", ncols=5, fontsize=8, borderaxespad=0, borderpad=0, columnspacing=1.2,
-    )  # fmt: skip
+        loc="upper left",
+        ncols=5,
+        fontsize=8,
+        borderaxespad=0,
+        borderpad=0,
+        columnspacing=1.2,
+    )
     return figure
 
 
@@ -212,9 +217,18 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> Non
         )
         # Arrows cannot be dashed, so draw them too thin to see and use only their heads.
         axes.quiver(
-            *begin[~late].T, *way[~late].T, angles="xy", scale_units="xy", scale=1, units="inches",
-            width=2e-4, headwidth=360, headlength=420, headaxislength=360, **how,
-        )  # fmt: skip
+            *begin[~late].T,
+            *way[~late].T,
+            angles="xy",
+            scale_units="xy",
+            scale=1,
+            units="inches",
+            width=2e-4,
+            headwidth=360,
+            headlength=420,
+            headaxislength=360,
+            **how,
+        )
         for fate, mark in _FATES.items():
             if kind != "heartbeat" and fate in fates:
                 ends = lines[fates == fate, 1]
@@ -272,10 +286,15 @@ def _draw_captions(
         axes.axvline(x, color=GRID, linewidth=1, zorder=0)
         for i, line in enumerate(lines):
             axes.annotate(
-                line, (left, 1), (0, 72 * _LINE_IN * (most_lines - i)),
-                xycoords=("data", "axes fraction"), textcoords="offset points", va="top",
-                fontsize=8, weight="bold" if line.startswith("Term ") else "normal",
-            )  # fmt: skip
+                line,
+                (left, 1),
+                (0, 72 * _LINE_IN * (most_lines - i)),
+                xycoords=("data", "axes fraction"),
+                textcoords="offset points",
+                va="top",
+                fontsize=8,
+                weight="bold" if line.startswith("Term ") else "normal",
+            )
 
 
 _SCENES_MAX = 8

@@ -100,9 +100,14 @@ class ComparisonAnswer:
     def sides(self, pairs: Pairs, *, only_main: bool = False) -> metrics.SideTable:
         shown = self.main_rows if only_main else self.compared.shown_rows
         return metrics.SideTable(
-            self.compared.reference, pairs, shown, self.label, is_ranking=self.is_ranking,
-            ties=self._ties or pairs[0].ties, main_time=self.compared.main_time,
-        )  # fmt: skip
+            self.compared.reference,
+            pairs,
+            shown,
+            self.label,
+            is_ranking=self.is_ranking,
+            ties=self._ties or pairs[0].ties,
+            main_time=self.compared.main_time,
+        )
 
     def headline(self) -> str:
         pairs = self.compared.pairs

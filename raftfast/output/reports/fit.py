@@ -23,9 +23,18 @@ if TYPE_CHECKING:
     from ...statistics.differences import Difference
 
 _QUANTILE = (
-    "quantile", "measured", "measured_low", "measured_high", "simulated", "simulated_low",
-    "simulated_high", "difference", "difference_low", "difference_high", "p",
-)  # fmt: skip
+    "quantile",
+    "measured",
+    "measured_low",
+    "measured_high",
+    "simulated",
+    "simulated_low",
+    "simulated_high",
+    "difference",
+    "difference_low",
+    "difference_high",
+    "p",
+)
 
 
 def _words(fit: Fit) -> list[str]:
@@ -80,14 +89,19 @@ def _estimable(fit: MeasuredComparison) -> list[MeasuredQuantile]:
 def _to_dict(fit: Fit) -> dict[str, Any]:
     name, result, best = fit.fits[0]
     return {
-        "measured_file": fit.path, "scenario": name, "trials": result.trials,
-        "seed": result.seed, "digest": result.digest, **asdict(best), "words": _words(fit),
-        "column": fit.column, "explanation": fit.explanation and asdict(fit.explanation),
+        "measured_file": fit.path,
+        "scenario": name,
+        "trials": result.trials,
+        "seed": result.seed,
+        "digest": result.digest,
+        **asdict(best),
+        "words": _words(fit),
+        "column": fit.column,
+        "explanation": fit.explanation and asdict(fit.explanation),
         "ranking": [
-            {"scenario": name, "statistic": x.statistic, "p": x.p}
-            for name, _, x in fit.fits
+            {"scenario": name, "statistic": x.statistic, "p": x.p} for name, _, x in fit.fits
         ],
-    }  # fmt: skip
+    }
 
 
 def _rows(fit: Fit) -> list[list[Any]]:
@@ -96,11 +110,17 @@ def _rows(fit: Fit) -> list[list[Any]]:
     best = fit.fits[0][2]
     rows: list[list[Any]] = [
         [
-            q.name, q.measured, *q.measured_ci95, q.simulated, *q.simulated_ci95,
-            q.difference, *q.difference_ci95, None,
+            q.name,
+            q.measured,
+            *q.measured_ci95,
+            q.simulated,
+            *q.simulated_ci95,
+            q.difference,
+            *q.difference_ci95,
+            None,
         ]
         for q in best.quantiles
-    ]  # fmt: skip
+    ]
     return [*rows, ["ks", *[None] * 6, best.statistic, None, None, best.p]]
 
 

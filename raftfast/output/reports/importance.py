@@ -43,11 +43,18 @@ class ImportanceReport(Report):
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         return (*_FIELDS, *_RELATIVE_FIELDS, "negligible"), [
-            [" ".join(effect.keys), effect.difference, *effect.ci95, _values(effect.best),
-             _values(effect.worst),
-             effect.problem, *_ratio_cells(effect.relative), as_text(effect.negligible)]
+            [
+                " ".join(effect.keys),
+                effect.difference,
+                *effect.ci95,
+                _values(effect.best),
+                _values(effect.worst),
+                effect.problem,
+                *_ratio_cells(effect.relative),
+                as_text(effect.negligible),
+            ]
             for effect in self.ranking.effects
-        ]  # fmt: skip
+        ]
 
 
 def _ratio_cells(relative: Ratio | None) -> list[float | None]:

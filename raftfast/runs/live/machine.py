@@ -39,9 +39,17 @@ from .messages import (
 )
 
 __all__ = [
-    "AppendRequest", "AppendResponse", "Message", "PreVoteRequest", "PreVoteResponse", "Raft",
-    "Ready", "Role", "VoteRequest", "VoteResponse",
-]  # fmt: skip
+    "AppendRequest",
+    "AppendResponse",
+    "Message",
+    "PreVoteRequest",
+    "PreVoteResponse",
+    "Raft",
+    "Ready",
+    "Role",
+    "VoteRequest",
+    "VoteResponse",
+]
 
 NOW_NS_MAX = 2**61
 """The largest absolute value of a time in nanoseconds: 73 years, enough for any epoch."""

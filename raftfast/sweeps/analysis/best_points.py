@@ -27,13 +27,21 @@ ENVIRONMENT = ("network.", "node.", "scenario.", "under")
 """The prefixes of keys that describe what happens to a cluster, not how it is configured."""
 
 _MORE = (
-    "mean", "p99", "rate.split_first_term", "p50", "p99.9", "needless_campaigns.mean",
+    "mean",
+    "p99",
+    "rate.split_first_term",
+    "p50",
+    "p99.9",
+    "needless_campaigns.mean",
     "messages.mean",
-)  # fmt: skip
+)
 _MORE_LASTING = (
-    "leader_changes.mean", "needless_campaigns.mean", "rate.availability", "unavailable_ms.p99",
+    "leader_changes.mean",
+    "needless_campaigns.mean",
+    "rate.availability",
+    "unavailable_ms.p99",
     "messages.mean",
-)  # fmt: skip
+)
 """The default extra columns for trials with a fixed duration. Other trials use `_MORE`.
 
 A table shows as many extra columns as fit beside the ranked column.
@@ -260,13 +268,26 @@ def best_points(
         if key in per or (key != by and any(row[key] is not None for row in rows.values()))
     ]
     return BestPoints(
-        by, largest, where, per, frontier, groups, left_out, keys,
-        [key for key in ranges if key not in swept], result.interval_of(by), others,
-        needed=more is not None, has_limits=has_limits, is_named=is_named,
-        trials_needed=_trials_needed(result, where), filtered=compared, worst=worst,
+        by,
+        largest,
+        where,
+        per,
+        frontier,
+        groups,
+        left_out,
+        keys,
+        [key for key in ranges if key not in swept],
+        result.interval_of(by),
+        others,
+        needed=more is not None,
+        has_limits=has_limits,
+        is_named=is_named,
+        trials_needed=_trials_needed(result, where),
+        filtered=compared,
+        worst=worst,
         regions=regions if any(group.region for group in groups) else (),
         edges={} if frontier else _edges(result, groups, [x for x in keys if x in timeouts]),
-    )  # fmt: skip
+    )
 
 
 def spread(groups: Sequence[Group], most: int) -> Sequence[Group]:

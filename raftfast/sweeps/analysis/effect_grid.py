@@ -233,10 +233,14 @@ class EffectGrid:
             least, most, _, ends = levels.spread(len(pairs))
             axis, other = self.axes[i], self.axes[k]
             interaction = Interaction(
-                axis.values(best), axis.values(worst),
-                other.values(least), float(levels.means[least]),
-                other.values(most), float(levels.means[most]), ends,
-            )  # fmt: skip
+                axis.values(best),
+                axis.values(worst),
+                other.values(least),
+                float(levels.means[least]),
+                other.values(most),
+                float(levels.means[most]),
+                ends,
+            )
             interactions.append(interaction)
         certain = [interaction for interaction in interactions if interaction.ci95[0]]
         return sorted(certain, key=lambda interaction: interaction.least - interaction.most)
@@ -315,10 +319,14 @@ class _Scattered:
             least, most = (low, high) if factor > 0 else (high, low)
             at = [effect * (1 + factor * float(at_knots[k][end])) for end in (least, most)]
             yield Interaction(
-                self.values[i][best], self.values[i][worst],
-                self.values[k][least], at[0], self.values[k][most], at[1],
+                self.values[i][best],
+                self.values[i][worst],
+                self.values[k][least],
+                at[0],
+                self.values[k][most],
+                at[1],
                 ends if np.isfinite(margin) else UNKNOWN,
-            )  # fmt: skip
+            )
 
 
 def _varies(levels: Levels) -> bool:

@@ -55,8 +55,17 @@ CREATE TABLE session (
   version TEXT NOT NULL, backend TEXT NOT NULL, machine TEXT NOT NULL);
 """
 
-SESSION = ("id", "started_at", "elapsed_s", "points", "trials", "workers", "version", "backend",
-           "machine")  # fmt: skip
+SESSION = (
+    "id",
+    "started_at",
+    "elapsed_s",
+    "points",
+    "trials",
+    "workers",
+    "version",
+    "backend",
+    "machine",
+)
 """The columns of the `session` table."""
 
 

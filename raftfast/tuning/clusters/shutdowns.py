@@ -160,9 +160,14 @@ def overlapping(
         if end_s - start_s >= shortest_s or (error and EXIT_STATUS not in error):
             is_timed = all(x.is_timed for x in group)
             yield Shutdown(
-                start_s, end_s if is_timed and not is_ongoing else start_s,
-                tuple(sorted(x.member for x in group)), size, is_ongoing, is_timed, error,
-            )  # fmt: skip
+                start_s,
+                end_s if is_timed and not is_ongoing else start_s,
+                tuple(sorted(x.member for x in group)),
+                size,
+                is_ongoing,
+                is_timed,
+                error,
+            )
 
 
 def _overlaps(downs: Iterable[Downtime], needed: int) -> list[tuple[float, float, list[Downtime]]]:

@@ -48,9 +48,14 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         accepted = advice.objective.needless_per_month
         axes.axvline(accepted, color=FAINT, linestyle=":")
         axes.annotate(
-            "\N{LEFTWARDS ARROW} accepted", (accepted, 0), (-4, 4),
-            xycoords=("data", "axes fraction"), textcoords="offset points", ha="right", color=FAINT,
-        )  # fmt: skip
+            "\N{LEFTWARDS ARROW} accepted",
+            (accepted, 0),
+            (-4, 4),
+            xycoords=("data", "axes fraction"),
+            textcoords="offset points",
+            ha="right",
+            color=FAINT,
+        )
     if advice.counted_per_month:
         low, high = (max(LEAST, end) for end in advice.counted_per_month)
         axes.hlines(gain_s(advice.best), low, high, COLOURS[1], linewidth=1)
@@ -65,10 +70,13 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         colour = COLOURS[1] if is_best else COLOURS[0]
         axes.plot(needless, gain, marker="o", markersize=8 if is_best else 5, color=colour)
         axes.annotate(
-            label, (needless, gain), (8, 4), textcoords="offset points",
+            label,
+            (needless, gain),
+            (8, 4),
+            textcoords="offset points",
             weight="bold" if marks else "normal",
             bbox={"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 0},
-        )  # fmt: skip
+        )
     axes.set_ylim(0, 1.12 * max(y))
     texts = [
         ", ".join(f"{name} = {option.settings[name]}" for name in advice.varied)

@@ -134,10 +134,12 @@ def test_a_member_loses_its_leader_alone_unless_a_stall_ends_within_five_seconds
 
 def vault(folder, *logs, **options):
     for name, lines in enumerate(logs):
-        (folder / str(name)).write_text("".join(
-            f"{datetime.fromtimestamp(1.7e9 + at_s, UTC).isoformat()} [INFO] storage.raft: {x}\n"
-            for at_s, x in lines
-        ))  # fmt: skip
+        (folder / str(name)).write_text(
+            "".join(
+                f"{datetime.fromtimestamp(1.7e9 + at_s, UTC).isoformat()} [INFO] storage.raft: {x}\n"
+                for at_s, x in lines
+            )
+        )
     return read_cluster([folder], **options)
 
 
@@ -149,9 +151,13 @@ def test_only_late_lease_checks_are_stalls_and_the_shortest_bounds_the_timeout(t
     lines = [
         silent(0, "a", 1300),  # A multiplier of at most 2, and so a lease of 1 s.
         silent(1, "a", 2300),  # The same follower is still down.
-        silent(100, "a", 2900), silent(100.04, "b", 1800), (100.5, "failed to contact quorum"),
-        silent(200, "c", 1040), (200, "failed to contact quorum"), (43_200, "snapshot"),
-    ]  # fmt: skip
+        silent(100, "a", 2900),
+        silent(100.04, "b", 1800),
+        (100.5, "failed to contact quorum"),
+        silent(200, "c", 1040),
+        (200, "failed to contact quorum"),
+        (43_200, "snapshot"),
+    ]
     data = vault(tmp_path, lines)
     assert [x.length_ms for x in data.stalls] == [1300, 1800]
     assert [(x.cause, x.timeout_ms) for x in data.elections] == [("stall", 2000), ("quorum", 2000)]

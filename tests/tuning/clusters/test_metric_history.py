@@ -90,9 +90,10 @@ def test_a_stall_that_cost_the_leadership() -> None:
 def test_frequent_short_stalls_do_not_explain_transfers() -> None:
     often = [*range(1, 241, 2)]
     found = read(
-        page("a", often[:50], FIRST, [0, 100]), page("b", often[50:], SECOND, [0, 100]),
+        page("a", often[:50], FIRST, [0, 100]),
+        page("b", often[50:], SECOND, [0, 100]),
         page("c", [], set(), [0, 100]),
-    )  # fmt: skip
+    )
     assert [one.cause for one in found.elections] == ["unknown"]
 
 

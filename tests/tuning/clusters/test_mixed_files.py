@@ -46,8 +46,18 @@ def data_of(folder, *contents):
         *(LOG.replace(b"T02", b" 02").replace(b"+01:00", x) for x in (b"+01:00", b" +0100 CET")),
         *(
             LOG.replace("µ".encode(), micro)
-            for micro in (rb"\u00b5", rb"\u00B5", rb"\u03bc", rb"\xc2\xb5", rb"\302\265", b"\xb5",
-                          "μ".encode(), "Âµ".encode(), b"&#181;", b"?")
+            for micro in (
+                rb"\u00b5",
+                rb"\u00B5",
+                rb"\u03bc",
+                rb"\xc2\xb5",
+                rb"\302\265",
+                b"\xb5",
+                "μ".encode(),
+                "Âµ".encode(),
+                b"&#181;",
+                b"?",
+            )
         ),
         bytes(70_000) + LOG,
         bytes(5_000_000) + LOG + bytes(100),
@@ -55,7 +65,7 @@ def data_of(folder, *contents):
         LOG.replace(b"\n", bytes(512), 3),
     ],
     ids=len,
-)  # fmt: skip
+)
 def test_forms_of_a_log(tmp_path, content):
     plain = data_of(tmp_path / "plain", LOG)
     assert len(plain.stalls) == 6

@@ -21,9 +21,11 @@ FORMS = {
 FORMS |= {"k3s": FORMS["etcd"], "rke2": FORMS["etcd"], "nomad": FORMS["consul"]}
 LOGGERS = {"consul": "agent.server.raft", "nomad": "nomad.raft", "vault": "storage.raft"}
 GOODBYES = {
-    "pd": "Got signal to exit", "consul": "Requesting shutdown", "nomad": "requesting shutdown",
+    "pd": "Got signal to exit",
+    "consul": "Requesting shutdown",
+    "nomad": "requesting shutdown",
     "vault": "vault is sealed",
-}  # fmt: skip
+}
 ALL = range(3)
 both_libraries = pytest.mark.parametrize("system", ["etcd", "consul"])
 
@@ -45,9 +47,14 @@ class Cluster:
     def log(self, member, at_s, text, level="info", module=None):
         at = datetime.fromtimestamp(START_S + at_s, UTC)
         line = FORMS[self.system].format(
-            at=at, iso=at.isoformat(), text=text, level=level, upper=level.upper(),
-            letter="C" if level == "fatal" else "I", module=module or LOGGERS.get(self.system),
-        )  # fmt: skip
+            at=at,
+            iso=at.isoformat(),
+            text=text,
+            level=level,
+            upper=level.upper(),
+            letter="C" if level == "fatal" else "I",
+            module=module or LOGGERS.get(self.system),
+        )
         self.raw(member, at_s, line)
 
     def run(self, at_s, members=ALL):
@@ -109,10 +116,14 @@ class Cluster:
     def shutdowns(self, **options):
         """The number of members, the start, the end or None, and whether the times are known."""
         return [
-            (len(x.members), x.start_s - START_S, None if x.is_ongoing else x.end_s - START_S,
-             x.is_timed)
+            (
+                len(x.members),
+                x.start_s - START_S,
+                None if x.is_ongoing else x.end_s - START_S,
+                x.is_timed,
+            )
             for x in self.read(**options).shutdowns
-        ]  # fmt: skip
+        ]
 
 
 @pytest.mark.sampled

@@ -94,7 +94,7 @@ def test_a_baseline_is_small_and_reproducible(here: Folder) -> None:
         assert record[name] == summary[name]
 
 
-def test_a_distribution_of_the_baseline_is_that_of_the_run(here: Folder) -> None:
+def test_a_baseline_stores_the_distribution_of_its_run(here: Folder) -> None:
     here.save()
     saved = Baseline.load("b.json").scenarios["lan"].histograms().samples()
     samples = run(Scenario.preset("paper"), 2000).samples
@@ -116,7 +116,7 @@ def test_equal_digests_pass_relative_thresholds(here: Folder) -> None:
     assert here.check("--against", "b.json").code == 3
 
 
-def test_thresholds_of_values_need_no_baseline(here: Folder) -> None:
+def test_absolute_thresholds_need_no_baseline(here: Folder) -> None:
     text = LAN + '[scenario.thresholds]\n"election_ms.{}" = "<= {}"\n"messages.p50" = "<= +5%"\n'
     for statistic, most, code, status in [
         ("p99", 1000, 0, "ok"),
@@ -149,7 +149,7 @@ def test_without_a_relative_threshold_everything_is_compared_with_the_baseline(
         assert ("breached: election_ms.mean" in done.err) is (code == 3)
 
 
-def test_all_metrics_do_not_include_one_that_is_off(here: Folder) -> None:
+def test_the_wildcard_threshold_skips_a_metric_that_is_off(here: Folder) -> None:
     here.save()
     text = LAN + 'network.loss = 0.05\n[scenario.thresholds]\n"*" = "+-1%"\n'
     for off in ("", '"lost.mean" = "off"\n'):

@@ -87,7 +87,7 @@ def test_all_files_and_scenarios_are_checked(here: Folder) -> None:
     assert (done.code, "Nothing changed" in done.out) == (0, True)
 
 
-def test_the_thresholds_are_those_of_the_file(here: Folder) -> None:
+def test_measured_times_use_the_thresholds_of_the_check_file(here: Folder) -> None:
     here.write('[measured.thresholds]\n"election_ms.p90" = "<= 1500"\n"rate.censored" = "<= +0"\n')
     lost = [*_elections(1, 3)[:250], *["timeout"] * 50]
     _write(here, "lost.csv", lost)
@@ -114,7 +114,7 @@ def test_elections_without_a_leader_count_as_the_longest(here: Folder) -> None:
     assert here.check("--measured", "before.csv", "--against", "lost.json").code == 0
 
 
-def test_the_values_are_those_of_github_action_benchmark(here: Folder) -> None:
+def test_measured_values_are_exported_for_github_action_benchmark(here: Folder) -> None:
     done = here.check("--measured", "after.csv", "--against", "b.json", "--format", "json")
     rows = json.loads(done.out)
     names = ("p50", "p99", "mean", "p95")  # The last two have default thresholds.

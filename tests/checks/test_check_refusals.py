@@ -74,7 +74,7 @@ def test_a_bad_file_is_refused_in_one_line(here: Folder, text: str) -> None:
     assert [path.name for path in here.path.iterdir()] == ["raftfast.toml"]
 
 
-def test_a_missing_file(here: Folder) -> None:
+def test_a_missing_check_file_suggests_init(here: Folder) -> None:
     done = here.check()
     assert done.code == 2
     assert done.err == (
@@ -179,7 +179,7 @@ def test_a_baseline_of_a_later_format_asks_for_an_upgrade(here: Folder) -> None:
 
 
 @pytest.mark.parametrize("data", ["", "{}", "[]", "not JSON", LAN, '{"a":' + "[" * 10_000])
-def test_another_file_is_no_baseline(here: Folder, data: str) -> None:
+def test_a_file_that_is_not_a_baseline_is_refused(here: Folder, data: str) -> None:
     here.write(LAN)
     here.write(data, "b.json")
     done = here.check("--against", "b.json")

@@ -95,7 +95,7 @@ def test_the_rows_of_the_last_release_are_corrected_in_memory():
     assert Path("censored.db").read_bytes() == before
 
 
-def test_top_decides_with_bounds(tmp_path):
+def test_top_ranks_censored_points_by_their_lower_bounds(tmp_path):
     with raftfast.sweep("default", "s.db", vary={"loss": [0.9, 0]}, limit=400, n=300) as points:
         for metric in ("restricted_mean", "mean", "max", "p99", "p97", "messages.max"):
             assert points.ranked(metric) == [1, 0]
@@ -113,7 +113,7 @@ def test_history_leads_with_a_collapse(metric):
     assert " rose " in str(raftfast.history("1.json", "3.json", metrics=metric)).split("\n\n")[1]
 
 
-def test_history_takes_no_shorter_limit_for_an_improvement():
+def test_history_does_not_mistake_a_shorter_time_limit_for_an_improvement():
     for limit_ms in 400, 165:
         raftfast.check("default", n=500, limit=limit_ms, save=f"{limit_ms}.json")
     trends = raftfast.history("400.json", "165.json").trends

@@ -38,7 +38,7 @@ def estimated(metric, result):
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_values_and_intervals_are_those_of_the_summary(name: str) -> None:
+def test_estimates_and_intervals_equal_the_summary(name: str) -> None:
     result = run(Scenario.from_dict(SCENARIOS[name]), 500)
     summary = result.summary()
     assert (result.censored > 0) is (name in ("cut", "followed"))
@@ -66,7 +66,7 @@ def test_values_and_intervals_are_those_of_the_summary(name: str) -> None:
             assert list(found.ends) == (entry["ci95"]["mean"] or [None, None])
 
 
-def test_a_restricted_mean_has_the_interval_of_a_mean_where_hardly_any_is_cut() -> None:
+def test_a_barely_censored_restricted_mean_has_the_interval_of_a_plain_mean() -> None:
     result = run(Scenario.from_dict({"stop": {"limit_ms": 350}}), 20_000)
     assert 0 < result.censored < 20
     found = estimated("election_ms.mean", result)
@@ -79,7 +79,7 @@ def test_a_restricted_mean_has_the_interval_of_a_mean_where_hardly_any_is_cut() 
     assert high == pytest.approx(values.mean() + half, abs=0.2 * half)
 
 
-def test_a_quantile_beyond_the_limit_has_it_as_lower_bound() -> None:
+def test_the_time_limit_is_the_lower_bound_of_a_censored_quantile() -> None:
     result = run(Scenario.from_dict(SCENARIOS["cut"]), 500)
     assert estimated("election_ms.p99", result).ends == (pytest.approx(400), None)
     assert estimated("election_ms.p99", result).value is None
@@ -139,7 +139,7 @@ def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
         Meter(minutes)
 
 
-def test_columns_on_request_are_not_read_without_one() -> None:
+def test_optional_columns_are_read_only_if_a_metric_needs_them() -> None:
     result = run(Scenario.preset("paper"), 50)
     unread = set(ON_REQUEST) - {"lost_leases"}  # Those are shown if there are any.
     samples = {name: values for name, values in result.samples.items() if name not in unread}

@@ -35,12 +35,12 @@ def repository(tmp_path, monkeypatch):
     commit("old/lan.json", TEXT)
 
 
-def test_a_copy_has_no_past():
+def test_a_copied_baseline_does_not_inherit_the_git_history():
     commit("old/wan.json", f"{TEXT}more\n")
     assert len(git.commits("old/wan.json")) == 1
 
 
-def test_settings_do_not_change_the_history(monkeypatch):
+def test_git_settings_do_not_change_the_history(monkeypatch):
     run("checkout", "-b", "topic")
     commit("old/lan.json", f"{TEXT}more\n")
     run("checkout", "main")
@@ -89,5 +89,5 @@ def test_the_first_pull_request_gets_no_error_annotation(tmp_path):
         ("after10 before2", [0, 1]),
     ],
 )
-def test_numbered_files_in_the_order_of_a_shell_are_sorted(given, order):
+def test_numbered_files_are_sorted_numerically(given, order):
     assert in_numeric_order(given.split()) == [given.split()[i] for i in order]

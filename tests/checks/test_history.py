@@ -79,7 +79,7 @@ def test_a_drift_is_shown_and_can_fail_a_check(creeping, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.follows("git fetch --unshallow")
-def test_shallow_untracked_renamed_and_damaged(creeping, tmp_path):
+def test_history_handles_shallow_untracked_renamed_and_damaged_baselines(creeping, tmp_path):
     git(tmp_path, "clone", "--depth=2", creeping.as_uri(), "clone")
     folder = tmp_path / "clone"
     content = (folder / "baseline.json").read_text()
@@ -109,7 +109,7 @@ def test_shallow_untracked_renamed_and_damaged(creeping, tmp_path):
         assert done.returncode == 2 and "git does not track this file" in done.stderr
 
 
-def test_baselines_of_all_releases(tmp_path):
+def test_history_reads_the_baselines_of_all_releases(tmp_path):
     files = []
     for packed in sorted((Path(__file__).parents[1] / "released").glob("*/baseline.json.gz")):
         files.append(tmp_path / f"{packed.parent.name}.json")
@@ -124,7 +124,7 @@ def test_baselines_of_all_releases(tmp_path):
         assert document["trends"]
 
 
-def test_files_with_a_step_in_their_times_and_one_in_their_failures(tmp_path):
+def test_history_finds_steps_in_times_and_in_failures(tmp_path):
     rng, names = np.random.default_rng(1), [f"{i:02}.csv" for i in range(20)]
     for i, name in enumerate(names):
         times_ms = rng.choice(population_ms("etcd-3.5"), 100) * (1.2 if i >= 7 else 1)
@@ -143,7 +143,7 @@ def test_files_with_a_step_in_their_times_and_one_in_their_failures(tmp_path):
 
 
 @pytest.mark.slow
-def test_steps_are_found_and_noise_is_none():
+def test_steps_are_found_and_noise_is_ignored():
     """validation/intervals.py has many more series."""
     assert steps_found(1.08, 0, 20) >= 0.9
     assert steps_found(1, 0.02, 40) <= 0.05
@@ -158,7 +158,7 @@ def test_the_metrics_of_a_history_share_the_significance_level(creeping, monkeyp
     assert len(levels) == 3 and sum(levels) == pytest.approx(0.05)
 
 
-def test_the_json_of_a_regression_that_was_reverted(tmp_path):
+def test_a_reverted_regression_is_reported_in_json(tmp_path):
     for i, low_ms in enumerate([900] * 3 + [1500] * 3 + [900] * 3):
         times = (str(low_ms + i + 3 * k) for k in range(60))
         (tmp_path / f"{i}.csv").write_text("\n".join(["election_ms", *times]))

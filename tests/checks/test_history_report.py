@@ -130,7 +130,7 @@ def test_a_new_tail_is_the_headline_whatever_the_median_does(tmp_path, body):
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_a_sudden_wider_spread_is_no_drift(tmp_path, seed):
+def test_a_sudden_increase_in_spread_is_not_reported_as_drift(tmp_path, seed):
     rng = np.random.default_rng(seed)
     for i in range(12):
         np.savetxt(tmp_path / f"{i:02}.csv", 1000 * rng.lognormal(0, 0.45 if i >= 6 else 0.1, 200))

@@ -32,7 +32,7 @@ def checked(before, after, **options):
     return raftfast.check(measured=after, against="b.json", **options)
 
 
-def test_the_rank_test_counts_all_orders():
+def test_the_rank_test_counts_all_permutations():
     every = [*combinations(range(8), 3)]
     for other in every:
         expected = sum(sum(x) >= sum(other) for x in every) / len(every)

@@ -47,7 +47,7 @@ FORMS = {
 
 
 @pytest.mark.parametrize("text", FORMS)
-def test_a_sign_makes_it_relative_and_a_percentage_a_share(text: str) -> None:
+def test_a_sign_makes_a_threshold_relative_and_a_percentage_makes_it_a_ratio(text: str) -> None:
     found = one(text)
     assert (found.of, found.low, found.high) == pytest.approx(FORMS[text])
     assert found.is_relative is (found.of != "value")
@@ -123,7 +123,7 @@ def test_any_text_is_a_threshold_or_refused(text: str) -> None:
     assert (found.low is None) + (found.high is None) == (0 if "+-" in text else 1)
 
 
-def test_every_metric_takes_a_value() -> None:
+def test_every_metric_accepts_an_absolute_threshold() -> None:
     for metric in {*metrics()} - {"*", "digest"}:
         assert one("<= 0.8", metric).high == 0.8, metric
 
@@ -161,7 +161,7 @@ numbers = st.floats(-1e6, 1e6)
 
 
 @given(numbers, st.floats(0, 1e3), st.floats(0, 1e3), numbers, st.integers(1, 10_000))
-def test_only_what_lies_wholly_beyond_a_bound_breaches_it(
+def test_only_an_interval_wholly_beyond_a_limit_breaches_the_limit(
     middle: float, below: float, above: float, bound: float, comparisons: int
 ) -> None:
     ends = (middle - below, middle + above)
@@ -198,12 +198,14 @@ def test_intervals_widen_with_the_number_of_comparisons() -> None:
         (ThresholdEvidence(0.0, (0.0, 0.0), -0.0, 0.0, exact=True), OK),
     ],
 )
-def test_unknown_ends(evidence: ThresholdEvidence, status: str) -> None:
+def test_an_open_ended_interval_is_judged_by_its_known_end(
+    evidence: ThresholdEvidence, status: str
+) -> None:
     assert status_of(evidence, interval_factor(1)) == status
 
 
 @given(st.floats(1.03, 1.4), st.floats(0.1, 10), st.integers(10, 10**6))
-def test_as_many_more_trials_as_it_says_would_settle_it(
+def test_the_suggested_number_of_trials_settles_an_undecided_threshold(
     share: float, half: float, trials: int
 ) -> None:
     middle = share * half
@@ -219,7 +221,7 @@ def test_as_many_more_trials_as_it_says_would_settle_it(
 
 
 @given(st.integers(1, 10**6), st.floats(0.001, 0.99))
-def test_what_never_occurred_is_settled_by_the_fewest_trials(trials: int, share: float) -> None:
+def test_the_suggested_number_of_trials_settles_a_rate_of_zero(trials: int, share: float) -> None:
     bound = share * 3.84 / trials
 
     def after(count: int) -> ThresholdEvidence:

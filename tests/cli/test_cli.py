@@ -105,7 +105,7 @@ def test_help_says_how_similar_scenarios_differ() -> None:
     assert "for 0.2 units on average. No server crashes." in words
 
 
-def test_version_is_the_packages() -> None:
+def test_the_version_option_prints_the_package_version() -> None:
     assert raftfast("--version").stdout == f"raftfast {package.__version__}\n"
 
 
@@ -185,12 +185,12 @@ def test_whole_numbers_are_read_exactly(number: int) -> None:
 
 
 @pytest.mark.parametrize("text", ["1e6", "1E6", "1_000_000", "1000000.0", "0.001e9"])
-def test_notations_of_whole_numbers(text: str) -> None:
+def test_whole_numbers_are_parsed_in_every_notation(text: str) -> None:
     assert whole(1, 10**9)(text) == 10**6
 
 
 @pytest.mark.parametrize("text", ["", "x", "nan", "inf", "-1", "1.5", "1e10", "0x10", "1e-3"])
-def test_invalid_whole_numbers(text: str) -> None:
+def test_invalid_whole_numbers_are_refused(text: str) -> None:
     with pytest.raises(click.BadParameter):
         whole(0, 10**9)(text)
 
@@ -199,12 +199,12 @@ def test_invalid_whole_numbers(text: str) -> None:
     ("text", "wanted_s"),
     [("500ms", 0.5), ("30s", 30), ("30", 30), ("1.5", 1.5), (".5m", 30), ("2 H", 7200)],
 )
-def test_notations_of_durations(text: str, wanted_s: float) -> None:
+def test_durations_are_parsed_in_every_notation(text: str, wanted_s: float) -> None:
     assert seconds(text) == pytest.approx(wanted_s)
 
 
 @pytest.mark.parametrize("text", ["", "0", "-1s", "ms", "1x", "nan", "inf", "1e400", "1s1s"])
-def test_invalid_durations(text: str) -> None:
+def test_invalid_durations_are_refused(text: str) -> None:
     with pytest.raises(click.BadParameter):
         seconds(text)
 
@@ -217,7 +217,7 @@ def test_invalid_durations(text: str) -> None:
         ScenarioSource("-n.toml", None, ()),
     ],
 )
-def test_the_words_of_a_source_give_the_same_source(source: ScenarioSource) -> None:
+def test_a_scenario_source_round_trips_through_its_command_line(source: ScenarioSource) -> None:
     seen = []
 
     @click.command()
@@ -248,7 +248,7 @@ def test_the_words_of_a_source_give_the_same_source(source: ScenarioSource) -> N
         ("raftfast run --format js", {"json"}),
     ],
 )
-def test_completion(
+def test_shell_completion_offers_the_matching_words(
     words: str,
     wanted: set[str],
     monkeypatch: pytest.MonkeyPatch,
@@ -261,7 +261,7 @@ def test_completion(
     assert {line.partition(",")[2] for line in capsys.readouterr().out.splitlines()} == wanted
 
 
-def test_completion_in_a_new_process() -> None:
+def test_shell_completion_works_in_a_new_process() -> None:
     out = raftfast(env=completing("raftfast run -p cluster.n")).stdout
     assert [line.partition(",")[2] for line in out.splitlines()] == ["cluster.nodes="]
 
@@ -275,7 +275,7 @@ def completing(words: str) -> dict[str, str]:
 # info
 
 
-def test_info_as_json() -> None:
+def test_info_reports_the_version_and_backend_in_json() -> None:
     facts = json.loads(raftfast("info", "--format", "json").stdout)
     assert facts["version"] == package.__version__
     assert facts["backend"] == package.backend
@@ -294,7 +294,7 @@ def test_info_says_why_the_backend_is_interpreted() -> None:
 
 
 @pytest.mark.parametrize("arguments", [["presets"], ["info"]])
-def test_lists_as_markdown(arguments: list[str]) -> None:
+def test_listings_are_printed_as_markdown_tables(arguments: list[str]) -> None:
     lines = raftfast(*arguments, "--format", "md").stdout.splitlines()
     assert lines[1].startswith("| --- | --- |")
     assert all(line.startswith("| ") for line in lines)
@@ -313,7 +313,7 @@ def test_trace_writes_the_transcript(form: str | None) -> None:
     assert done.stdout.splitlines() == trace(Scenario.from_dict({}), 7, 3).lines()
 
 
-def test_trace_as_json_is_strict_and_the_trial_of_the_run() -> None:
+def test_a_trace_is_strict_json_and_matches_the_trial_of_the_run() -> None:
     done = raftfast("trace", "--preset", "paper", "--trial", "1e1", "--format", "json")
     transcript = json.loads(done.stdout, parse_constant=pytest.fail)
     assert (transcript["trial"], transcript["seed"]) == (10, 1)
@@ -380,7 +380,7 @@ def _live_call(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> tuple[Any, .
     return calls[0]
 
 
-def test_the_default_scenario_of_live(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_live_has_a_default_scenario(monkeypatch: pytest.MonkeyPatch) -> None:
     scenario, duration_s, kill_s, _, seed = _live_call(monkeypatch)
     assert scenario.cluster.nodes == 3
     assert scenario.timeouts.election_ms == (150, 300)
@@ -388,7 +388,7 @@ def test_the_default_scenario_of_live(monkeypatch: pytest.MonkeyPatch) -> None:
     assert (duration_s, kill_s, seed) == (None, None, 1)
 
 
-def test_the_options_of_live(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_live_applies_its_options(monkeypatch: pytest.MonkeyPatch) -> None:
     arguments = ["--for", "2m", "--kill-leader-every", "500ms", "-s", "9", "--preset", "paper"]
     scenario, duration_s, kill_s, _, seed = _live_call(monkeypatch, *arguments)
     assert scenario == Scenario.preset("paper")

@@ -55,7 +55,7 @@ def document(capsys: pytest.CaptureFixture[str], *words: str) -> dict:
 # Which scenarios are compared.
 
 
-def test_presets_on_five_regions_in_a_builtin_scenario(here, capsys):
+def test_presets_are_compared_across_five_regions_in_a_builtin_scenario(here, capsys):
     matrix = "network.matrix_rtt_ms=regions.csv"
     words = ["--scenario", "leader-crash", "-p", matrix, "-n", "400"]
     found = document(capsys, "etcd-3.4", "etcd-3.5", "consul", *words)
@@ -79,7 +79,7 @@ def test_a_file_applies_to_every_preset_and_a_preset_to_every_file(here, capsys)
     assert below["sides"][0]["digest"] == expected[1]
 
 
-def test_trials_and_seed_are_the_references(here, capsys):
+def test_all_sides_use_the_trials_and_seed_of_the_reference(here, capsys):
     found = document(capsys, "before.toml", "after.toml")
     assert {(side["trials"], side["seed"]) for side in found["sides"]} == {(300, 5)}
     found = document(capsys, "before.toml", "after.toml", "--reference", "after.toml", "-s", "2")
@@ -145,7 +145,7 @@ def test_only_the_requested_metrics_are_compared(here, capsys):
     assert "first_term_candidates.mean" in everything
 
 
-def test_markdown(here, capsys):
+def test_markdown_has_the_finding_and_a_table(here, capsys):
     out = compare(capsys, "before.toml", "after.toml", "--format", "md")
     lines = out.splitlines()
     assert lines[0].startswith("**With after.toml instead of before.toml, elections ")
@@ -173,7 +173,7 @@ def test_differences_within_the_band_are_equal(here, capsys, band, verdicts):
     assert {row["verdict"] for row in found["comparisons"]} <= verdicts
 
 
-def test_corrections(here, capsys):
+def test_holm_corrects_p_values_more_strictly_than_benjamini_hochberg(here, capsys):
     ps = {
         name: [
             row["p_corrected"]
@@ -187,7 +187,7 @@ def test_corrections(here, capsys):
     assert ps["holm"] != ps["bh"] != ps["none"]
 
 
-def test_the_number_of_corrected_rows(here, capsys):
+def test_the_report_counts_the_corrected_rows(here, capsys):
     words = ["before.toml", "after.toml", "--metrics", "all"]
     found = document(capsys, *words)
     rows = found["comparisons"]
@@ -230,7 +230,7 @@ def results(tmp_path_factory: pytest.TempPathFactory) -> str:
     return str(path)
 
 
-def test_points_of_a_sweep(here, capsys, results):
+def test_points_of_a_sweep_can_be_compared(here, capsys, results):
     found = document(capsys, results, "--by", "network.loss")
     assert (found["by"], found["reference"], found["paired"]) == ("network.loss", "0.0", False)
     groups = [row["group"]["timeouts.timer"] for row in found["comparisons"]]
@@ -258,7 +258,7 @@ def failovers(here: Path) -> str:
 
 
 @pytest.mark.slow
-def test_measured_failovers(failovers, capsys):
+def test_measured_failovers_are_compared_with_a_simulation(failovers, capsys):
     words = ["--measured", failovers, "etcd-3.5", "-n", "2000"]
     found = document(capsys, *words)
     assert (found["measured"], found["simulated"]) == (200, 2000)
@@ -275,7 +275,7 @@ def test_measured_failovers(failovers, capsys):
 
 
 @pytest.mark.slow
-def test_the_preset_and_settings_that_fit_measured_failovers_best(failovers, capsys):
+def test_compare_finds_the_preset_and_settings_that_fit_measured_failovers_best(failovers, capsys):
     words = ["--measured", failovers, "-n", "2000"]
     found = document(capsys, *words, "consul", "etcd-3.5", "nomad")
     assert found["scenario"] == "etcd-3.5"
@@ -298,7 +298,7 @@ def two_files(here: Path) -> list[str]:
     return ["before.csv", "after.csv"]
 
 
-def test_two_files_of_measured_elections(two_files, capsys):
+def test_two_files_of_measured_elections_can_be_compared(two_files, capsys):
     out = compare(capsys, *two_files)
     words = " ".join(out.split())
     assert re.search(r"after.csv is \d+ % slower than before.csv \(95 % interval: \d+ to", words)
@@ -318,7 +318,7 @@ def test_two_files_of_measured_elections(two_files, capsys):
     assert compare(capsys, *two_files, "--format", "md").startswith("**At the median, after")
 
 
-def test_undecided_elections_and_those_without_a_leader(two_files, capsys):
+def test_undecided_results_and_leaderless_elections_are_reported(two_files, capsys):
     lines = Path("after.csv").read_text().splitlines()
     lines[3] = "3,,timeout"
     Path("few.csv").write_text("\n".join(lines[:11]))
@@ -353,7 +353,7 @@ def test_elections_without_a_time_are_mentioned_if_a_scenario_is_compared(here, 
 
 
 @pytest.mark.slow
-def test_two_files_have_a_picture(two_files, capsys):
+def test_two_files_have_a_plot(two_files, capsys):
     pytest.importorskip("matplotlib")
     compare(capsys, *two_files, "--plot", "both.svg", "--report", "both.html")
     assert Path("both.svg").stat().st_size > 1000
@@ -417,7 +417,7 @@ def test_bad_input_is_one_line_and_exit_2(here, capsys, words, says):
     assert without_advice(err).count("\n") == 1
 
 
-def test_bad_keys_of_a_sweep(here, capsys, results):
+def test_invalid_keys_for_comparing_sweep_points_are_refused(here, capsys, results):
     for words, says in (
         ([results], "to compare its points, add --by KEY"),
         ([results, "paper"], "give it alone, with --by KEY"),
@@ -445,7 +445,7 @@ def test_a_violation_on_any_side_exits_1(here, capsys):
     assert "\n  raftfast trace -p cluster.nodes=4 -p cluster.quorum=2 --trial " in err
 
 
-def test_an_interrupt_keeps_the_rounds_before_it(monkeypatch, capsys):
+def test_an_interrupt_keeps_the_completed_rounds(monkeypatch, capsys):
     """The interrupt comes in the second round; the result is that of the first."""
     upto = api._Runs.extend_to
     sizes = []
@@ -465,14 +465,14 @@ def test_an_interrupt_keeps_the_rounds_before_it(monkeypatch, capsys):
     assert without_advice(err) == "raftfast: interrupted\n"
 
 
-def test_progress_of_a_comparison(here):
+def test_a_comparison_shows_its_progress(here):
     done = raftfast("compare", "before.toml", "after.toml", "--progress", "plain", cwd=here)
     assert done.returncode == 0
     assert "With after.toml instead of before.toml, elections" in done.stdout
     assert done.stderr.startswith("raftfast: 600 trials in ")
 
 
-def test_metrics_without_words_give_no_sentence(here, capsys):
+def test_a_metric_without_a_description_appears_only_in_the_table(here, capsys):
     words = ["etcd-3.4", "etcd-3.5", "-p", "stop.limit_ms=1100", "-n", "200", "-q"]
     assert main(["compare", *words, "--metrics", "election_ms.faster"]) == 0
     out = capsys.readouterr().out

@@ -58,7 +58,7 @@ def test_lists_of_presets_show_first_paragraphs() -> None:
     assert _csv("presets") == [{key: x or "" for key, x in entry.items()} for entry in listed]
 
 
-def test_a_preset_as_json_csv_and_markdown() -> None:
+def test_a_preset_is_shown_as_json_csv_and_markdown() -> None:
     shown = _json("presets", "paper")
     assert list(shown)[:6] == ["name", "description", "source", "left_out", "toml", "note"]
     assert shown.pop("caveats") == {}
@@ -94,7 +94,7 @@ def test_every_preset_of_a_system_says_its_source_and_what_it_leaves_out(name: s
     assert all(" ".join(text.split()) in " ".join(comment) for text in words)
 
 
-def test_a_preset_without_a_source_of_its_own_has_that_of_the_one_it_starts_from() -> None:
+def test_a_derived_preset_inherits_the_source_of_its_base() -> None:
     older, newer = preset.describe("consul-1.19"), preset.describe("consul")
     assert (older.source, older.left_out) == (newer.source, newer.left_out)
     assert older.note is None
@@ -137,7 +137,7 @@ def test_a_strategy_is_shown_as_a_valid_file(
     assert " ".join(comment).startswith(f"{wanted} What it costs: one data centre: 1.2 s, 2")
 
 
-def test_strategies_as_json_and_csv() -> None:
+def test_strategies_are_listed_as_json_and_csv() -> None:
     listed = _json("strategies")["strategies"]
     assert listed == [entry._asdict() for entry in ENTRIES]
     shown = _json("strategies", "timeouts.timer")["strategies"]
@@ -149,7 +149,7 @@ def test_strategies_as_json_and_csv() -> None:
     assert [row["value"] for row in printed[len(rows) :]] == [*named_strategies.named()]
 
 
-def test_strategies_as_markdown() -> None:
+def test_strategies_are_listed_as_markdown() -> None:
     lines = raftfast("strategies", "--format", "md").stdout.splitlines()
     assert lines.index("") == 2 + len(named_strategies.named())
     lines = lines[lines.index("") + 1 :]

@@ -175,7 +175,7 @@ def test_the_options_of_a_sweep_apply_to_every_point(passed):
     assert run(spec.scenario(1), 9, 4).digest == run(alone, 9, 4).digest
 
 
-def test_a_point_is_replayed_with_its_trials_unless_p_sets_others(passed):
+def test_a_replayed_point_keeps_its_trial_count_unless_overridden(passed):
     for keys, trials in (("", 2), ("-p trials=5", 5)):
         scenario = passed("runs.api.run", f"run r.db --point 0 {keys}")["scenario"]
         assert (scenario.cluster.nodes, scenario.trials) == (3, trials)

@@ -83,13 +83,13 @@ def prepared(tmp_path_factory):
 
 
 @pytest.mark.parametrize("line", ANSWERS)
-def test_answers(prepared, tmp_path, rough_rates, line):
+def test_unusual_command_lines_give_the_expected_answer(prepared, tmp_path, rough_rates, line):
     done = raftfast(*shlex.split(line), cwd=shutil.copytree(prepared, tmp_path / "copy"))
     assert done.returncode == 0, done.stderr
     assert ANSWERS[line] in " ".join(done.stdout.split()), done.stdout
 
 
 @pytest.mark.parametrize("line", REFUSALS)
-def test_refusals(prepared, line):
+def test_unusable_command_lines_are_refused_with_the_reason(prepared, line):
     done = raftfast(*shlex.split(line), cwd=prepared)
     assert (done.returncode, REFUSALS[line] in done.stderr) == (2, True), done.stderr

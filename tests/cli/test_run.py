@@ -47,7 +47,7 @@ def _timeless(summary: dict[str, Any]) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("arguments", [(), LOSSY, HOPELESS, ("-n", "1")])
-def test_json_is_the_summary_and_strict(arguments: tuple[str, ...]) -> None:
+def test_the_json_output_is_strict_and_equals_the_summary(arguments: tuple[str, ...]) -> None:
     trials = () if "-n" in arguments else ("-n", "300")
     document = _json(*trials, "-s", "5", *arguments)
     overrides = [text for text in arguments if "=" in text]
@@ -83,7 +83,7 @@ def test_csv_has_every_statistic_once(arguments: tuple[str, ...]) -> None:
     assert cells["multi_term", "rate"] == [repr(rate["value"]), *map(repr, rate["ci95"])]
 
 
-def test_markdown() -> None:
+def test_markdown_begins_with_the_finding_and_escapes_names() -> None:
     name = "name='a|b*c d'"
     lines = raftfast("run", "-n", "100", "-p", name, "--format", "md").stdout.splitlines()
     assert lines[0].startswith("**The median election takes ")
@@ -160,7 +160,7 @@ def test_the_table_explains_censored_trials() -> None:
     assert "Not one of 100 trials had a leader within 60 s." in hopeless
 
 
-def test_a_healthy_cluster_has_an_upper_limit_for_what_never_happened() -> None:
+def test_a_healthy_cluster_has_upper_bounds_for_events_that_never_occurred() -> None:
     out = raftfast("run", "-n", "1000", *STEADY).stdout
     # 3.84 changes in 2000 s, and 3.84 outages of up to 300 ms.
     assert "No new leader was elected in 1,000 trials." in " ".join(out.split())
@@ -188,7 +188,7 @@ def test_the_printed_command_repeats_the_run(tmp_path: Path) -> None:
     assert "from a file" in out.splitlines()[0]
 
 
-def test_percentiles_are_taken_wherever_a_distribution_is(tmp_path: Path) -> None:
+def test_percentiles_can_describe_any_distribution(tmp_path: Path) -> None:
     """The scenario is the same as with the lognormal that has them."""
     p99_9 = 4 * math.exp(0.5 * NormalDist().inv_cdf(0.999))
     digests = []
@@ -286,7 +286,7 @@ def test_stderr_is_empty_off_a_terminal_unless_asked() -> None:
 
 @pytest.mark.slow
 @pytest.mark.follows("RAFTFAST_PURE is set")
-def test_advice_to_install_the_compiled_backend() -> None:
+def test_an_interpreted_run_suggests_installing_the_compiled_backend() -> None:
     done = raftfast("run", "-n", "20", env=PURE)
     assert re.fullmatch(r"raftfast: .*interpreted.*RAFTFAST_PURE is set; unset it.*\n", done.stderr)
     assert "(python)" in done.stdout
@@ -314,7 +314,7 @@ def test_a_closed_pipe_is_not_an_error() -> None:
     assert _run_into_closed_pipe("-n", "100", "--format", "json") == (141, "")
 
 
-def test_head_takes_one_line() -> None:
+def test_piping_the_output_into_head_works() -> None:
     command = f"{shlex.join([*COMMAND, 'run', '-n', '100'])} | head -1"
     done = subprocess.run(
         command, shell=True, capture_output=True, text=True, check=True, env=environment()
@@ -411,7 +411,7 @@ def test_an_interrupt_ends_a_long_run_and_removes_the_bar(
     assert seen.rindex("\x1b[?25h") > seen.rindex("\x1b[?25l")
 
 
-def test_advice_for_equal_timeouts() -> None:
+def test_equal_timeouts_get_advice() -> None:
     same = ("run", "-n", "10", "-p", "timeouts.election_ms=1000")
     advice = raftfast(*same, "--preset", "etcd-3.5").stderr
     assert advice.startswith("raftfast: timeouts.election_ms = 1000 is the same for every server")

@@ -128,7 +128,7 @@ def test_unclear_names_are_refused(command, message):
     assert message in done.stderr
 
 
-def test_a_file_beats_the_short_name_of_a_preset(tmp_path, monkeypatch):
+def test_a_file_takes_precedence_over_the_short_name_of_a_preset(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "etcd").write_text('name = "mine"')
     assert api.Scenario.of("etcd").name == "mine"

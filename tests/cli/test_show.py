@@ -39,7 +39,7 @@ WORDS = st.lists(
         (1e6, "11 days 13 h"),
     ],
 )
-def test_durations_for_people(seconds: float, text: str) -> None:
+def test_durations_are_formatted_with_a_suitable_unit(seconds: float, text: str) -> None:
     assert wording.duration(seconds) == text
 
 
@@ -67,14 +67,14 @@ def test_decimals_suit_the_narrowest_interval(intervals: list[Any], places: int)
 
 
 @given(st.floats(0, 1e9), st.floats(1e-6, 1e3))
-def test_an_interval_as_shown_has_a_width(low: float, width: float) -> None:
+def test_rounding_keeps_the_ends_of_an_interval_distinct(low: float, width: float) -> None:
     high = low + width
     first, _, last = wording.between([low, high], wording.decimals([[low, high]])).partition(" to ")
     assert high == low or high - low < 1e-5 or first != last
 
 
 @given(st.lists(st.none() | st.just(0.0) | st.floats(1e-6, 1e9), min_size=1), st.integers(0, 6))
-def test_numbers_fit_and_are_true(values: list[float | None], places: int) -> None:
+def test_formatted_numbers_are_short_and_accurate(values: list[float | None], places: int) -> None:
     texts = wording.numbers(values, places, 8)
     assert all(len(text) <= 8 for text in texts)
     for value, text in zip(values, texts, strict=True):
@@ -140,7 +140,7 @@ def test_bars_are_as_long_as_their_counts(encoding: str, monkeypatch: pytest.Mon
 
 
 @pytest.mark.parametrize("text", ["a|b", "*x*", "<b>", r"back\slash", "[link](x)"])
-def test_markdown_escapes(text: str) -> None:
+def test_markdown_special_characters_are_escaped(text: str) -> None:
     escaped = markdown_text(text)
     assert escaped.replace("\\", "") == text.replace("\\", "")
     assert escaped != text
@@ -159,7 +159,7 @@ class Clock:
         return self.now
 
 
-def test_the_rate_is_that_since_the_first_call() -> None:
+def test_the_progress_rate_is_measured_from_the_first_call() -> None:
     clock = Clock()
     reporter = progress.Reporter(1000, "points", clock=clock)
     clock.now += 3
@@ -178,7 +178,9 @@ def test_the_finished_part_of_a_long_trial_counts() -> None:
 
 
 @pytest.mark.parametrize("short", [False, True])
-def test_lines_come_every_five_seconds(short: bool, capsys: pytest.CaptureFixture[str]) -> None:
+def test_progress_lines_appear_every_five_seconds(
+    short: bool, capsys: pytest.CaptureFixture[str]
+) -> None:
     clock = Clock()
     lines = progress.Reporter(1000, short=short, clock=clock)
     for _ in range(23):
@@ -193,7 +195,7 @@ def test_lines_come_every_five_seconds(short: bool, capsys: pytest.CaptureFixtur
     ]
 
 
-def test_the_total_may_grow(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_progress_total_may_grow(capsys: pytest.CaptureFixture[str]) -> None:
     clock = Clock()
     lines = progress.Reporter(1000, short=True, clock=clock)
     lines(1000, 1000)
@@ -213,7 +215,7 @@ def test_the_total_may_grow(capsys: pytest.CaptureFixture[str]) -> None:
         ("plain", True, 0),
     ],
 )
-def test_the_last_line(
+def test_the_progress_mode_decides_whether_a_final_line_is_printed(
     mode: str, raises: bool, said: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
     try:

@@ -54,7 +54,7 @@ def test_each_point_is_a_run_of_the_scenario(
     assert digests(done.stdout) == [json.loads(run.stdout)["digest"] for run in runs]
 
 
-def test_a_preset_for_a_scenario_without_one(folder: Path) -> None:
+def test_the_preset_option_applies_to_a_scenario_without_a_preset(folder: Path) -> None:
     (folder / "disks.toml").write_text("trials = 100\n[node]\npersist_ms = 4\n")
     common = ("disks.toml", "--preset", "consul")
     swept = raftfast(
@@ -64,7 +64,7 @@ def test_a_preset_for_a_scenario_without_one(folder: Path) -> None:
     assert digests(swept.stdout)[1] == json.loads(run.stdout)["digest"]
 
 
-def test_only_the_sweep_of_a_spec_is_saved_without_being_asked(folder: Path) -> None:
+def test_only_a_sweep_from_a_file_is_saved_by_default(folder: Path) -> None:
     varied = ("-L", "cluster.nodes=3,5", *QUICK)
     assert "were not saved." in raftfast("sweep", "cluster.toml", *varied, cwd=folder).stdout
     assert not (folder / "cluster.db").exists()
@@ -119,7 +119,9 @@ def test_a_results_file_is_resumed_without_its_spec(folder: Path) -> None:
         (["other.db"], "other.db: is an SQLite file, but not a raftfast results file"),
     ],
 )
-def test_refusals(folder: Path, arguments: list[str], message: str) -> None:
+def test_invalid_sweep_commands_are_refused_with_the_reason(
+    folder: Path, arguments: list[str], message: str
+) -> None:
     if "done.db" in arguments:
         raftfast("sweep", "sweep.toml", "-n", "1", "-o", "done.db", *QUICK, cwd=folder)
     if "other.db" in arguments:

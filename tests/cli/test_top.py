@@ -51,7 +51,7 @@ def table(found: BestPoints) -> list[str]:
     return text(report).splitlines()
 
 
-def test_a_line_per_point_if_that_fits():
+def test_each_point_gets_a_row_if_the_table_fits():
     lines = table(ranking(100, 108, 120, total=12))
     assert lines[0] == "The 3 of 12 points with the smallest election_ms.p99"
     assert lines[2].split() == ["election_ms", "messages"]
@@ -60,14 +60,14 @@ def test_a_line_per_point_if_that_fits():
     assert lines[-1].startswith("~ marks points that may be as good as the best")
 
 
-def test_what_all_points_simulate():
+def test_the_heading_describes_the_scenario_that_all_points_share():
     lists = {"election-timeout": [500, 1000], "cluster.nodes": [3, 5]}
     with sweep({"trials": 1, "base": {"preset": "etcd-3.5"}, "sweep": lists}) as result:
         assert facts(result) == "etcd-3.5, leader crash; 1 trial per point, seed 1"
 
 
 @pytest.mark.parametrize("points", [1, 3, 4])
-def test_a_column_per_point_if_lines_are_too_long(points: int):
+def test_the_table_is_transposed_if_its_rows_are_too_wide(points: int):
     lines = table(ranking(*range(100, 100 + 20 * points, 20), keys=7))
     assert lines[0] == f"The points with the smallest {P99}"
     assert max(map(len, lines)) <= WIDTH
@@ -97,7 +97,7 @@ def test_the_head_of_a_column_has_its_full_name():
         ({"on": "duration", "duration_ms": 500}, "rate.availability", True),
     ],
 )
-def test_default_columns_and_order(stop: dict[str, Any], by: str, largest: bool):
+def test_top_has_default_columns_and_a_default_order(stop: dict[str, Any], by: str, largest: bool):
     with sweep(
         {**SPEC, "trials": 20, "base": {"stop": stop}}, jobs=1, executor="threads"
     ) as result:
@@ -107,7 +107,7 @@ def test_default_columns_and_order(stop: dict[str, Any], by: str, largest: bool)
     assert values == sorted(values, reverse=largest)
 
 
-def test_points_with_names():
+def test_named_points_are_listed_by_name():
     point = {"name": "as ever", "cluster": {"nodes": 7}}
     with sweep({**SPEC, "trials": 20, "point": [point]}, jobs=1, executor="threads") as result:
         rows = {row["point"]: row["name"] for row in best_points(result, count=20).rows}
@@ -123,7 +123,7 @@ def test_a_sweep_without_a_file_shows_its_best_points():
     assert "were not saved." in done.stdout
 
 
-def test_the_formats_of_a_sweep(tmp_path: Path):
+def test_a_sweep_prints_its_points_in_every_format(tmp_path: Path):
     out = str(tmp_path / "out.db")
     rows = raftfast("sweep", *VARIED, "-o", out, "--format", "csv").stdout
     assert rows == raftfast("export", out).stdout
@@ -164,7 +164,7 @@ def test_keys_are_sorted_by_value(swept: str, order: str, key: str, values: list
     assert found == (expected if order == "--smallest" else expected[::-1])
 
 
-def test_only_points_that_meet_every_condition(swept: str) -> None:
+def test_top_lists_only_points_that_meet_every_condition(swept: str) -> None:
     every = top(swept, "-c", "rate.split_first_term,messages")
     limit = sorted(row["messages.mean"] for row in every)[9]
     conditions = ("--where", "rate.split_first_term <= 5%", "--where", f"messages<{limit}")
@@ -194,11 +194,11 @@ def test_only_points_that_meet_every_condition(swept: str) -> None:
         ("cluster.nodes=4", 0),
     ],
 )
-def test_points_with_a_value(swept: str, condition: str, points: int) -> None:
+def test_points_can_be_filtered_by_value(swept: str, condition: str, points: int) -> None:
     assert len(top(swept, "--where", condition)) == points
 
 
-def test_conditions_hold_for_pictures_and_importance(swept: str, tmp_path: Path) -> None:
+def test_conditions_also_filter_plots_and_importance(swept: str, tmp_path: Path) -> None:
     where = ("--where", "cluster.nodes=3", "--where", "election_ms.p99<1e9")
     found = raftfast("top", swept, "--importance", *where).stdout
     assert "nodes has one value only" in found
@@ -209,7 +209,7 @@ def test_conditions_hold_for_pictures_and_importance(swept: str, tmp_path: Path)
     )
 
 
-def test_which_keys_matter(swept: str) -> None:
+def test_importance_names_the_key_with_the_largest_effect(swept: str) -> None:
     lines = raftfast("top", swept, "--importance", "--by", "election_ms.mean").stdout.splitlines()
     assert lines[0].startswith("The key election_ms has the largest effect on election_ms.mean.")
     keys = [line.split()[0].lstrip("~") for line in lines[lines.index("") + 2 :][:3]]
@@ -248,7 +248,7 @@ def test_which_keys_matter(swept: str) -> None:
         ("timeouts.election_ms<500", "timeouts.election_ms must have numbers, not [1000, 2000]"),
     ],
 )
-def test_impossible_conditions(swept: str, condition: str, says: str) -> None:
+def test_impossible_conditions_are_refused(swept: str, condition: str, says: str) -> None:
     done = raftfast("top", swept, "--where", condition)
     assert (done.returncode, done.stdout) == (2, "")
     assert says in done.stderr
@@ -275,7 +275,7 @@ def test_a_table_has_the_columns_that_fit_the_terminal(
     assert "detect_ms" in text and "To see election_ms" not in text
 
 
-def test_the_best_point_in_a_sentence():
+def test_a_sentence_describes_the_best_point():
     best = "Smallest election time (p99): 100.0 ms, with key_0 = value 0, key_1 = value 0"
     assert headline(ranking(100, 120, keys=2)) == f"{best}."
     assert headline(ranking(100, 108, keys=2)) == f"{best}; others may be as small."

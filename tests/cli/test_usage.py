@@ -72,14 +72,14 @@ def test_without_a_command_help_is_on_stderr(capsys: pytest.CaptureFixture[str])
     assert err.startswith("Usage: raftfast")
 
 
-def test_every_command_takes_q() -> None:
+def test_every_command_accepts_the_quiet_option() -> None:
     context = click.Context(raftfast)
     for name in raftfast.list_commands(context):
         command = raftfast.get_command(context, name)
         assert [param.opts for param in command.params].count(["-q", "--quiet"]) == 1, name
 
 
-def test_a_quiet_list_is_the_same_list(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_quiet_option_does_not_change_a_listing(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["presets"]) == main(["presets", "-q"]) == 0
     out = capsys.readouterr().out
     assert out[: len(out) // 2] == out[len(out) // 2 :]

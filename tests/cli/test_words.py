@@ -59,7 +59,7 @@ def test_a_measurement_keeps_its_full_name_unless_that_name_was_swept():
 
 
 @pytest.mark.parametrize("name", commands.list_commands(None))
-def test_every_repeated_option_counts_twice_or_is_reported(name):
+def test_every_repeated_option_uses_both_values_or_is_reported(name):
     called = commands.get_command(None, name)
     for param in called.params:
         if not isinstance(param, click.Option) or param.is_flag or param.multiple:
@@ -90,7 +90,7 @@ def test_a_repeated_key_is_reported():
         ("paper -n50 --threshold 'mean<=900'", "--strategy", "'9*uniform_ms'", "uniform"),
     ],
 )
-def test_in_a_gate_both_values_count(start, option, bad, good):
+def test_a_gate_uses_both_values_of_a_repeated_option(start, option, bad, good):
     for values, code in {(bad, good): 3, (good, bad): 3, (good, good): 0}.items():
         done = shell(f"check {start} {option} {values[0]} {option} {values[1]}")
         assert (done.returncode, "only the last" in done.stderr) == (code, False)
@@ -159,7 +159,7 @@ def test_a_name_is_looked_up_among_the_settings_of_the_preset_first():
             assert scenario.given_settings == {setting: int(value)}
 
 
-def test_ratis_has_a_maximum():
+def test_ratis_has_a_setting_for_the_maximum_timeout():
     ends = {"raft.server.rpc.timeout.min": 5000, "raft.server.rpc.timeout.max": 5200}
     assert Scenario.of("ratis", **ends).timeouts.election_ms == (5000, 5200)
     timeouts = Scenario.of("ratis", heartbeat=20, **{"raft.server.rpc.timeout.max": 200}).timeouts

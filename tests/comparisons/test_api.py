@@ -39,7 +39,7 @@ def test_scenarios_use_the_same_random_numbers_and_are_paired():
     assert found.sides[1].digest == run(LATER, trials=1000, seed=7).digest
 
 
-def test_trials_and_seed_are_the_references():
+def test_all_sides_use_the_trials_and_seed_of_the_reference():
     reference = PAPER.replace(trials=300, seed=9)
     found = raftfast.compare(LATER, reference, reference="paper")
     assert (found.reference, found.trials) == ("paper", 300)
@@ -47,7 +47,7 @@ def test_trials_and_seed_are_the_references():
     assert [side.name for side in found.sides] == ["paper", "later"]
 
 
-def test_results_are_taken_as_they_are():
+def test_existing_results_are_compared_without_running_again():
     same, other = (run(LATER, trials=400, seed=seed) for seed in (1, 2))
     base = run(PAPER, trials=300, seed=1)
     assert raftfast.compare(base, same).paired
@@ -72,7 +72,7 @@ def test_p_is_corrected_over_all_comparisons_together():
     assert [row.p_corrected for row in tested] in [x[: len(tested)] for x in families]
 
 
-def test_the_document_is_strict_json_with_the_contracts_keys():
+def test_a_comparison_is_strict_json_with_the_documented_keys():
     found = raftfast.compare(PAPER, LOSSY, trials=200).to_dict()
     assert json.loads(json.dumps(found, allow_nan=False)) == found
     assert {"reference", "trials", "paired", "comparisons"} <= set(found)
@@ -135,7 +135,7 @@ def test_headline_metrics_leave_out_what_never_happens():
         (10_000, 1_000_000, [10_000 * 2**k for k in range(7)] + [1_000_000]),
     ],
 )
-def test_looks_double_and_end_at_the_most(trials, most, expected):
+def test_the_trial_count_doubles_with_each_look_up_to_the_maximum(trials, most, expected):
     assert looks(trials, most) == expected
 
 
@@ -164,12 +164,12 @@ def test_trials_are_added_until_every_verdict_stands():
     assert all(done <= total for done, total in counted)
 
 
-def test_rows_that_no_trials_would_settle_are_not_waited_for():
+def test_undecidable_metrics_do_not_prolong_a_comparison():
     found = raftfast.compare(PAPER, LATER, trials=100, until="decided", metrics=["rate.censored"])
     assert (found.look, found.pairs[0].rows[0].verdict) == (1, "undecided")
 
 
-def test_it_ends_at_the_most_trials():
+def test_an_undecided_comparison_stops_at_the_maximum_trial_count():
     found = raftfast.compare(
         PAPER,
         LOSSY,
@@ -184,7 +184,7 @@ def test_it_ends_at_the_most_trials():
     assert not found.is_settled
 
 
-def test_looks_share_the_five_per_cent():
+def test_repeated_looks_share_the_significance_level():
     """L looks: p_corrected is L times as large, and p < .05 / L exactly if the interval
     excludes zero."""
     options = {"metrics": ["election_ms", "rate"], "correction": "none", "trials": 500}
@@ -274,12 +274,12 @@ def mean_row(first, second, looks):
         ),
     ],
 )
-def test_what_cannot_be_compared_is_refused(sides, options, says):
+def test_incomparable_sides_are_refused(sides, options, says):
     with pytest.raises(InputError, match=says):
         raftfast.compare(*sides, **options)
 
 
-def test_stop_rules_differ_also_by_how_long_they_take():
+def test_stop_rules_with_different_durations_count_as_different():
     lasting = {"scenario": {"kind": "steady"}, "stop": {"on": "duration", "duration_ms": 500}}
     sides = [Scenario.from_dict(lasting), Scenario.from_dict(lasting)]
     sides[1] = sides[1].replace(**{"stop.duration_ms": 700})
@@ -328,7 +328,7 @@ def test_a_comparison_is_settled_unless_more_trials_may_help(metric, difference,
     assert Compared("a", (), pairs, 0.01, "holm", 1, asked=(metric,)).is_settled == is_settled
 
 
-def test_the_document_describes_the_weakest_pair_and_every_side():
+def test_the_json_describes_every_side_and_the_least_powerful_pairing():
     sides = Side("a", 90, 5, 1, 2, "x"), Side("b", 70, 6, 4, 3, "y", point=0)
     pairs = PairwiseResult("b", {}, 70, True, ()), PairwiseResult("c", {}, 60, False, ())
     found = Compared("a", sides, pairs, 0.02, "bh", 9, look=2, looks=3)

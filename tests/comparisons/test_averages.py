@@ -69,7 +69,7 @@ def test_many_groups_have_only_their_averages() -> None:
 
 
 @pytest.mark.slow
-def test_the_picture_has_every_group(compared: tuple[Path, Compared]) -> None:
+def test_the_plot_has_every_group(compared: tuple[Path, Compared]) -> None:
     path, found = compared
     figure = ComparisonReport(found, source="small").figure()
     assert_fits(figure)

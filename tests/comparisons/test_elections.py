@@ -26,7 +26,7 @@ INF = math.inf
 TIMES = np.arange(100.0, 140.0)
 
 
-def test_pooled_files_have_the_most_looks_and_are_means_if_one_is():
+def test_pooling_keeps_the_highest_look_count_and_the_flag_for_means():
     first = {"a": ElectionTimes([3.0, 1.0])}
     second = {"b": ElectionTimes([INF], True, Method(looks=4))}
     ((name, pooled),) = joined_elections([first, second]).items()
@@ -89,7 +89,7 @@ def test_the_first_row_is_the_overall_verdict(failed, are_means, metrics):
     assert is_clear(found) == (metrics != "mean")
 
 
-def test_times_beyond_the_limit_are_told_from_elections_without_a_leader():
+def test_times_beyond_the_limit_are_distinguished_from_leaderless_elections():
     simulated = np.array([1, 2, 3, 4, 5, *[np.nan] * 3, 11])
     found = compare_measured([5, 10, 11, 12, INF], simulated, limit_ms=10)
     assert (found.measured_without_leader, found.beyond_limit) == (1, 2)

@@ -28,7 +28,7 @@ def lognormal(seed, size):
 SIMULATED = lognormal(0, 50_000)
 
 
-def test_the_statistic_is_kolmogorov_and_smirnovs():
+def test_the_fit_uses_the_kolmogorov_smirnov_statistic():
     measured = lognormal(1, 200) + 20
     found = compare_measured(measured, SIMULATED)
     oracle = scipy.stats.ks_2samp(measured, SIMULATED)
@@ -36,7 +36,7 @@ def test_the_statistic_is_kolmogorov_and_smirnovs():
     assert (found.measured, found.simulated) == (200, 50_000)
 
 
-def test_quantiles_and_their_intervals_are_those_of_a_summary():
+def test_quantiles_and_their_intervals_equal_the_summary():
     measured = lognormal(2, 2000)
     found = compare_measured(list(measured), SIMULATED)
     for row in found.quantiles:
@@ -57,12 +57,12 @@ def words(found, limit_ms=math.inf):
     return ". ".join(findings(found, limit_ms))
 
 
-def test_without_a_difference_the_largest_possible_one_is_named():
+def test_a_good_fit_states_the_largest_difference_that_remains_possible():
     said = words(compare_measured(lognormal(3, 100), SIMULATED))
     assert said.startswith("the 100 measured values do not differ clearly from the simulation; ")
 
 
-def test_censored_trials_are_slower_than_all():
+def test_censored_trials_count_as_slower_than_all_finished_trials():
     cut = np.where(SIMULATED > 200, np.nan, SIMULATED)
     found = compare_measured(lognormal(2, 400), cut, limit_ms=200.0)
     assert found.p > 0.05
@@ -98,13 +98,13 @@ def test_empty_samples_are_refused(sides):
 
 @pytest.mark.parametrize("size", [1, 2, 3, 10])
 @pytest.mark.parametrize("value", [0.0, 150.0, 1e6])
-def test_a_few_measured_values_break_nothing(size, value):
+def test_a_tiny_measured_sample_can_be_compared(size, value):
     found = compare_measured(np.full(size, value), SIMULATED)
     assert json.dumps(asdict(found), allow_nan=False)
     assert words(found)
 
 
-def test_a_simulation_of_one_value_breaks_nothing():
+def test_a_simulation_with_a_single_value_can_be_compared():
     assert words(compare_measured(lognormal(8, 50), np.full(100, 150.0)))
     assert compare_measured(np.full(50, 0.0), np.full(100, 0.0)).p == 1.0
 
@@ -155,13 +155,13 @@ PYTEST = json.dumps(
         "| leader | failover_ms |\n| --- | ---: |\n| **a** | 120.5 |\n| b | 130 |\n| c | 99 |\n",
     ],
 )
-def test_files_of_measured_times(tmp_path, text):
+def test_measured_times_are_read_from_every_file_format(tmp_path, text):
     path = tmp_path / "failovers.csv"
     path.write_text(text)
     assert read_measured(path).tolist() == [120.5, 130.0, 99.0]
 
 
-def test_a_unit_in_capitals_tells_a_fraction_from_thousands(tmp_path):
+def test_an_upper_case_unit_disambiguates_the_decimal_separator(tmp_path):
     path = tmp_path / "failovers.csv"
     path.write_text("1.500 S\n2.250 S\n")
     assert read_measured(path).tolist() == [1500.0, 2250.0]
@@ -263,7 +263,7 @@ def test_the_interval_of_the_ratio_of_medians_covers_the_truth(kind, sizes):
 
 
 @pytest.mark.parametrize("values", [[0.0] * 9, [5.0] * 9, [1.0], [1.0, np.inf, np.inf]])
-def test_medians_without_an_interval_break_nothing(values):
+def test_medians_without_an_interval_can_be_compared(values):
     for pair in ((values, [3.0, 4.0, 5.0] * 9), ([3.0, 4.0, 5.0] * 9, values), (values, values)):
         rows = compared_rows(*pair).values()
         assert json.dumps([row.to_dict() for row in rows], allow_nan=False)
@@ -294,6 +294,6 @@ def test_arrays_of_times_are_compared_in_python():
 
 
 @pytest.mark.parametrize("wrong", [[], [-1.0], ["x"], [[1.0]], [np.nan, 1.0]])
-def test_what_is_no_list_of_times_is_refused(wrong):
+def test_input_that_is_not_a_list_of_times_is_refused(wrong):
     with pytest.raises(InputError, match="times 2: must be times in ms"):
         raftfast.compare([1.0, 2.0], wrong)

@@ -43,7 +43,7 @@ def files(tmp_path, monkeypatch):
         ("m.csv paper uniform slots", {"trials": 50}),
     ],
 )
-def test_measured_times_get_the_text_of_the_command(capsys, words, options):
+def test_python_and_the_command_describe_measured_times_identically(capsys, words, options):
     flags = [f"--{name.replace('_', '-')}={value}" for name, value in options.items()]
     assert main(["compare", *words.split(), *flags]) == 0
     compared = pickle.loads(pickle.dumps(compare(*words.split(), **options)))
@@ -61,7 +61,7 @@ def test_measured_times_get_the_text_of_the_command(capsys, words, options):
         ("paper mine.py:late wide=low_ms+500*u", "mine.py:late wide"),
     ],
 )
-def test_strategies_are_arguments(capsys, words, names):
+def test_strategies_can_be_positional_arguments_of_compare(capsys, words, names):
     assert main(["compare", *words.split(), "-n20", "-j1", "--metrics=mean", "--json"]) == 0
     compared = compare(*words.split(), trials=20, jobs=1, metrics="mean")
     assert compared.to_dict() == json.loads(capsys.readouterr().out)

@@ -52,7 +52,7 @@ RATES = [
 ]
 
 
-def test_the_metrics_of_a_cold_start():
+def test_a_cold_start_is_compared_in_the_expected_metrics():
     assert list(by_metric(trials(), trials(seed=2))) == [
         *times("election_ms"),
         "election_ms.faster",
@@ -62,7 +62,7 @@ def test_the_metrics_of_a_cold_start():
     ]
 
 
-def test_what_is_measured_under_other_stop_rules():
+def test_the_compared_metrics_depend_on_the_stop_rule():
     assert set(times("followed_ms")) <= set(by_metric(trials(FOLLOWED), trials(FOLLOWED, seed=2)))
     assert "followed_ms.p50" not in by_metric(trials(FOLLOWED), trials())
     lasting = by_metric(trials(LASTING), trials(merged(LASTING, network={"loss": 0.3})))
@@ -70,7 +70,7 @@ def test_what_is_measured_under_other_stop_rules():
     assert "rate.availability" not in by_metric(trials(LASTING), trials())
 
 
-def test_availability_is_that_of_the_summary():
+def test_compared_availability_equals_the_summary():
     rows = by_metric(trials(LASTING), trials(LASTING, seed=2))
     for seed, value in (
         (1, rows["rate.availability"].reference),
@@ -81,7 +81,7 @@ def test_availability_is_that_of_the_summary():
 
 
 @pytest.mark.parametrize("scenario", [{}, CENSORED, FOLLOWED])
-def test_values_are_those_of_the_summaries(scenario):
+def test_compared_values_equal_the_summaries(scenario):
     rows = by_metric(trials(scenario), trials(scenario, seed=2))
     summaries = [result(json.dumps(scenario), 2000, seed).summary() for seed in (1, 2)]
     checked = 0
@@ -139,7 +139,7 @@ def test_two_limits_that_nobody_reaches_change_nothing():
     assert "messages.mean" in rows
 
 
-def test_a_cluster_that_never_elects_is_compared_still():
+def test_a_cluster_that_never_elects_can_still_be_compared():
     dead = {"cluster": {"down": [0, 1, 2]}, "stop": {"limit_ms": 2000}}
     alive = {"stop": {"limit_ms": 2000}}
     rows = by_metric(trials(dead, 400), trials(alive, 400))
@@ -164,7 +164,7 @@ def test_the_same_trials_do_not_differ():
     assert rows["rate.censored"].words.startswith("undecided: none on either side")
 
 
-def test_a_slower_network_is_found_and_pairing_finds_it_better(capsys):
+def test_pairing_detects_a_slower_network_more_precisely(capsys):
     """At 20,000 trials, with the factor by which pairing narrows each interval."""
     reference, other = trials(count=20_000), trials(SLOWER, 20_000)
     rows = by_metric(reference, other, band=0.0)
@@ -194,7 +194,7 @@ def test_other_seeds_are_not_paired():
     ) > 5 * np.ptp(narrow.ci95)
 
 
-def test_of_paired_sides_of_unequal_length_the_first_trials_count():
+def test_pairing_ignores_the_extra_trials_of_the_longer_side():
     longer = by_metric(trials(), trials(SLOWER, 3000))
     assert longer == by_metric(trials(), trials(SLOWER, 2000))
     unpaired = by_metric(trials(), trials(SLOWER, 3000), paired=False)["election_ms.mean"]
@@ -222,7 +222,7 @@ def test_rows_are_strict_json(scenario, seed):
 @pytest.mark.parametrize("scenario", [{}, CENSORED, LASTING])
 @pytest.mark.parametrize("count", [1, 2, 3, 10])
 @pytest.mark.parametrize("seed", [1, 2])
-def test_a_few_trials_break_nothing(scenario, count, seed):
+def test_tiny_samples_can_be_compared(scenario, count, seed):
     for row in compare(trials(scenario, count), trials(merged(scenario, **SLOWER), count, seed)):
         assert 0 <= row.p <= row.p_corrected <= 1
         assert row.words

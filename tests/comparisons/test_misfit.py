@@ -46,7 +46,7 @@ def outcomes(cases):
 
 
 @pytest.mark.slow
-def test_a_known_change_is_named_or_nothing_is():
+def test_a_misfit_is_explained_correctly_or_not_at_all():
     counts = outcomes(cases := examples(6))
     assert counts["wrong"] <= 0.05 * cases
     # The promise is half of 200 cases. A few cases can fall short of half by chance.

@@ -40,7 +40,7 @@ def test_long_stalls_cost_the_leadership_and_short_ones_do_not():
 
 
 @pytest.mark.usefixtures("rough_rates")
-def test_a_side_that_is_no_better_in_either_is_beaten():
+def test_a_side_is_beaten_if_neither_its_failover_nor_its_election_rate_is_better():
     late = {"timeouts": {"election_ms": [400, 600]}}
     found = prices(FAST, late, SLOW, stalls=(2, (900, 901)), names=["fast", "late", "slow"])
     assert [price.beaten_by for price in found.values()] == [None, "fast", None]
@@ -56,7 +56,7 @@ def test_scenarios_have_stalls_of_their_own():
 
 
 @pytest.mark.skipif(not HAS_COMPILED, reason="a compiled function")
-def test_a_function_draws_the_timeouts_of_its_run_here_too(rough_rates):
+def test_prices_use_the_strategy_function_of_the_run(rough_rates):
     @ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)
     def patient(server, campaigning, lost, now, low, high, u):
         return 10 * low + int(u * 10 * (high - low))
@@ -70,14 +70,14 @@ def test_a_function_draws_the_timeouts_of_its_run_here_too(rough_rates):
 
 
 @pytest.mark.usefixtures("rough_rates")
-def test_the_json_has_them_only_if_asked_for():
+def test_json_includes_prices_only_on_request():
     compared = raftfast.compare(FAST, SLOW, trials=50, names=["fast", "slow"])
     assert "prices" not in compared.to_dict()
     priced = raftfast.compare(FAST, SLOW, trials=50, names=["fast", "slow"], stalls=(1, (1, 2)))
     assert [price["name"] for price in priced.to_dict()["prices"]] == ["fast", "slow"]
 
 
-def test_every_price_is_of_a_strategy():
+def test_every_stored_price_belongs_to_a_known_strategy():
     names = {"default", *(entry.name for entry in strategy_catalog.entries())}
     for prices_there in strategy_catalog.costs().values():
         assert prices_there.keys() <= names, "run this: python validation/strategy_prices.py"
@@ -88,7 +88,7 @@ def test_a_new_strategy_is_shown_before_it_has_a_price(monkeypatch):
     assert "What it costs: not simulated yet." in run_command("strategies", "poll").stdout
 
 
-def test_the_stored_prices_are_those_of_today(capsys):
+def test_the_stored_prices_are_up_to_date(capsys):
     """A few of them: all take minutes."""
     from validation import strategy_prices
 
@@ -103,7 +103,7 @@ def test_the_stored_prices_are_those_of_today(capsys):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
-def test_the_command_says_and_draws_which_are_worth_considering(tmp_path):
+def test_compare_lists_and_plots_the_unbeaten_sides(tmp_path):
     picture = tmp_path / "frontier.svg"
     done = run_command(
         "compare",
@@ -174,7 +174,7 @@ def test_the_most_available_strategy_comes_first():
         ((103.1, 8.9), False),
     ],
 )
-def test_three_per_cent_of_failover_and_ten_of_elections_decide_nothing(costs, wins):
+def test_a_side_wins_only_beyond_the_margins_for_failover_and_elections(costs, wins):
     assert beats(costs, (100, 10)) == wins
 
 

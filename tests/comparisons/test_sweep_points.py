@@ -78,7 +78,7 @@ def test_points_with_different_seeds_are_not_paired(tmp_path):
         assert not raftfast.compare(result, by="network.loss").paired
 
 
-def test_stored_distributions_give_what_samples_give(tmp_path):
+def test_stored_distributions_and_samples_give_the_same_comparison(tmp_path):
     """Counts and rates are exact, times within 0.05 %; the order within a bin is lost."""
     with swept(tmp_path) as result:
         found = raftfast.compare(result, by="network.loss")
@@ -99,7 +99,7 @@ def test_stored_distributions_give_what_samples_give(tmp_path):
 
 
 @pytest.mark.parametrize("limit_ms", [170, 60_000])
-def test_columns_of_a_stored_distribution_are_those_of_the_trials(tmp_path, limit_ms):
+def test_columns_of_a_stored_distribution_match_the_trials(tmp_path, limit_ms):
     spec = {
         "trials": 500,
         "base": {"stop": {"limit_ms": limit_ms}},

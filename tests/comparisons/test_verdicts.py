@@ -38,12 +38,14 @@ def found(reference=100.0, value=90.0, ci95=(-12.0, -8.0), p=0.001, **others):
         (found(90.0, 91.0, UNKNOWN, 1.0), 1.0, 0.01, "undecided"),
     ],
 )
-def test_verdicts(difference, p_corrected, band, expected):
+def test_the_verdict_follows_from_the_interval_p_value_and_band(
+    difference, p_corrected, band, expected
+):
     assert verdict(difference, p_corrected, band) == expected
 
 
 @pytest.mark.parametrize(("correction", "correct"), [("holm", holm), ("bh", benjamini_hochberg)])
-def test_below_the_level_one_more_test_is_significant(correction, correct):
+def test_a_p_value_below_the_computed_level_is_significant_after_correction(correction, correct):
     ps = [0.0001, 0.002, 0.3, 0.4, 0.7]
     mark = level(correct(ps), correction)
     for index in (2, 3, 4):
@@ -62,7 +64,7 @@ def sample(rng, size, mean):
 
 
 @pytest.mark.parametrize(("mean", "band", "level"), [(2.0, 0.0, 0.002), (0.5, 0.02, 0.05)])
-def test_the_suggested_trials_settle_it_with_80_per_cent(mean, band, level):
+def test_the_suggested_trials_give_80_per_cent_power(mean, band, level):
     """A first look whose estimate is right, then fresh trials, as many as it asked for."""
     rng = np.random.default_rng(1)
     start = 60
@@ -81,7 +83,7 @@ def test_a_stricter_level_needs_more_trials():
     assert more_trials(seen, 1000, 0.0, 0.05 / 200) > 1.5 * more_trials(seen, 1000, 0.0, 0.01)
 
 
-def test_an_estimate_that_may_be_noise_predicts_nothing():
+def test_an_estimate_that_may_be_noise_gives_no_trial_count():
     assert more_trials(found(value=99.0, ci95=(-2.5, 0.5), p=0.19), 1000, 0.001, 0.05) is None
 
 
@@ -93,7 +95,7 @@ def test_an_estimate_that_may_be_noise_predicts_nothing():
         found(90.0, 91.0, UNKNOWN, 1.0),
     ],
 )
-def test_nothing_settles_no_difference_without_a_band(seen):
+def test_equality_cannot_be_decided_without_a_band(seen):
     assert more_trials(seen, 1000, 0.0, 0.05) is None
 
 
@@ -190,7 +192,7 @@ def test_more_trials_may_settle_a_difference_with_one_unknown_value():
         ),
     ],
 )
-def test_words(metric, difference, said, more, expected):
+def test_each_verdict_is_described_in_words(metric, difference, said, more, expected):
     assert words(metric, difference, said, 0.01, more) == expected
 
 
@@ -205,11 +207,11 @@ def test_words(metric, difference, said, more, expected):
         ("election_ms.max", found(ci95=UNKNOWN), "undecided", "a maximum has no interval"),
     ],
 )
-def test_words_follow_the_kind_of_metric(metric, difference, said, expected):
+def test_the_wording_of_a_verdict_depends_on_the_kind_of_metric(metric, difference, said, expected):
     assert words(metric, difference, said, 0.01, None).endswith(expected)
 
 
-def test_more_trials_are_the_fewer_of_those_for_a_difference_and_for_the_band():
+def test_the_suggested_trials_suffice_for_the_easier_of_difference_and_equality():
     def needed(seen, z):
         return pytest.approx(1000 * ((z + 0.8416) / seen) ** 2 - 1000, rel=2e-3)
 

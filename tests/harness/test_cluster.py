@@ -175,7 +175,7 @@ def test_a_server_that_does_not_join_is_restarted_and_counted(script):
 
 
 @pytest.mark.parametrize("gives_way", [False, True])
-def test_rivals_get_time_to_give_way_and_otherwise_end_the_cluster(script, gives_way):
+def test_rival_leaders_that_do_not_step_down_in_time_end_the_cluster(script, gives_way):
     said = [(2, "leads", 0.3), (3, "leads", 0.4)]
     script.instead["SIGKILL 1"] = said + [(2, "follows", 5)] * gives_way
     assert bool(script.prepare()().rivals) != gives_way == bool(script.cluster.servers)

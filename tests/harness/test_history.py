@@ -64,7 +64,7 @@ def played(script, is_probed=False):
         (KILL, "800 start 1, 900 restart 1, 950 follows 1", {"restarts": 1}),
     ],
 )  # fmt: skip
-def test_a_row_tells_what_happened_after_the_first_claim(start, rest, expected):
+def test_a_row_records_the_events_after_the_first_claim(start, rest, expected):
     history = played(f"{start}, 300 leads 2{' 6' * (start == TERMS)}, {rest}")
     row = judge(history, Method(servers=3, fault="kill"))
     usual = {"election_ms": 300, "failover_ms": 300, "followed_ms": None, "terms": None}

@@ -188,7 +188,7 @@ def test_a_signal_leaves_no_server_and_loses_no_row(tmp_path, number, moment):
 
 
 @pytest.mark.parametrize("limit", [[], ["--threshold", "censored <= 0"], ["--threshold=max<=1h"]])
-def test_a_certain_breach_ends_the_gate(tmp_path, monkeypatch, limit):
+def test_a_certain_breach_stops_the_measurement_early(tmp_path, monkeypatch, limit):
     def trial(injector, _seed):
         injector.cluster.sleep(0.005)
         return Failover(math.inf if injector.system.variables["habit"] == "once" else 20.0)
@@ -273,7 +273,9 @@ def test_an_http_probe_follows_no_redirect_and_no_proxy(monkeypatch):
 @pytest.mark.slow
 @pytest.mark.follows("raise the limit with `ulimit -n`")
 @pytest.mark.parametrize(("files", "clusters", "code"), [(32, 8, 1), (256, 8, 0), (32, 1, 0)])
-def test_more_files_or_fewer_clusters_are_enough(tmp_path, files, clusters, code):
+def test_raising_the_file_limit_or_using_fewer_clusters_fixes_the_error(
+    tmp_path, files, clusters, code
+):
     words = [*COMMAND, "measure", write_system(tmp_path), f"--clusters={clusters}"]
     words += ["-n", "999" if code else str(2 * clusters)]  # All clusters must get to start.
     limited = ["sh", "-c", f'ulimit -n {files}; exec "$@"', "sh", *words]

@@ -82,7 +82,7 @@ def assert_possible(text):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(examples(25)))
-def test_measured_times(seed):
+def test_reports_of_awkward_measured_times_are_consistent(seed):
     draw = random.Random(seed)
     kinds = {name: draw.choice(TIMES) for name in names(draw)}
     sides = {x: [kind(draw) for _ in range(draw.choice([3, 30]))] for x, kind in kinds.items()}
@@ -96,7 +96,7 @@ def test_measured_times(seed):
 
 
 @pytest.mark.parametrize("seed", range(examples(10)))
-def test_checks(seed, tmp_path):
+def test_reports_of_awkward_checks_are_consistent(seed, tmp_path):
     draw, baseline = random.Random(seed), tmp_path / "b.json"
     old, new = ([kind(draw) for _ in range(5)] for kind in draw.sample(TIMES[:5], 2))
     raftfast.check(measured=old, save=baseline)
@@ -107,7 +107,7 @@ def test_checks(seed, tmp_path):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(examples(12)))
-def test_simulations(seed):
+def test_reports_of_awkward_simulations_are_consistent(seed):
     draw = random.Random(seed)
     common = draw.choice([{"limit_ms": 2000}, {"kind": "steady", "duration": 2000}])
     sides = {x: raftfast.Scenario.of("paper", **common, **draw.choice(KEYS)) for x in names(draw)}
@@ -263,7 +263,7 @@ def test_the_predicted_trials_settle_a_rate_of_zero():
     assert result(20 + result(20).more_trials).status == "ok"
 
 
-def test_one_event_in_the_baseline_is_no_exact_rate(tmp_path):
+def test_one_event_in_the_baseline_is_not_treated_as_an_exact_rate(tmp_path):
     raftfast.check("etcd", n=500, save=(baseline := tmp_path / "b.json"))
     changed = {"n": 500, "latency": "80..120", "against": baseline, "allow_changed": True}
     # The rate rises from 1 to 35 in 500, but truly by 1300 %.
@@ -297,7 +297,7 @@ def test_a_group_without_any_leader_does_not_dilute_an_average():
 
 
 @pytest.mark.usefixtures("rough_rates")
-def test_the_bound_of_a_search_is_no_optimum():
+def test_the_bound_of_a_search_is_not_called_an_optimum():
     line = "tune etcd --stalls 1/month --stall-ms 100..3000 --goal availability --latency-ms 40"
     said = " ".join(command(*line.split(), "--crashes", "1/day").stdout.split())
     assert "No timeout was tried below 800 ms" in said
@@ -329,7 +329,7 @@ def test_a_few_trials_come_with_a_note(line):
     assert ["can miss rare outcomes" in text for text in outputs] == [True, False]
 
 
-def test_a_cold_start_is_no_better_failover():
+def test_a_cold_start_is_not_presented_as_a_faster_failover():
     text = checked_text(raftfast.compare("etcd", "mongodb", "redis-cluster", n=100))
     assert "redis-cluster: These times begin" in text and "mongodb: If clients" in text
     assert "changes" not in text

@@ -49,7 +49,7 @@ def sides(*rows, reference="a"):
         ("election_ms.p99.9", None, "-"),
     ],
 )
-def test_values(metric, number, text):
+def test_values_are_formatted_according_to_their_metric(metric, number, text):
     assert metrics.value(metric, number) == text
 
 
@@ -70,11 +70,11 @@ def test_differences_have_two_significant_digits(found, text):
 @pytest.mark.parametrize(
     ("p", "text"), [(0.0, "<.001"), (0.0331, ".033"), (0.17, ".17"), (1.0, "1"), (0.999, "1")]
 )
-def test_p_values(p, text):
+def test_p_values_are_rounded_for_display(p, text):
     assert metrics.p_value(row(p_corrected=p)) == text
 
 
-def test_marks():
+def test_a_star_marks_the_better_side():
     undecided = {"verdict": "undecided"}
     assert marks(row()) == ["", "*"]
     assert marks(row(value=110.0, ci95=(8.0, 12.0), verdict="higher")) == ["*", ""]
@@ -96,7 +96,7 @@ def test_the_highest_availability_is_best():
     assert marks(more, also) == ["", "*", "~"]
 
 
-def test_the_best_scenario_of_each_metric():
+def test_the_best_scenario_of_each_metric_is_identified():
     assert sides(row()).best_sentence() == "b has the shortest election time (mean)."
     close = row(), row(value=91.0, ci95=(-11.0, -7.0))
     assert sides(*close).best_sentence() == "b or c has the shortest election time (mean)."

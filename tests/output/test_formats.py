@@ -44,14 +44,14 @@ class Named(Report):
         )
 
 
-def test_every_format_is_a_file() -> None:
+def test_every_output_format_has_its_own_module() -> None:
     files = {path.stem for path in Path(formats.__file__).parent.glob("[a-z]*.py")}
     assert {*formats.FORMATS} == files
     assert formats.FORMATS[0] == "table"
 
 
 @pytest.mark.parametrize("write", [table.text, md.text, fragment])
-def test_no_name_controls_the_terminal(write: Callable[[Report], str]) -> None:
+def test_names_cannot_inject_terminal_control_sequences(write: Callable[[Report], str]) -> None:
     text = write(Named())
     assert "\x1b" not in text
     assert "my file" in text.replace("&#x27;", "'")

@@ -66,7 +66,7 @@ def grid(tmp_path_factory):
 @pytest.mark.sampled
 @pytest.mark.usefixtures("rough_rates")
 @pytest.mark.parametrize("words", COMMANDS.values(), ids=COMMANDS)
-def test_texts_stay_apart(words, grid, tmp_path, monkeypatch):
+def test_plot_labels_do_not_overlap(words, grid, tmp_path, monkeypatch):
     figures = []
     monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
     for i, name in enumerate(FILES.split()):
@@ -82,7 +82,7 @@ def test_texts_stay_apart(words, grid, tmp_path, monkeypatch):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("layout", [Layout(), Layout(x="a"), Layout(x="a", y=LONG)])
-def test_a_hundred_thousand_points(layout):
+def test_a_hundred_thousand_points_can_be_plotted(layout):
     rng, size = np.random.default_rng(1), 100_000
     a, b = 10 ** rng.uniform(-2, 2, size), rng.uniform(0, 1, size)
     axis = Axis(("a", LONG), (a.tolist(), b.tolist()), None)

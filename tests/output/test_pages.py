@@ -71,7 +71,7 @@ def report(folder: Path, *arguments: str) -> Path:
 # One test for all pages, so that one browser starts, whatever the number of workers.
 @pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
-def test_pages_in_a_browser(browser: Browser, tmp_path: Path) -> None:
+def test_html_reports_render_in_a_browser(browser: Browser, tmp_path: Path) -> None:
     for name, arguments in PAGES.items():
         path = report(tmp_path, *arguments)
         assert path.stat().st_size < 1e6
@@ -135,7 +135,7 @@ def read_values_and_sort(page: Page) -> None:
     assert cells.all_inner_texts() == ascending[::-1]
 
 
-def test_a_page_has_the_words_the_scenario_and_the_command(tmp_path: Path) -> None:
+def test_an_html_report_has_the_finding_the_scenario_and_the_command(tmp_path: Path) -> None:
     text = report(tmp_path, *PAGES["run"]).read_text(encoding="utf-8")
     assert re.search(r"<h1>The median election takes [\d.]+\sms", text)
     assert "<code>raftfast run &#x27; named.toml&#x27; -n 100 -s 1\n</code>" in text
@@ -144,7 +144,7 @@ def test_a_page_has_the_words_the_scenario_and_the_command(tmp_path: Path) -> No
     assert "&lt;/script&gt;&lt;b&gt;&quot;$x&quot; &amp;amp; *y*, 5 servers" in text
 
 
-def test_a_page_of_many_points_has_the_best(
+def test_an_html_report_of_many_points_lists_the_best_points(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("raftfast.output.reports.sweep._ON_PAGE", 2)
@@ -156,12 +156,12 @@ def test_a_page_of_many_points_has_the_best(
     assert [x.count("<tr>") for x in (first, effects, best)] == [3, 3, 3]
 
 
-def test_a_sweep_over_seeds_is_repeated_without_another_one(tmp_path: Path) -> None:
+def test_the_command_that_repeats_a_sweep_over_seeds_adds_no_seed(tmp_path: Path) -> None:
     text = report(tmp_path, "sweep", "-L", "seed=1,2", "-n", "9").read_text(encoding="utf-8")
     assert "<code>raftfast sweep -L seed=1,2 -n 9\n</code>" in text
 
 
-def test_a_page_that_cannot_be_written_is_refused_before_the_work(tmp_path: Path) -> None:
+def test_an_unwritable_html_report_is_refused_before_simulating(tmp_path: Path) -> None:
     done = raftfast("run", "missing.toml", "--report", "page.pdf", cwd=tmp_path)
     assert done.returncode == 2
     assert done.stderr == "raftfast: --report: page.pdf: must end in .html\n"

@@ -22,7 +22,7 @@ def test_censored_trials_are_counted_and_explained():
     assert_says(RunReport(result), f"Only {2.5 * (40 - result.censored):.2f} % of 40 trials had a")
 
 
-def test_a_running_cluster_has_the_time_between_its_troubles():
+def test_a_steady_run_reports_the_time_between_incidents():
     pause = {"do": "pause", "who": "leader", "every_ms": 50_000, "for_ms": {"uniform": [9e3, 3e4]}}
     tables = {"scenario": {"kind": "steady", "event": [pause]}, "stop": {"duration_ms": 2e5}}
     result = raftfast.run({"preset": "pd", **tables}, trials=3)

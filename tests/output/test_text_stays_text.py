@@ -13,7 +13,7 @@ from ..support.command import raftfast as command
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", ["::error::zone", "x " * 36 + "::error::b", "a ##[error]b"])
 @pytest.mark.parametrize("form", ["table", "md", "csv", "json"])
-def test_a_name_is_no_workflow_command(tmp_path, monkeypatch, name, form):
+def test_a_name_cannot_inject_a_github_workflow_command(tmp_path, monkeypatch, name, form):
     (tmp_path / "c.toml").write_text(f"trials = 10\n[[scenario]]\nname = {json.dumps(name)}\n")
     for option in ("--save", "--against"):
         done = command("check", "c.toml", "--github", option, "b", "--format", form, cwd=tmp_path)

@@ -60,7 +60,7 @@ def test_a_log_without_a_count_is_an_error(log):
         (b"", "unknown", "unknown"),
     ],
 )
-def test_the_compiler_and_cython_of_an_extension(extension, compiler, cython):
+def test_the_compiler_and_cython_versions_are_read_from_an_extension(extension, compiler, cython):
     assert counting.built_by(extension) == {"compiler": compiler, "cython": cython}
 
 
@@ -83,7 +83,7 @@ def test_the_compiler_and_cython_of_an_extension(extension, compiler, cython):
         (Counts(HERE, {"engine": Count(2000.0)}), ["same", "not counted now"], 4),
     ],
 )
-def test_verdicts_and_exit_codes(now, verdicts, code):
+def test_instruction_counts_determine_the_verdict_and_exit_code(now, verdicts, code):
     rows = compare(BEFORE, now, DEPENDS_ON)
     for row, expected in zip(rows, verdicts, strict=True):
         assert row.verdict(5.0).startswith(expected)
@@ -226,7 +226,7 @@ def test_the_gate_is_skipped_if_the_commit_cannot_be_built(saved, counted, monke
     assert "SKIPPED" in err
 
 
-def test_the_commit_that_saved_a_baseline(tmp_path):
+def test_the_commit_that_saved_a_baseline_is_found(tmp_path):
     def git(*arguments: str) -> str:
         who = ["-c", "user.name=x", "-c", "user.email=x@y"]
         done = subprocess.run(

@@ -194,7 +194,7 @@ def ways(q):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("seed", seeds(20))
-def test_all_ways_to_ask_simulate_the_same(seed, tmp_path, monkeypatch):
+def test_all_entry_points_simulate_the_same_experiment(seed, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     question = Question.drawn(random.Random(seed))
     agreed, refusals, every = {}, {}, ways(question)

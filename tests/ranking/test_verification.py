@@ -84,7 +84,7 @@ def test_the_audit_finds_timeouts_that_grow():
     assert "No strategy passes" in text and "the mean failover was" in text
 
 
-def test_the_audit_finds_a_class_that_grows_impatient():
+def test_the_audit_finds_a_class_whose_timeouts_shrink():
     class Impatient:
         term = calls = 0
 

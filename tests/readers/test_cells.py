@@ -28,7 +28,7 @@ FILE = TextFile("t.csv", Origin("key"))
         ("1_000", None),
     ],
 )
-def test_a_cell_in_a_column_of_seconds(cell, time_ms):
+def test_cells_in_a_column_of_seconds_are_converted_to_milliseconds(cell, time_ms):
     assert TimeReader(FILE, [cell], unit=Unit(1e3, "--unit"), is_latency=False).ms(cell) == time_ms
 
 
@@ -47,7 +47,9 @@ def test_a_cell_in_a_column_of_seconds(cell, time_ms):
         (["1,180"], [], True, None),
     ],
 )
-def test_other_cells_or_plausible_times_settle_a_separator(cells, others, is_latency, time_ms):
+def test_other_cells_or_plausible_times_disambiguate_a_separator(
+    cells, others, is_latency, time_ms
+):
     options = {"unit": None, "is_latency": is_latency, "others": others}
     if time_ms is None:
         with pytest.raises(InputError, match="no other number shows which"):
@@ -56,7 +58,7 @@ def test_other_cells_or_plausible_times_settle_a_separator(cells, others, is_lat
         assert TimeReader(FILE, cells, **options).ms(cells[0]) == time_ms
 
 
-def test_numbers_know_their_decimal_places():
+def test_the_decimal_places_of_a_number_are_detected():
     assert numbers_in(["1,180", "2,5 s", "7", "x"]) == [(1.18, 3), (2.5, 1), (7, 0), None]
 
 

@@ -79,7 +79,7 @@ def test_stalls_are_read_with_their_outcomes_and_their_method(tmp_path):
         (Method(column="a"), Method(column="b"), None),
     ],
 )
-def test_methods_conflict_only_in_what_both_know(first, second, conflict):
+def test_methods_conflict_only_in_fields_that_both_state(first, second, conflict):
     assert first.conflict(second) == conflict
 
 
@@ -126,7 +126,7 @@ def test_lists_without_times_are_not_dropped_in_silence(tmp_path):
     assert groups["n=1"].times_ms == [math.inf]
 
 
-def test_a_count_of_election_rounds_is_no_rival_of_a_time(tmp_path):
+def test_a_count_of_election_rounds_is_not_mistaken_for_a_time(tmp_path):
     lines = "time_without_leader_ms,election_rounds", "210,1", "450,2", "230,1"
     assert read(tmp_path, *lines)[""].times_ms == [210, 450, 230]
 

@@ -68,7 +68,7 @@ def test_ordinary_files_are_read(tmp_path, text):
 
 
 @pytest.mark.parametrize("form", ["{i},{ms}", "{ms},{ms}", "{rest}7,{ms}"])
-def test_a_sorted_list_is_ordinary(tmp_path, form):
+def test_a_sorted_list_is_read_as_individual_times(tmp_path, form):
     (tmp_path / "t.csv").write_text(rows("other,failover_ms", form, sorted(TIMES)))
     assert read_measured(tmp_path / "t.csv").tolist() == sorted(TIMES)
 
@@ -95,7 +95,7 @@ def test_a_sorted_list_is_ordinary(tmp_path, form):
         (json.dumps({"mean_ms": 1200, "nodes": 3}), "is a summary"),
     ],
 )
-def test_what_may_be_misread_is_refused(tmp_path, text, said):
+def test_ambiguous_files_are_refused(tmp_path, text, said):
     (tmp_path / "t.csv").write_text(text)
     with pytest.raises(InputError, match=said):
         read_measured(tmp_path / "t.csv")
@@ -125,7 +125,7 @@ def test_what_may_be_misread_is_refused(tmp_path, text, said):
         ("200\n400\n330\n310\n310\n", [200, 400, 330, 310, 310]),
     ],
 )
-def test_halves_repetitions_and_summaries_are_told_from_times(tmp_path, text, times_ms):
+def test_derived_repeated_and_summary_rows_are_distinguished_from_times(tmp_path, text, times_ms):
     (tmp_path / "t.csv").write_text(text)
     assert read_measured(tmp_path / "t.csv").tolist() == pytest.approx(times_ms)
 
@@ -145,7 +145,7 @@ def test_one_record_is_one_election(tmp_path):
         "1,2,130\n1,3,122\n2,3,148\n",
     ],
 )
-def test_pairs_of_places(tmp_path, text):
+def test_a_list_of_site_pairs_is_read_as_a_latency_matrix(tmp_path, text):
     (tmp_path / "rtt.csv").write_text(text)
     arguments = ("rtt.csv", Origin("key"), Path(tmp_path))
     if text[0] == "1":

@@ -135,7 +135,7 @@ def test_all_elections_can_fail(heading, row):
 @pytest.mark.parametrize(
     "column", ["leader_changed,True,False", "new master,n2,", "x,no,yes", "status,gut,schlecht"]
 )
-def test_a_doubt_that_the_times_confirm_is_refused_with_a_rule_that_works(column, time):
+def test_suspected_failures_that_the_times_confirm_are_refused_with_a_working_rule(column, time):
     text = table(*column.split(","), time)
     with pytest.raises(InputError, match="far from all others") as refusal:
         read(text)
@@ -158,7 +158,7 @@ def test_a_few_slow_elections_do_not_make_the_others_failures():
 
 
 @pytest.mark.parametrize("rule", ["x=2", "X == 2.0", "x!=true", "3=2", ["x=7", "x=2"]])
-def test_forms_of_a_rule(rule):
+def test_every_form_of_a_failure_rule_is_accepted(rule):
     assert read(table("x", "1", "2"), failed_if=rule) == FAILED
 
 
@@ -232,7 +232,7 @@ def test_a_line_that_is_left_out_causes_a_warning(text):
         assert read(text) == TIMES
 
 
-def test_a_tally_that_the_rows_show_is_no_doubt():
+def test_a_failure_count_that_matches_the_rows_is_accepted():
     assert read(lines("# runs=40 failed=6", "{ms}", "timeout")) == FAILED
 
 

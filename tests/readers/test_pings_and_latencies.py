@@ -191,7 +191,7 @@ def matrix(folder: Path, text: str, *, round_trip: bool = False) -> tuple[tuple[
         ),
     ],
 )
-def test_ping(
+def test_ping_output_is_read_as_one_way_latencies(
     tmp_path: Path, text: str, round_trips_ms: tuple[float, ...], answered: float
 ) -> None:
     read = parsed({"ping": put(tmp_path, text)}, tmp_path)
@@ -236,7 +236,7 @@ def test_ping(
         ("Connecting to 10.0.0.2:2380: from 10.0.0.1:50001: 40.12ms\n", (40.12,), 1),
     ],
 )
-def test_other_languages_and_programs(
+def test_pings_of_other_languages_and_programs_are_read(
     tmp_path: Path, text: str, round_trips_ms: tuple[float, ...], answered: float
 ) -> None:
     for encoding in ("utf-8", "cp850"):
@@ -247,7 +247,7 @@ def test_other_languages_and_programs(
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "cp866", "cp1251"])
-def test_ping_in_russian(tmp_path: Path, encoding: str) -> None:
+def test_russian_ping_output_is_read_in_any_encoding(tmp_path: Path, encoding: str) -> None:
     text = "Ответ от 10.0.0.2: число байт=32 время=40мс TTL=64\n"  # noqa: RUF001
     read = parsed({"ping": put(tmp_path, text.encode(encoding))}, tmp_path)
     assert read.values_ms == (20,)
@@ -261,7 +261,7 @@ def test_a_report_of_mtr_has_no_pings(tmp_path: Path) -> None:
     )
 
 
-def test_ping_as_powershell_saves_it(tmp_path: Path) -> None:
+def test_ping_output_saved_by_powershell_is_read(tmp_path: Path) -> None:
     text = (WINDOWS + WINDOWS_SUMMARY).replace("\n", "\r\n").encode("utf-16")
     assert parsed({"ping": put(tmp_path, text)}, tmp_path).values_ms == (7.0, 0.25)
 
@@ -311,7 +311,7 @@ def test_ping_with_and_without_a_summary_agree(
         ("64 bytes from a: icmp_seq=1 time=9999999999 ms\n", "data line 1: a round trip of"),
     ],
 )
-def test_invalid_ping_output(tmp_path: Path, text: str, says: str) -> None:
+def test_invalid_ping_output_is_refused(tmp_path: Path, text: str, says: str) -> None:
     error = refusal({"ping": put(tmp_path, text)}, tmp_path)
     assert error.key == f"{KEY}.ping"
     assert f"{tmp_path / 'data'}" in error.problem and says in error.problem
@@ -330,7 +330,7 @@ def test_invalid_ping_output(tmp_path: Path, text: str, says: str) -> None:
         '"","Frankfurt, DE","b","c"\n"Frankfurt, DE",0,10,20.5\n "b", 11,0,30\nc,21,31,0\n',
     ],
 )
-def test_matrix(tmp_path: Path, text: str) -> None:
+def test_a_matrix_is_read_as_one_way_or_round_trip_times(tmp_path: Path, text: str) -> None:
     one_way = ((0.0, 10.0, 20.5), (11.0, 0.0, 30.0), (21.0, 31.0, 0.0))
     halved = ((0.0, 5.0, 10.25), (5.5, 0.0, 15.0), (10.5, 15.5, 0.0))
     assert matrix(tmp_path, text) == one_way
@@ -359,7 +359,7 @@ def test_matrix(tmp_path: Path, text: str) -> None:
         ",Zürich,1a,1b,,\nZürich,,10,20.5,,\n1a,11,,30,,\n1b,21,31,,,\n,,,,,\n",
     ],
 )
-def test_matrices_as_people_have_them(tmp_path: Path, text: str) -> None:
+def test_matrices_with_titles_and_extra_columns_are_read(tmp_path: Path, text: str) -> None:
     wanted = ((0.0, 10.0, 20.5), (11.0, 0.0, 30.0), (21.0, 31.0, 0.0))
     assert matrix(tmp_path, text) == wanted
     (tmp_path / "data").write_bytes(text.encode("cp1252"))
@@ -367,7 +367,7 @@ def test_matrices_as_people_have_them(tmp_path: Path, text: str) -> None:
     assert read.matrix == wanted
 
 
-def test_a_table_in_a_terminal(tmp_path: Path) -> None:
+def test_a_matrix_copied_from_a_terminal_is_read(tmp_path: Path) -> None:
     text = (
         "┌───┬───┬───┐\n│   │ a │ b │\n├───┼───┼───┤\n│ a │ - │ 5 │\n│ b │ 6 │ - │\n└───┴───┴───┘\n"
     )
@@ -385,7 +385,7 @@ def test_a_table_in_a_terminal(tmp_path: Path) -> None:
         "0,0,0\n10,0,0\n20,30,0\n",
     ],
 )
-def test_round_trips_of_half_a_table(tmp_path: Path, text: str) -> None:
+def test_a_triangular_table_of_round_trips_is_completed(tmp_path: Path, text: str) -> None:
     assert matrix(tmp_path, text, round_trip=True) == ((0, 5, 10), (5, 0, 15), (10, 15, 0))
 
 
@@ -394,7 +394,7 @@ def test_an_empty_diagonal_leaves_numbers_in_the_first_row(tmp_path: Path) -> No
     assert matrix(tmp_path, text) == ((0, 63, 69), (63, 0, 119), (69, 119, 0))
 
 
-def test_matrix_of_one_server(tmp_path: Path) -> None:
+def test_a_matrix_of_one_server_is_read(tmp_path: Path) -> None:
     assert matrix(tmp_path, "1e-6\n") == matrix(tmp_path, ",a\na,-\n") == ((0.0,),)
 
 
@@ -452,7 +452,7 @@ def test_a_matrix_is_read_exactly(
         ("<table><tr><td>0</td></tr></table>", "is a web page; copy the table from a browser"),
     ],
 )
-def test_invalid_matrices(tmp_path: Path, text: str, says: str) -> None:
+def test_invalid_matrices_are_refused(tmp_path: Path, text: str, says: str) -> None:
     with pytest.raises(InputError) as caught:
         matrix(tmp_path, text)
     assert str(caught.value).startswith(f"a.toml: m: {tmp_path / 'data'}")
@@ -465,7 +465,7 @@ def test_a_matrix_needs_a_file_name() -> None:
         read_latencies(wrong, Origin("network.matrix_ms", None), Path(), round_trip=False)
 
 
-def test_servers_at_one_place_are_as_far_apart_as_the_diagonal_says(tmp_path: Path) -> None:
+def test_the_diagonal_gives_the_latency_within_a_site(tmp_path: Path) -> None:
     put(tmp_path, ",us-east,eu\nus-east,3,80\neu,90,0\n")
     read = read_latencies("data", Origin("m"), tmp_path, round_trip=True)
     assert read.between(["EU", "us.east", "US_East", "eu"]) == (
@@ -493,7 +493,7 @@ def test_servers_at_one_place_are_as_far_apart_as_the_diagonal_says(tmp_path: Pa
         ("from,to,day,night\na,b,10,8\n", "could be in day or night"),
     ],
 )
-def test_tables_of_round_trips(tmp_path: Path, text: str, expected: Any) -> None:
+def test_tables_of_round_trips_are_halved(tmp_path: Path, text: str, expected: Any) -> None:
     if isinstance(expected, str):
         with pytest.raises(InputError, match=expected):
             matrix(tmp_path, text, round_trip=True)

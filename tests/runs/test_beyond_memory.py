@@ -38,7 +38,7 @@ def test_histograms_give_the_same_answers_as_samples(keys, jobs, monkeypatch):
 
 @pytest.mark.slow
 @compiled
-def test_the_command_says_so_and_shows_the_tail(monkeypatch, tmp_path):
+def test_a_run_too_large_for_memory_says_so_and_still_shows_the_tail(monkeypatch, tmp_path):
     monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: 600)
     done = command(
         "run", "etcd-3.5", "-n", "1e5", "--clients", "kubernetes", "--plot", "p.png", cwd=tmp_path

@@ -16,7 +16,7 @@ def parsed(spec):
     return Scenario.from_dict({"node.persist_ms": spec}).node.persist_ms
 
 
-def test_a_cut_from_below_allows_for_the_constant_part():
+def test_a_lower_truncation_accounts_for_the_constant_offset():
     def row(uniform, above_ms):
         table, keys = DistributionTable(), {"node.persist_ms": {"uniform": uniform, "plus": 20}}
         number = table.add(Scenario.from_dict(keys).node.persist_ms, above_ms)
@@ -45,7 +45,7 @@ def test_shares_and_medians_follow_the_definitions(spec, ms, share, median_ms):
     assert found == pytest.approx((share, median_ms), abs=2e-6)
 
 
-def test_a_cut_keeps_the_longer_samples_and_weights_the_parts_of_a_mixture_anew():
+def test_truncation_keeps_the_longer_samples_and_reweights_a_mixture():
     table = DistributionTable()
     table.add(SAMPLES, 4.5)
     assert table.pool == [9e6, 4e6, 7e6]
@@ -58,7 +58,7 @@ def test_a_cut_keeps_the_longer_samples_and_weights_the_parts_of_a_mixture_anew(
     assert table.rows[-1][2:4] == (2e6, 6e6)
 
 
-def test_a_cut_tail_begins_at_the_share_of_all_shorter_draws():
+def test_a_truncated_tail_begins_at_the_share_of_all_shorter_draws():
     table = DistributionTable()
     for spec in ({"pareto": [3, 2]}, {"normal": [3, 3]}):
         table.add(parsed(spec), 6)

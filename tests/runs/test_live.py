@@ -17,7 +17,7 @@ from ..support.clocks import ELECTED, FOLLOWS, VOTE, Clock, at_ms, found, quick,
 # The real clock.
 
 
-def test_a_cluster_takes_as_long_as_it_says_and_sleeps_meanwhile() -> None:
+def test_a_live_cluster_runs_in_real_time_without_busy_waiting() -> None:
     began, worked = time.monotonic(), time.thread_time()
     result, _ = run(quick(), None, 1.0, 0.2)
     assert time.monotonic() - began >= 1.0
@@ -120,7 +120,7 @@ def test_a_restarted_server_draws_new_timeouts(engine: str, clock: Clock) -> Non
     assert len(set(waits)) > 10
 
 
-def test_a_kill_is_for_one_term_only(engine: str, clock: Clock) -> None:
+def test_a_scheduled_kill_applies_only_to_its_own_term(engine: str, clock: Clock) -> None:
     """With many lost messages, leaders step down before they are killed."""
     scenario = quick("network.loss=0.4", "timeouts.heartbeat_ms=30", "network.latency_ms=2")
     result, lines = run(scenario, engine, 30, 0.2)
@@ -172,7 +172,7 @@ def test_an_interrupt_ends_only_the_run(engine: str, clock: Clock) -> None:
         ("node.persist.vote=1", "node.persist.vote"),
     ],
 )
-def test_unsupported_times(override: str, key: str) -> None:
+def test_unsupported_times_are_refused(override: str, key: str) -> None:
     with pytest.raises(InputError, match=rf"^{re.escape(key)}: .*must be 0$"):
         live(quick(override), 0.1)
 
@@ -181,7 +181,7 @@ def test_unsupported_times(override: str, key: str) -> None:
     ("override", "right"),
     [("cluster.learners=[2]", "[]"), ("node.persistence=none", '"durable"')],
 )
-def test_unsupported_values(override: str, right: str) -> None:
+def test_unsupported_values_are_refused(override: str, right: str) -> None:
     key = override.partition("=")[0]
     with pytest.raises(InputError, match=rf"^{re.escape(key)}: .*must be {re.escape(right)}$"):
         live(quick(override), 0.1)
@@ -247,6 +247,6 @@ def test_times_must_be_above_zero(value: float) -> None:
 
 
 @pytest.mark.parametrize("seed", [-1, 2**64, 1.5])
-def test_invalid_seeds(seed: Any) -> None:
+def test_invalid_seeds_are_refused(seed: Any) -> None:
     with pytest.raises(InputError, match=r"^seed: value "):
         live(quick(), 0.1, seed=seed)

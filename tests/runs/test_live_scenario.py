@@ -15,7 +15,7 @@ from raftfast.scenarios.scenario import Scenario
 from ..support.clocks import ELECTED, FOLLOWS, VOTE, Clock, at_ms, found, quick, run, said, when
 
 
-def test_pre_vote_is_asked_first(engine: str, clock: Clock) -> None:
+def test_a_pre_vote_precedes_the_vote(engine: str, clock: Clock) -> None:
     result, lines = run(quick("protocol.pre_vote=on"), engine, 5, 1)
     assert said(lines, "timed out, asks for pre-votes for term") >= result["elections"] >= 4
     assert said(lines, "pre-vote won, campaigns for term") >= result["elections"]
@@ -98,7 +98,7 @@ def test_messages_overtake_each_other_unless_ordered(engine: str, ordered: bool)
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("ordered", ["true", "false"])
-def test_lost_and_duplicated_messages(engine: str, clock: Clock, ordered: str) -> None:
+def test_messages_can_be_lost_and_duplicated(engine: str, clock: Clock, ordered: str) -> None:
     """Of 2 * 50 heartbeats a second 0.3 are lost, and 0.5 of the others come twice: 105."""
     scenario = quick(
         "network.loss=0.3",
@@ -179,7 +179,7 @@ def test_the_loop_of_the_gist_is_the_same_on_both_engines(both, clock):
 
 
 @pytest.mark.slow
-def test_the_main_program_of_the_gist(clock):
+def test_the_main_program_of_the_gist_runs(clock):
     result, lines = run(Scenario.preset("gist-2015"), None, 18_000)
     assert result["leaders"][0][0] == 1 and said(lines[:6], "elected with 2 of 3 votes") == 1
     assert result["elections"] == pytest.approx(470 / 2, rel=0.15)

@@ -52,7 +52,7 @@ def test_three_servers_elect_a_leader_through_a_list(engine: str) -> None:
     assert sorted(raft.role for raft in servers) == [Role.FOLLOWER, Role.FOLLOWER, Role.LEADER]
 
 
-def test_a_leader_from_its_start_to_its_end(engine: str) -> None:
+def test_a_server_reports_each_step_from_follower_to_deposed_leader(engine: str) -> None:
     """What `Raft` says to its caller; tests/data/interactions has the rules that it follows."""
     raft = server(engine, nodes=5, now_ns=5 * MS, log=8)
     assert (raft.server, raft.nodes, raft.log) == (0, 5, 8)
@@ -96,7 +96,7 @@ def test_a_voter_persists_a_vote_once_and_restarts_its_timer(engine: str) -> Non
     assert raft.receive(VoteRequest(2, 0, 5, 0), 9 * MS) == granted
 
 
-def test_a_pre_vote(engine: str) -> None:
+def test_a_pre_vote_is_refused_soon_after_contact_with_the_leader(engine: str) -> None:
     """Refused within the lowest timeout after the last contact (dissertation, section 9.6)."""
     raft = server(engine, pre_vote=True, log=4)
     raft.receive(AppendRequest(2, 0, 1), 0)

@@ -73,7 +73,7 @@ from ..support.machines import MS, NOW, candidate, expire, server
         ("engine", "fast"),
     ],
 )
-def test_invalid_arguments(engine: str, name: str, value: Any) -> None:
+def test_invalid_arguments_are_refused(engine: str, name: str, value: Any) -> None:
     with pytest.raises(ValueError, match=rf"^{name}: must be "):
         Raft(**{"server": 0, "nodes": 3, "engine": engine, name: value})
 
@@ -166,7 +166,7 @@ def test_messages_can_be_compared_and_hashed() -> None:
         VoteRequest(1, 0, 1, 5).term = 2  # type: ignore[misc]
 
 
-def test_the_largest_cluster_and_the_highest_term(engine: str) -> None:
+def test_the_largest_cluster_and_the_highest_term_are_accepted(engine: str) -> None:
     raft = Raft(
         server=1022, nodes=1023, term=COUNT_MAX, log=COUNT_MAX, pre_vote=True, engine=engine
     )

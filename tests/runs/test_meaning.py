@@ -68,7 +68,7 @@ def test_every_threshold_can_be_breached_or_is_unchecked(under):
         "detect_ms.p50<=+100s",
     ],
 )
-def test_an_idle_threshold_is_a_gap_and_leaves_the_defaults_in_force(limit):
+def test_an_unbreachable_threshold_is_unchecked_and_leaves_the_defaults_in_force(limit):
     check = partial(raftfast.check, "etcd", under="site-loss", n=50, thresholds=limit)
     check(save="b.json")
     assert [check(against="b.json", strict=x).exit_code for x in (False, True)] == [0, 4]
@@ -83,7 +83,7 @@ def test_a_constant_beyond_its_limit_is_a_breach():
     ("limit", "few", "enough"),
     [("p99.9<=9s", 100, 5000), ("over_9s<=0.1%", 100, 5000), ("won_by_0>=15%", 5, 2000)],
 )
-def test_a_sample_that_is_too_small_for_an_absolute_limit_is_a_gap(limit, few, enough):
+def test_a_sample_too_small_for_an_absolute_limit_leaves_the_check_incomplete(limit, few, enough):
     check = partial(raftfast.check, "etcd", thresholds=[limit, "censored<=0"])
     codes = [check(n=n, strict=x).exit_code for n, x in ((few, True), (few, False), (enough, True))]
     assert codes == [4, 0, 0]
@@ -114,7 +114,7 @@ def test_a_sweep_over_faults_has_a_result_for_each(faults):
         assert row.reference == pytest.approx(points["unavailable_ms.mean"][::2].mean(), rel=0.01)
 
 
-def test_the_initial_leader_has_won_nothing():
+def test_the_initial_leader_does_not_count_as_a_winner():
     quiet = Scenario.of("paper", nodes=3, leader=0, kind="steady", duration=6000)
     returns = quiet.replace(event=[{"do": "isolate", "who": 2, "at_ms": 1000, "for_ms": 2000}])
     result = raftfast.run(returns, 40)

@@ -11,7 +11,7 @@ from raftfast.runs.traces.trace import trace
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("kind", ["leader-crash", "rolling-restart", "flaky-link"])
-def test_the_last_states_are_those_of_the_timeline(kind: str) -> None:
+def test_the_final_server_states_match_the_timeline(kind: str) -> None:
     scenario = raftfast.Scenario.preset("etcd-3.5").under(kind)
     transcript = trace(scenario, 3)
     *_, (last, states) = server_states(transcript)

@@ -23,7 +23,7 @@ def test_rates_become_lengths_totals_and_events():
     assert EVEN.event(100, 400, 2) == {**event, "for_ms": {"mixture": mixture}}
 
 
-def test_only_repeated_stalls_of_the_leader_are_a_scenario_s_own():
+def test_only_repeated_leader_stalls_count_as_the_stalls_of_a_scenario():
     stall = stall_event((4, 300))
     assert (stall["every_ms"], stall["for_ms"]) == (216e5, {"uniform": [300, 300]})
     stalls = [stall, {**stall, "do": "isolate"}, {**stall, "do": "disk-stall"}]
@@ -68,7 +68,7 @@ def test_a_burst_has_as_many_links_as_it_takes_to_depose_a_leader(protocol, expe
     assert {*map(tuple, rows[:, [c.EPISODE_KIND, c.EPISODE_LINKS]].tolist())} == expected
 
 
-def test_a_burst_weighs_as_much_as_its_chance_on_the_link_from_the_leader():
+def test_a_loss_burst_is_weighted_by_its_probability_on_the_link_from_the_leader():
     def play(rows):
         rows[:, c.EPISODE_CHANGES] = rows[:, c.EPISODE_LENGTH] >= 3
         return rows

@@ -32,7 +32,7 @@ SPLIT: dict[str, Any] = {
 }
 
 
-def test_a_split_vote() -> None:
+def test_a_split_vote_is_named_and_captioned() -> None:
     shown = timeline(trace(Scenario.from_dict(SPLIT), 0))
     assert shown.finding == "No leader within 150 ms: split vote in term 1."
     (caption,) = shown.captions
@@ -64,7 +64,7 @@ def test_timers_expire_when_their_trace_says(engine: str) -> None:
     assert {(one.server, one.to_ms) for one in expired if one.to_ms <= last_ms} == timeouts
 
 
-def test_the_axis_folds_waits_but_no_marks() -> None:
+def test_the_time_axis_compresses_waits_but_hides_no_event() -> None:
     bursts = [1000.0 * k + i for k in range(20) for i in range(3)]
     axis = TimeAxis(bursts, marks=[9001], ends=(0, 25_000), wait_ms=100)
     assert len(axis.scenes) == 8
@@ -113,7 +113,7 @@ def assert_legible(figure: Figure) -> None:
         ),
     ],
 )
-def test_any_election_is_legible(
+def test_the_timeline_of_any_election_is_legible(
     preset: str, keys: dict[str, Any], scenario: str | None, trial: int, finding: str
 ) -> None:
     chosen = Scenario.preset(preset).replace(**keys)
@@ -154,7 +154,7 @@ def test_pre_votes_do_not_look_like_votes() -> None:
     assert legend[-5:] == [*arrows, "too late"]
 
 
-def test_ticks_are_true() -> None:
+def test_axis_ticks_are_placed_at_their_times() -> None:
     transcript = trace(Scenario.preset("etcd-3.4"), 9760)
     axes = draw_timeline(transcript).axes[0]
     position = time_axis(timeline(transcript)).position
@@ -165,7 +165,7 @@ def test_ticks_are_true() -> None:
         assert position(at_ms - 0.5) <= x <= position(at_ms + 0.5)
 
 
-def test_trace_prints_the_same_with_a_picture(tmp_path: Path) -> None:
+def test_trace_prints_the_same_with_a_plot(tmp_path: Path) -> None:
     picture = tmp_path / "a.svg"
     done = raftfast("trace", "--trial", "0", "--plot", str(picture))
     assert (done.returncode, done.stderr) == (0, "")

@@ -33,7 +33,7 @@ def in_turn(*order):
          [event("disk-stall", who=[5], every_ms=1000, for_ms={"exponential": 20})]),
     ],
 )  # fmt: skip
-def test_the_faults_are_those_of_the_description(name, duration_ms, events):
+def test_built_in_faults_match_their_descriptions(name, duration_ms, events):
     scenario = SIX.under(name)
     assert (scenario.stop.lasting_ms, scenario.value("scenario.event")) == (duration_ms, events)
 
@@ -52,7 +52,7 @@ def test_the_leader_is_upgraded_last_and_hands_over_to_a_server_that_can_lead():
     assert upgrade.value("scenario.event") == [transfer, *in_turn(0, 1, 2, 3, 5, 4)]
 
 
-def test_the_lost_site_is_that_of_a_given_leader():
+def test_site_loss_hits_the_site_of_the_configured_leader():
     scenario = SIX.replace(**{"cluster.leader": 5}).under("site-loss")
     assert (scenario.cluster.leader, scenario.scenario.event[0].who) == (5, (5, 0))
 

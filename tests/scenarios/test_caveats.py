@@ -42,7 +42,7 @@ def scenario(overrides):
         (EVENT % "crash,who=0" + " node.persistence=none", ["servers restart without state"]),
     ],
 )
-def test_a_condition_changes_only_with_what_it_names(overrides, changed):
+def test_each_caveat_condition_depends_only_on_its_own_keys(overrides, changed):
     plain, other = scenario(""), scenario(overrides)
     assert [name for name, holds in CONDITIONS.items() if holds(plain) != holds(other)] == changed
 

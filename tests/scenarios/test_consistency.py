@@ -55,7 +55,7 @@ RULES = [
 
 
 @pytest.mark.parametrize(("overrides", "valid", "invalid", "problem"), RULES)
-def test_a_rule_has_its_exact_limit(overrides, valid, invalid, problem):
+def test_each_consistency_rule_applies_exactly_at_its_limit(overrides, valid, invalid, problem):
     Scenario.from_dict({}, overrides=(overrides % valid).split())
     with pytest.raises(InputError) as caught:
         Scenario.from_dict({}, overrides=(overrides % invalid).split())

@@ -60,7 +60,7 @@ def refusal(spec: object, folder: Path = Path()) -> InputError:
         ({"pareto": [1, 1.5]}, Distribution("pareto", (1.0, 1.5))),
     ],
 )
-def test_distributions(spec: object, expected: Distribution) -> None:
+def test_every_kind_of_distribution_is_parsed(spec: object, expected: Distribution) -> None:
     assert parsed(spec) == expected
 
 
@@ -78,13 +78,13 @@ def test_negative_zero_is_zero() -> None:
         ("{ p1 = 4, p10 = 5 }", {4: 0.99, 5: 0.9}),
     ],
 )
-def test_a_lognormal_with_two_percentiles(text: str, shares: dict[float, float]) -> None:
+def test_two_percentiles_define_a_lognormal(text: str, shares: dict[float, float]) -> None:
     read = parsed(tomllib.loads(f"value = {text}")["value"])
     assert read.kind == "lognormal"
     assert {ms: share_above(read, ms) for ms in shares} == pytest.approx(shares, rel=1e-9)
 
 
-def test_nested_mixture(tmp_path: Path) -> None:
+def test_mixtures_can_be_nested(tmp_path: Path) -> None:
     reply = "64 bytes from 1.1.1.1: seq=%d ttl=55 time=12.345 ms\n"
     (tmp_path / "ping.txt").write_text(reply % 0 + reply % 2)
     inner = {"mixture": [[0.5, 1], [0.5, {"normal": [9, 1], "below": "clamp"}]], "plus": 2}
@@ -182,7 +182,7 @@ def test_weights_normalised_in_floating_point_are_accepted(shares: list[int]) ->
         ({"samples": "~nobody-at-all/x"}, ".samples", "~nobody-at-all/x: no such file"),
     ],
 )
-def test_invalid_distributions(spec: object, key: str, says: str) -> None:
+def test_invalid_distributions_are_refused(spec: object, key: str, says: str) -> None:
     error = refusal(spec)
     assert error.key == KEY + key
     assert says in error.problem
@@ -208,7 +208,7 @@ JUNK = st.recursive(
 @given(JUNK)
 @example(7)
 @example({"mixture": [[1, {"uniform": [1, 2]}]], "plus": 3})
-def test_random_values_are_valid_or_give_one_line(spec: object) -> None:
+def test_random_values_are_valid_or_refused_in_one_line(spec: object) -> None:
     try:
         read = parsed(spec, Path("/nonexistent"))
     except InputError as error:
@@ -243,7 +243,7 @@ def test_a_mixture_cannot_contain_itself() -> None:
         (b"# measured on Monday\n", "has"),
     ],
 )
-def test_unusable_files_of_latencies(
+def test_unusable_files_of_latencies_are_refused(
     tmp_path: Path, key: str, content: bytes | None, says: str
 ) -> None:
     if content is not None:
@@ -253,7 +253,7 @@ def test_unusable_files_of_latencies(
     assert error.problem.startswith(f"{tmp_path / 'data'}: ") and says in error.problem
 
 
-def test_directories_pipes_large_and_forbidden_files(
+def test_directories_pipes_large_and_forbidden_files_are_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with (tmp_path / "large").open("wb") as sparse:

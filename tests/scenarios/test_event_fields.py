@@ -100,14 +100,14 @@ def test_new_events_replace_the_fields_of_the_old_events():
         ([PAUSE], "add=1", "cannot have add_ms"),
     ],
 )
-def test_errors(events, options, message):
+def test_invalid_event_fields_are_refused(events, options, message):
     with pytest.raises(InputError) as caught:
         Scenario.load(file_with(*events), options.split())
     assert message in str(caught.value)
 
 
 @pytest.mark.parametrize("fault", [*filter(builtin.has_times, builtin.names())])
-def test_a_built_in_scenario_has_no_such_keys(fault):
+def test_a_built_in_scenario_has_no_event_field_keys(fault):
     with pytest.raises(InputError, match=r"set time_unit|has no events"):
         Scenario.of("etcd", under=fault, **{"event[0].at_ms": 5})
 

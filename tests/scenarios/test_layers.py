@@ -181,7 +181,7 @@ def test_unanswered_pings_are_lost_messages(
     assert loss({"loss": 0.2}, {"latency_ms": thirds}) == 0.2
 
 
-def test_unanswered_pings_of_a_link(tmp_path: Path) -> None:
+def test_unanswered_pings_set_the_loss_of_a_link(tmp_path: Path) -> None:
     file(tmp_path, PING, "ping.txt")
     path = file(
         tmp_path,
@@ -265,7 +265,7 @@ def test_a_range_of_timeouts_must_contain_a_multiple_of_ticks(
             Scenario.from_dict({"timeouts": timeouts})
 
 
-def test_valid_edge_cases() -> None:
+def test_edge_cases_of_a_cluster_are_accepted() -> None:
     alone = {"cluster": {"nodes": 5, "down": [4, 0, 1, 2]}, "scenario": {"kind": "leader-crash"}}
     cluster = Scenario.from_dict(alone).cluster
     assert cluster.running == (3,)
@@ -395,7 +395,7 @@ tables = st.fixed_dictionaries(
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(written=tables)
-def test_round_trip(written: dict[str, Any], tmp_path: Path) -> None:
+def test_a_scenario_round_trips_through_toml(written: dict[str, Any], tmp_path: Path) -> None:
     file(tmp_path, PING, "ping.txt")
     file(tmp_path, "1\n2\n", "odd\"\\ näme'\x7f.csv")
     scenario = Scenario.from_dict(written, folder=tmp_path)
@@ -454,6 +454,6 @@ def test_keys_can_be_dotted_in_tables(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_a_key_is_given_once(tables: dict[str, Any], key: str) -> None:
+def test_a_duplicate_key_is_refused(tables: dict[str, Any], key: str) -> None:
     with pytest.raises(InputError, match=f"^mine: {key}: is given twice$"):
         Scenario.from_dict({"preset": "etcd-3.5", **tables}, source="mine")

@@ -70,7 +70,7 @@ def test_the_backoff_counts_campaigns_that_began_with_a_pre_vote():
     assert {0, 1, 2} <= lost
 
 
-def test_layers_replace_each_other():
+def test_a_higher_layer_replaces_the_strategy_of_a_lower_layer():
     own = Scenario.from_dict(
         {"timeouts": {"formula": "factor*low_ms", "parameters": {"factor": 9}}}
     )
@@ -107,7 +107,7 @@ def test_a_timer_that_ignores_heartbeats_gets_a_note():
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("strategy", ["slots", "low_ms + max(20*server, 9*u)", "mine.py:Slots"])
-def test_every_command_simulates_the_same(tmp_path, monkeypatch, strategy):
+def test_every_command_simulates_a_named_strategy_identically(tmp_path, monkeypatch, strategy):
     (tmp_path / "mine.py").write_text(
         "class Slots:\n    def timeout_ms(self, draw):\n        return draw.low_ms + 99*draw.server"
     )
@@ -135,7 +135,7 @@ def test_every_command_simulates_the_same(tmp_path, monkeypatch, strategy):
     assert command("check", "--against", "b.json", "-n30", **here).returncode == 4
 
 
-def test_all_are_ranked_and_one_without_leaders_comes_last():
+def test_a_strategy_that_elects_no_leader_is_ranked_last():
     text = command(
         "compare", "paper", "--strategy", "all", "-n50", "--metrics", "election_ms.mean"
     ).stdout
@@ -177,7 +177,7 @@ def test_a_strategy_without_leaders_is_beaten_when_leaders_stall():
         ("live --strategy slots", "not supported on the real clock"),
     ],
 )
-def test_refusals(options, message):
+def test_invalid_uses_of_a_strategy_are_refused_in_one_line(options, message):
     done = command(*options.split())
     assert (done.returncode, done.stderr.count("\n")) == (2, 1)
     assert message in done.stderr

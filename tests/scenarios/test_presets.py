@@ -48,7 +48,7 @@ def test_the_gist_behaves_as_it_was_measured(nodes, changes_per_hour):
     assert ks_2samp(crashes.samples["election_ms"], measured_ms).statistic < 0.03
 
 
-def test_the_help_of_live_offers_what_runs():
+def test_the_help_of_live_lists_only_presets_that_run():
     text = words(command("live", "--help"))
     assert "--strategy" not in text and "partition-heal" not in text
     for name in preset.names():
@@ -100,7 +100,7 @@ def test_a_quorum_follows_a_leader_after_random_cuts_have_healed(name, nodes):
 
 @pytest.mark.sampled
 @each_preset
-def test_a_steady_hour(name):
+def test_each_preset_stays_available_for_a_steady_hour(name):
     result = run(name, "scenario.kind=steady", "stop.on=duration", "stop.duration_ms=1h", trials=1)
     assert result.scenario.stop.horizon_ms == 3_600_000
     assert result.summary()["rates"]["availability"]["value"] > 0.99
@@ -175,7 +175,7 @@ LOWER, UPPER = (f"election_timeout_{end}_bound_ms" for end in ("lower", "upper")
         ("etcd-3.7", ["election-timeout=2500"], (2500, 5000), 100),
     ],
 )
-def test_the_timeouts_of_settings(name, overrides, election_ms, heartbeat_ms):
+def test_settings_give_the_expected_timeouts(name, overrides, election_ms, heartbeat_ms):
     timeouts = Scenario.preset(name, overrides).timeouts
     assert (timeouts.election_ms, timeouts.heartbeat_ms) == (election_ms, heartbeat_ms)
 
@@ -196,7 +196,7 @@ def test_a_leader_of_ratis_steps_down_after_the_longest_timeout():
 
 @pytest.mark.parametrize("name", ["vault", "vault-1.17", "openbao"])
 @pytest.mark.usefixtures("rough_rates")
-def test_a_documented_limit_binds_advice_only(name):
+def test_a_documented_maximum_limits_advice_but_not_simulation(name):
     stalls = ("--stalls", "1/day", "--stall-ms", "200..20000", "--format", "json")
     answer = json.loads(command("tune", "--preset", name, *stalls).stdout)
     assert answer["recommended"]["settings"]["performance_multiplier"] <= 10
@@ -219,7 +219,7 @@ def test_a_documented_limit_binds_advice_only(name):
         "check checks.toml",
     ],
 )
-def test_a_setting_that_is_not_simulated_is_refused_with_those_that_are(tmp_path, line):
+def test_an_unsupported_setting_is_refused_with_a_list_of_supported_settings(tmp_path, line):
     keys = 'preset = "mongodb"\nheartbeatTimeoutSecs = 60\n'
     (tmp_path / "own.toml").write_text(keys)
     (tmp_path / "spec.toml").write_text(f'[base]\n{keys}[sweep]\n"cluster.nodes" = [3, 5]')
@@ -293,7 +293,7 @@ def test_an_event_after_the_first_leader_is_named():
     assert "never happens" not in early.stderr
 
 
-def test_the_medians_of_figure_16():
+def test_the_preset_reproduces_the_medians_of_figure_16():
     real_ms = {line: percentiles[49] for line, percentiles in published_ms().items()}
     assert len(real_ms) == 10
     # docs/background/validation.md explains the lines that agree less well.

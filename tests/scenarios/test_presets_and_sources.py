@@ -28,7 +28,7 @@ def run(name, trials=2000, **keys):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", preset.names())
-def test_every_preset(name):
+def test_every_preset_states_its_validation_and_campaigns_in_time(name):
     assert preset.describe(name).validated in preset.VALIDATIONS or name == "default"
     cold = {"scenario.kind": "cold-start", "stop.on": "leader", "cluster.nodes": 3}
     own = raftfast.Scenario.preset(name)
@@ -103,7 +103,7 @@ def test_jraft_lowers_its_target_at_every_second_timeout(low, timeouts):
         *((f"{x} -p performance_multiplier=0", "must be", True) for x in ("vault", "openbao")),
     ],
 )  # fmt: skip
-def test_notes_and_refusals(words, text, is_said):
+def test_preset_notes_and_refusals_appear_only_where_they_apply(words, text, is_said):
     done = command("run", *words.split(), "-n", "5")
     assert (text in " ".join((done.stdout + done.stderr).split())) == is_said
 

@@ -51,7 +51,7 @@ def test_one_part_keeps_the_ratio_or_the_low_end(part, expected):
     assert ends(f"{candidate}.{part}", key=candidate, **base) == expected
 
 
-def test_layers():
+def test_range_parts_combine_across_layers():
     width = {"timeouts": {"election_ms": {"width": 50}}}
     assert ends(f"{KEY}.low=400", **width) == (400, 450)
     assert ends(f"{KEY}=[10, 20]", **width) == (10, 20)
@@ -81,7 +81,7 @@ def test_a_scenario_with_parts_is_written_and_read_again(tmp_path):
         (["middle=5"], "not a table"),
     ],
 )
-def test_impossible_parts(parts, says):
+def test_impossible_range_parts_are_refused(parts, says):
     with pytest.raises(InputError, match=f"^-p: {KEY}.*{says}"):
         ends(*(f"{KEY}.{part}" for part in parts))
 
@@ -103,7 +103,7 @@ def test_a_sweep_of_parts_equals_a_sweep_of_ranges(tmp_path):
     assert json.loads(named) == [{KEY: ends, f"{KEY}.high": ends[1]} for ends in wanted]
 
 
-def test_parts_in_sweep_files():
+def test_range_parts_work_in_sweep_files():
     keys = {f"{KEY}.low": {"low": 100, "high": 200}, f"{KEY}.width": {"choice": [10]}}
     spec = Spec.from_resolved(Spec.from_dict({"sample": {"points": 9, "keys": keys}}).to_dict())
     for index in range(9):
@@ -142,7 +142,7 @@ def test_an_option_that_the_points_would_override_is_refused(override, varied):
         ("scenario.writes_per_s=60/min..120/min:60/min", [1, 2]),
     ],
 )
-def test_ranges_with_units(text, values):
+def test_ranges_can_have_units(text, values):
     assert parse_range(text).columns == (values,)
 
 

@@ -65,7 +65,7 @@ def refusal(call: object, *args: object, **keywords: object) -> str:
     return message
 
 
-def test_defaults() -> None:
+def test_an_empty_scenario_has_the_default_values() -> None:
     scenario = Scenario.from_dict({})
     tables = scenario.to_dict()
     assert {
@@ -97,7 +97,7 @@ def test_default_preset_mentions_every_key() -> None:
     assert [key for key in KEYS if key.rpartition(".")[2] not in words] == []
 
 
-def test_paper_preset() -> None:
+def test_the_paper_preset_has_the_published_timeouts() -> None:
     scenario = Scenario.preset("paper")
     assert scenario.timeouts.election_ms == (150.0, 300.0)
     assert scenario.timeouts.heartbeat_ms == 75.0
@@ -130,7 +130,7 @@ def test_every_preset_loads() -> None:
         ("zzz", "unknown preset; presets: availsim, "),
     ],
 )
-def test_unknown_preset(name: str, hint: str, tmp_path: Path) -> None:
+def test_an_unknown_preset_is_refused_with_a_hint(name: str, hint: str, tmp_path: Path) -> None:
     assert hint in refusal(Scenario.preset, name)
     path = file(tmp_path, f'preset = "{name}"')
     message = refusal(Scenario.load, path)
@@ -278,7 +278,7 @@ BAD = [
 
 @pytest.mark.sampled
 @pytest.mark.parametrize(("key", "value", "hint"), BAD, ids=[f"{k}={v[:20]}" for k, v, _ in BAD])
-def test_invalid_values(key: str, value: str, hint: str, tmp_path: Path) -> None:
+def test_invalid_values_are_refused(key: str, value: str, hint: str, tmp_path: Path) -> None:
     path = file(tmp_path, f"{key} = {value}\n")
     written = tomllib.loads(f"value = {value}")["value"]
     for message, source in (
@@ -306,7 +306,7 @@ def test_invalid_values(key: str, value: str, hint: str, tmp_path: Path) -> None
         ("from = 0, to = 1, one_way = 1, loss = 1", "network.link[0].one_way", "true or false"),
     ],
 )
-def test_invalid_links(entry: str, key: str, hint: str, tmp_path: Path) -> None:
+def test_invalid_links_are_refused(entry: str, key: str, hint: str, tmp_path: Path) -> None:
     path = file(tmp_path, f"network.link = [{{ {entry} }}]")
     message = refusal(Scenario.load, path)
     assert message.startswith(f"{path}: {key}: ")
@@ -406,7 +406,7 @@ def test_keys_without_an_effect_are_refused(tmp_path: Path) -> None:
         (b"#" * (2 * 2**20 + 1), "is over 2 MiB"),
     ],
 )
-def test_unusable_files(content: bytes, hint: str, tmp_path: Path) -> None:
+def test_unusable_files_are_refused(content: bytes, hint: str, tmp_path: Path) -> None:
     path = tmp_path / "bad.toml"
     path.write_bytes(content)
     message = refusal(Scenario.load, path)
@@ -414,7 +414,7 @@ def test_unusable_files(content: bytes, hint: str, tmp_path: Path) -> None:
     assert hint in message
 
 
-def test_missing_files_and_directories(tmp_path: Path) -> None:
+def test_missing_files_and_directories_are_refused(tmp_path: Path) -> None:
     assert (
         refusal(Scenario.load, tmp_path / "gone.toml") == f"{tmp_path / 'gone.toml'}: no such file"
     )
@@ -440,7 +440,7 @@ def test_missing_files_and_directories(tmp_path: Path) -> None:
         ('cluster={"log"=distinct}', "log", "distinct"),
     ],
 )
-def test_override_values(text: str, key: str, value: object) -> None:
+def test_override_values_are_parsed(text: str, key: str, value: object) -> None:
     assert getattr(Scenario.from_dict({}, overrides=[text]).cluster, key) == value
 
 
@@ -458,7 +458,7 @@ def test_override_values(text: str, key: str, value: object) -> None:
         'cluster.log="equal',
     ],
 )
-def test_override_without_key_or_value(text: str) -> None:
+def test_an_override_without_key_or_value_is_refused(text: str) -> None:
     with pytest.raises(InputError) as caught:
         Scenario.from_dict({}, overrides=[text])
     assert str(caught.value).startswith("-p: ")
@@ -470,7 +470,7 @@ def test_overrides_cannot_be_one_string() -> None:
         Scenario.from_dict({}, overrides="seed=1")
 
 
-def test_import_is_light() -> None:
+def test_importing_scenarios_loads_no_heavy_library() -> None:
     code = "import sys; from raftfast import Scenario; "
     code += "print('numpy' in sys.modules, 'scipy' in sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)

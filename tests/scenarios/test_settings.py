@@ -25,7 +25,7 @@ def file(folder: Path, text: str, name: str = "cluster.toml") -> Path:
 
 
 @pytest.mark.parametrize("name", WITH_SETTINGS)
-def test_the_values_of_a_preset_are_those_of_its_settings(name: str) -> None:
+def test_the_keys_of_a_preset_agree_with_its_settings(name: str) -> None:
     """Settings with the values that the preset implies change nothing, and each has an effect."""
     scenario = Scenario.preset(name)
     declared = preset.load(name)["settings"]
@@ -173,7 +173,7 @@ def test_the_lease_follows_the_multiplier() -> None:
         ),
     ],
 )
-def test_refusals(name: str, given: list[str], problem: str) -> None:
+def test_invalid_setting_values_are_refused(name: str, given: list[str], problem: str) -> None:
     with pytest.raises(InputError) as error:
         Scenario.preset(name, given)
     assert str(error.value) == problem
@@ -199,7 +199,7 @@ def test_the_higher_layer_wins(tmp_path: Path) -> None:
     assert Scenario.from_dict(by_setting.to_dict()) == by_setting
 
 
-def test_a_key_without_a_setting_above_it_stays(tmp_path: Path) -> None:
+def test_an_explicit_key_survives_the_change_of_an_unrelated_setting(tmp_path: Path) -> None:
     """A changed heartbeat interval changes the ticks, but not a timeout given by its key."""
     path = file(tmp_path, "preset = 'etcd-3.5'\n[timeouts]\nelection_ms = [300, 500]")
     scenario = Scenario.load(path, ["heartbeat-interval=70"])
@@ -236,7 +236,9 @@ def test_a_copied_preset_keeps_its_settings(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_wrong_declarations(tmp_path: Path, declaration: str, problem: str) -> None:
+def test_invalid_setting_declarations_are_refused(
+    tmp_path: Path, declaration: str, problem: str
+) -> None:
     path = file(tmp_path, f"[settings.x]\n{declaration}")
     with pytest.raises(InputError) as error:
         Scenario.load(path, ["settings.x=3"])
@@ -267,7 +269,7 @@ def test_settings_vary_in_a_sweep() -> None:
     assert [stored.scenario(i) for i in range(5)] == [spec.scenario(i) for i in range(5)]
 
 
-def test_options_of_a_sweep() -> None:
+def test_settings_work_in_the_options_of_a_sweep() -> None:
     tables = {"base": {"preset": "etcd-3.5"}}
     axes = [parse_list("heartbeat-interval=50,100"), parse_range("election-timeout=600..800:200")]
     spec = Spec.from_dict(tables, axes=axes)
@@ -300,7 +302,7 @@ def test_a_sweep_refuses_a_file_for_a_setting() -> None:
         Spec.from_dict(tables).validate()
 
 
-def test_what_a_setting_adds_must_fit_its_factors() -> None:
+def test_the_offsets_of_a_setting_must_match_its_factors() -> None:
     key = "timeouts.election_ms"
     tables = {key: [150, 300], "settings": {"own": {"sets": {key: [1, 2]}, "plus": {key: 5}}}}
     with pytest.raises(InputError, match=r"settings\.own\.plus: .* as many numbers"):
@@ -312,7 +314,7 @@ def test_every_setting_is_documented() -> None:
     assert [name for name in settings.known() if f"`{name}`" not in text] == []
 
 
-def test_text_to_paste() -> None:
+def test_settings_are_formatted_in_the_syntax_of_their_system() -> None:
     declared = settings.declared
     values = {"election-timeout": 1200, "heartbeat-interval": 50}
     assert settings.text(declared("etcd-3.5"), values) == {
@@ -340,7 +342,7 @@ def test_names_can_have_dots(tmp_path: Path) -> None:
     assert Scenario.preset("kafka", [f"{name}=4000"]).timeouts.election_ms == (4000, 4012)
 
 
-def test_an_option_of_the_system_itself() -> None:
+def test_a_flag_of_the_real_system_suggests_the_override() -> None:
     result = raftfast("run", "--preset", "etcd-3.5", "--election-timeout=1200")
     assert "did you mean -p election-timeout=VALUE?" in result.stderr
 

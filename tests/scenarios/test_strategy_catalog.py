@@ -107,7 +107,7 @@ def test_every_timer_policy_has_an_entry() -> None:
         ("server", ["timeouts.server=[{ id = 0, election_ms = [300, 600] }]"]),
     ],
 )
-def test_find_by_name(name: str, expected: list[str]) -> None:
+def test_catalog_entries_are_found_by_name(name: str, expected: list[str]) -> None:
     assert [entry.name for entry in strategy_catalog.find(name)] == expected
 
 

@@ -103,7 +103,7 @@ def masks(*names: str) -> tuple[int, int]:
     return policy(*names).redraw_on, policy(*names).restart_on
 
 
-def test_the_masks_of_redraw_and_keep() -> None:
+def test_redraw_and_keep_have_the_expected_event_masks() -> None:
     common = constants.ON_START | constants.ON_TIMER_RESET | constants.ON_CAMPAIGN
     redraw = (
         common

@@ -134,13 +134,13 @@ def results() -> dict[str, dict[str, Summary]]:
     }
 
 
-def test_the_stored_results_are_those_of_the_model() -> None:
+def test_the_stored_results_match_the_reference_model() -> None:
     assert stored()["model"] == model_digest(), "run this: python -m tests.second_simulator.results"
 
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", ALL)
-def test_both_give_the_same_distributions(
+def test_both_simulators_give_the_same_distributions(
     results: dict[str, dict[str, Summary]], name: str
 ) -> None:
     trials, tables = ALL[name]
@@ -157,7 +157,7 @@ def test_a_slower_engine_would_disagree() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("key", ["matrix_ms", "matrix_rtt_ms"])
-def test_both_read_a_matrix_the_same_way(key: str, tmp_path: Path) -> None:
+def test_both_simulators_read_a_matrix_the_same_way(key: str, tmp_path: Path) -> None:
     path = tmp_path / "regions.csv"
     path.write_text(MATRIX)
     tables = {
@@ -178,7 +178,7 @@ def test_both_read_a_matrix_the_same_way(key: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", DETERMINISTIC)
-def test_both_agree_to_the_nanosecond(name: str, tmp_path: Path) -> None:
+def test_both_simulators_agree_to_the_nanosecond(name: str, tmp_path: Path) -> None:
     path = tmp_path / "regions.csv"
     path.write_text(MATRIX)
     case = DETERMINISTIC[name]

@@ -36,7 +36,7 @@ def censored_sample(seed, size, *, whole_numbers, share=0.3):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "limit"), [("p99", 4.7), ("p50", 0.9)])
-def test_a_cut_at_the_limit_keeps_the_coverage(name, limit):
+def test_censoring_at_the_limit_keeps_the_coverage(name, limit):
     rng = np.random.default_rng(23)
     truth = -math.log(1 - PERCENTILES[name])
     hits = open_ends = 0

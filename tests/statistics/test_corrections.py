@@ -33,7 +33,7 @@ NEUHAUS = [
 ps_of_any = st.lists(st.floats(0, 1), min_size=1, max_size=40)
 
 
-def test_benjamini_and_hochbergs_own_example():
+def test_benjamini_hochberg_matches_the_published_example():
     corrected = benjamini_hochberg(NEUHAUS)
     assert sum(p <= 0.05 for p in corrected) == 4  # as the paper says; Bonferroni finds three
     # R: p.adjust(ps, "BH")
@@ -42,7 +42,7 @@ def test_benjamini_and_hochbergs_own_example():
     assert corrected[8:10] == pytest.approx([0.0765, 0.486], abs=1e-9)
 
 
-def test_holms_procedure_on_the_same_example():
+def test_holm_matches_the_example_of_benjamini_and_hochberg():
     # Holm (1979), by hand: 15 * .0001, 14 * .0004, 13 * .0019, 12 * .0095, 11 * .0201, ...
     corrected = holm(NEUHAUS)
     assert corrected[:5] == pytest.approx([0.0015, 0.0056, 0.0247, 0.114, 0.2211], abs=1e-12)
@@ -54,7 +54,7 @@ def test_holms_procedure_on_the_same_example():
 
 @settings(max_examples=examples(25))
 @given(ps_of_any)
-def test_benjamini_and_hochberg_is_scipys(ps):
+def test_benjamini_hochberg_matches_scipy(ps):
     assert benjamini_hochberg(ps) == pytest.approx(scipy.stats.false_discovery_control(ps))
 
 

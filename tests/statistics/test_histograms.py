@@ -55,7 +55,7 @@ def histograms(values, engine=raftfast.backend):
 @pytest.mark.slow
 @settings(max_examples=examples(10))
 @given(columns(most=200), st.lists(st.integers(0, 3), min_size=200, max_size=200))
-def test_any_parts_merge_to_the_whole_to_the_last_bit(both, values, whose):
+def test_merging_any_partition_reproduces_the_whole_exactly(both, values, whose):
     whole = histograms(values, both[0])
     owner = np.array(whose[: values.shape[1]])
     a, b, c, d = (
@@ -85,7 +85,7 @@ def test_more_trials_than_can_be_summed_up_are_refused():
 
 
 @pytest.mark.slow
-def test_the_sums_of_the_most_trials_are_exact():
+def test_sums_are_exact_at_the_maximum_trial_count():
     values = np.full((len(COLUMNS), 2), 2047)
     values[1] = [TOP, TOP - 1]
     values[CENSORED] = 0
@@ -112,7 +112,7 @@ def test_histograms_are_immutable():
 
 @settings(max_examples=examples(10))
 @given(columns())
-def test_bytes_are_read_as_they_were_written(values):
+def test_histograms_round_trip_through_bytes(values):
     found = histograms(values)
     data = found.to_bytes()
     again = Histograms.from_bytes(data)
@@ -123,7 +123,7 @@ def test_bytes_are_read_as_they_were_written(values):
 
 @pytest.mark.parametrize("largest", [2**51 - 1, TOP])
 @pytest.mark.parametrize("large_columns", [1, 15, 16, len(COLUMNS) - 1])
-def test_bytes_are_those_that_the_msgpack_library_writes(large_columns, largest):
+def test_the_encoding_matches_the_msgpack_library(large_columns, largest):
     values = np.zeros((len(COLUMNS), 3), dtype=np.int64)
     values[np.delete(np.arange(len(COLUMNS)), CENSORED)[:large_columns]] = [5, 2048, largest]
     found = histograms(values)
@@ -145,7 +145,7 @@ def test_bytes_of_earlier_versions_are_read():
     assert Histograms.from_bytes(base64.b85decode(stored)) == histograms(values)
 
 
-def test_nothing_has_bytes_too():
+def test_empty_histograms_round_trip_through_bytes():
     assert Histograms.from_bytes(EMPTY.to_bytes()) == EMPTY
     assert (EMPTY.trials, EMPTY.censored) == (0, 0)
 
@@ -175,7 +175,7 @@ def test_a_flipped_bit_is_found_or_does_not_matter():
 
 
 @pytest.mark.parametrize("cut", [0, 1, 5, 6, 40, -1])
-def test_bytes_that_are_too_few_or_too_many_are_refused(cut):
+def test_truncated_or_extended_encodings_are_refused(cut):
     data = histograms(draw(["times"] * len(COLUMNS), 3, 60, 0.2)).to_bytes()
     for damaged in (data[:cut], data + b"\0"):
         with pytest.raises(ValueError, match="cannot be decompressed"):
@@ -236,7 +236,7 @@ def check_quantiles(found, expected, share):
 
 @settings(max_examples=examples(10))
 @given(columns(shares=(0.0,)))
-def test_a_summary_says_what_the_samples_say(values):
+def test_histograms_and_samples_give_the_same_summary(values):
     limit_ms = 1e9
     metrics, rates = histograms(values).summary(limit_ms=limit_ms)
     expected, expected_rates = plain_summary(samples(values), limit_ms=limit_ms)
@@ -335,7 +335,7 @@ def test_only_equal_distributions_share_their_statistics(engine, monkeypatch):
     assert len(table) < numbers.size / 3
 
 
-def test_a_summary_of_no_trials_is_that_of_no_samples():
+def test_empty_histograms_and_empty_samples_give_the_same_summary():
     metrics, rates = EMPTY.summary(limit_ms=1.0)
     none = {name: np.array([]) for name in COLUMNS}
     expected, expected_rates = plain_summary(none, limit_ms=1.0)
@@ -371,7 +371,7 @@ def check_censored(values, stop, outage_ms=None):
     st.sampled_from(["leader", "followed", "stable", "duration"]),
     st.sampled_from([None, 300.0]),
 )
-def test_a_summary_of_censored_trials_says_what_the_samples_say(values, rule, outage_ms):
+def test_censored_histograms_and_samples_give_the_same_summary(values, rule, outage_ms):
     assume(values[CENSORED].any())
     check_censored(values, TimeLimit(values.max() / 1e6 + 601, rule, 600), outage_ms)
 
@@ -410,7 +410,7 @@ SCENARIOS = {
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_a_run_and_its_histograms_say_the_same(name):
+def test_a_run_and_its_histograms_give_the_same_summary(name):
     scenario = Scenario.from_dict(SCENARIOS[name])
     trials = 40 if scenario.cluster.nodes > 9 else 1500
     result = raftfast.run(scenario, trials, seed=3)
@@ -431,7 +431,7 @@ def test_a_run_and_its_histograms_say_the_same(name):
 
 @settings(max_examples=examples(10))
 @given(columns(most=200))
-def test_samples_are_the_columns_by_whether_trials_ended(values):
+def test_samples_from_histograms_are_ordered_by_censoring(values):
     found = histograms(values).samples()
     assert [*found] == [*COLUMNS]
     cut = values[CENSORED] != 0

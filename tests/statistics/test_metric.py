@@ -20,7 +20,7 @@ from raftfast.statistics.metric import Metric
         *((f"election_ms.{x}", {}, "") for x in ("count", "faster", "hazard_ratio")),
     ],
 )
-def test_names_are_taken_apart(name, parts, kinds):
+def test_metric_names_are_parsed_into_their_parts(name, parts, kinds):
     metric = Metric.of(name)
     found = {x: getattr(metric, x) for x in ("end", "quantile", "over_ms", "winner")}
     assert {x: value for x, value in found.items() if value not in (None, "")} == parts

@@ -44,7 +44,7 @@ def lies_in(interval, truth):
 
 @settings(max_examples=examples(25))
 @given(st.lists(times, min_size=1, max_size=60) | st.lists(whole, min_size=1, max_size=60))
-def test_percentiles_are_numpys_to_the_last_bit(sample):
+def test_percentiles_match_numpy_exactly(sample):
     values = np.array(sample)
     entry = summarise(values)
     assert [entry[name] for name in PERCENTILES] == [
@@ -68,7 +68,7 @@ def test_mean_deviation_and_their_interval_agree_with_numpy_and_scipy(sample):
 
 
 @pytest.mark.parametrize("df", [*range(1, 60), 100, 999, 10**4, 10**6])
-def test_the_t_quantile_is_scipys(df):
+def test_the_t_quantile_matches_scipy(df):
     assert t_quantile(df) == pytest.approx(scipy.stats.t.ppf(0.975, df), rel=2e-5)
 
 
@@ -76,7 +76,7 @@ def test_the_t_quantile_is_scipys(df):
 @pytest.mark.parametrize(
     "size", [0, 1, 2, 5, 6, 7, 10, 50, 100, 368, 369, 535, 1000, 2000, 10**5, 10**7]
 )
-def test_ranks_cover_what_the_binomial_distribution_says(size, share):
+def test_ranks_have_the_coverage_of_the_binomial_distribution(size, share):
     low, high = quantile_ranks(size, share)
     trials = scipy.stats.binom(size, share)
     assert trials.cdf(0 if low is None else low - 1) > 0.025 or low is not None
@@ -132,7 +132,7 @@ def test_the_interval_of_a_count_is_the_score_interval(sample):
         assert abs(end - entry["mean"]) == pytest.approx(t * error, rel=1e-4)
 
 
-def test_what_never_occurred_may_occur():
+def test_an_unseen_event_has_a_positive_upper_bound():
     never = np.zeros(1000)
     assert summarise(never)["ci95"]["mean"] == [0, 0]
     assert summarise(never, event=1.0)["ci95"]["mean"] == pytest.approx([0, 3.8414588 / 1000])
@@ -190,7 +190,7 @@ def approx_entry(entry):
     st.sampled_from([0, 7, -(2**40)]),
     st.booleans(),
 )
-def test_counting_gives_what_sorting_gives(rows, shift, cut):
+def test_counting_and_sorting_give_the_same_summary(rows, shift, cut):
     values = np.array([value + shift for value, _ in rows], dtype=np.float64)
     ended = np.array([flag for _, flag in rows]) if cut else None
     assert order(values).cumulative is not None
@@ -228,7 +228,7 @@ EMPTY = {**dict.fromkeys(KEYS), "count": 0, "ci95": dict.fromkeys(("mean", *INTE
 
 
 @pytest.mark.parametrize("values", [np.array([]), np.full(3, np.nan)])
-def test_an_empty_sample(values):
+def test_an_empty_sample_has_an_empty_summary(values):
     assert summarise(values) == strict(summarise(values)) == EMPTY
 
 
@@ -283,7 +283,7 @@ def test_a_rate_has_wilsons_interval(counts):
     assert 0 <= found["ci95"][0] <= found["value"] <= found["ci95"][1] <= 1
 
 
-def test_a_rate_at_its_ends_is_exact():
+def test_rates_of_zero_and_one_have_exact_interval_ends():
     assert rate(0, 7)["ci95"][0] == 0.0 < rate(0, 7)["ci95"][1] < 0.4
     assert 0.6 < rate(7, 7)["ci95"][0] < rate(7, 7)["ci95"][1] == 1.0
     assert rate(0, 0) == {"value": None, "ci95": None}
@@ -348,7 +348,7 @@ def test_a_summary_with_a_censored_trial_restricts_times_to_the_limit_and_counts
     assert metrics["leader"]["count"] == 5
 
 
-def test_what_is_final_has_ended_in_a_censored_trial_too():
+def test_a_completed_measurement_is_exact_even_in_a_censored_trial():
     columns = {name: np.zeros(4) for name in COLUMNS}
     columns["censored"] = np.array([0.0, 1.0, 1.0, 0.0])
     columns["detect_ms"] = np.array([100.0, 160.0, 120.0, 140.0])
@@ -361,7 +361,7 @@ def test_what_is_final_has_ended_in_a_censored_trial_too():
     assert entry["restricted_mean"] == pytest.approx((100 + 140 + 160 + 200) / 4)
 
 
-def test_a_summary_in_which_every_trial_is_censored():
+def test_a_summary_handles_only_censored_trials():
     columns = {name: np.zeros(4) for name in COLUMNS}
     columns["censored"] = np.ones(4)
     for name in TIMES:
@@ -373,7 +373,7 @@ def test_a_summary_in_which_every_trial_is_censored():
     assert rates["censored"]["ci95"][1] == 1.0
 
 
-def test_a_summary_of_no_trials():
+def test_a_summary_handles_zero_trials():
     metrics, rates = plain_summary({name: np.array([]) for name in COLUMNS}, limit_ms=1000.0)
     assert all(entry == EMPTY for entry in metrics.values())
     assert all(entry == {"value": None, "ci95": None} for entry in rates.values())
@@ -423,7 +423,7 @@ def test_equal_values_fall_into_one_bin(value):
     assert edges[2] <= value < edges[3]
 
 
-def test_values_a_hair_apart_fall_into_one_bin():
+def test_nearly_equal_values_fall_into_one_bin():
     edges, counts = histogram(np.array([1e9, np.nextafter(1e9, 2e9)]), 31)
     assert counts.max() == counts.sum() == 2
     assert np.all(np.diff(edges) > 0)

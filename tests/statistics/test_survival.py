@@ -21,7 +21,7 @@ def freireich(*, paired):
     return log_rank(drug, ended, np.array(PLACEBO, dtype=float), np.ones(21, bool), paired=paired)
 
 
-def test_freireichs_remissions():
+def test_the_log_rank_test_matches_the_remission_data_of_freireich():
     # R: survdiff(Surv(time, status) ~ group): chisq = 16.79 on 1 degree of freedom
     assert ndtri(freireich(paired=False).p / 2) ** 2 == pytest.approx(16.79, abs=0.005)
 
@@ -60,7 +60,7 @@ def test_a_side_that_never_ends_has_no_finite_hazard_ratio(paired):
 
 @pytest.mark.parametrize("seed", range(5))
 @pytest.mark.parametrize("tick", [0.0, 0.25])
-def test_unpaired_it_is_scipys(seed, tick):
+def test_the_unpaired_log_rank_test_matches_scipy(seed, tick):
     rng = np.random.default_rng(seed)
     times = [rng.exponential(mean, size) for mean, size in ((1.0, 80), (1.4, 120))]
     cuts = [rng.exponential(2.0, x.size) for x in times]
@@ -92,7 +92,7 @@ def test_equal_pairs_do_not_differ():
     assert (found.ratio, found.p) == (pytest.approx(1.0), 1.0)
 
 
-def test_exchange_turns_the_hazard_ratio_over():
+def test_swapping_the_sides_inverts_the_hazard_ratio():
     rng = np.random.default_rng(2)
     first, second = rng.exponential(1, (2, 300))
     ends = np.minimum(first, 2.0), first < 2.0, np.minimum(second, 2.0), second < 2.0

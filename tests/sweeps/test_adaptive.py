@@ -24,13 +24,13 @@ from ..support.sweeps import SPEC
         ((10.0, 9.0, None), False),
     ],
 )
-def test_when_a_point_has_enough(known, enough):
+def test_a_point_is_done_at_its_target_precision_or_maximum_trials(known, enough):
     adaptive = Adaptive("election_ms.mean", 0.1, 1000)
     assert adaptive.is_enough(999, *known) == enough
     assert adaptive.is_enough(1000, *known)
 
 
-def test_a_rate_of_what_never_occurs_does_not_take_all_trials():
+def test_a_rate_of_zero_does_not_use_up_all_trials():
     adaptive = {"metric": "rate.censored", "precision": 0.001, "max_trials": 10**9}
     with sweep({**SPEC, "adaptive": adaptive}, jobs=1) as result:
         assert set(result["rate.censored"]) == {0.0}

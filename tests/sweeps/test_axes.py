@@ -51,7 +51,7 @@ def refusal(call: Any, *args: Any) -> str:
         ([0.1, 7, 3], [0.1, 7, 3]),
     ],
 )
-def test_ranges_are_start_and_steps_to_twelve_digits(written: Any, expected: list[Any]) -> None:
+def test_range_values_are_rounded_to_twelve_digits(written: Any, expected: list[Any]) -> None:
     assert values("node.drift_ppm", written) == expected
 
 
@@ -73,7 +73,7 @@ def test_whole_numbers_stay_whole() -> None:
     step=st.integers(1, 500),
     digits=st.integers(0, 6),
 )
-def test_a_range_ends_where_it_says(start: int, count: int, step: int, digits: int) -> None:
+def test_a_range_stops_at_its_stated_end(start: int, count: int, step: int, digits: int) -> None:
     scale = 10**digits
     stop = (start + (count - 1) * step) / scale
     got = values("node.drift_ppm", {"start": start / scale, "stop": stop, "step": step / scale})
@@ -102,7 +102,7 @@ def test_a_range_ends_where_it_says(start: int, count: int, step: int, digits: i
         ({"start": 0, "stop": 1e9, "step": 1e-6}, f"at most {POINTS_MAX:,} points"),
     ],
 )
-def test_invalid_ranges(written: Any, reason: str) -> None:
+def test_invalid_ranges_are_refused(written: Any, reason: str) -> None:
     message = refusal(values, "network.loss", written)
     assert message.startswith("wan.toml: network.loss: ")
     assert reason in message
@@ -130,7 +130,7 @@ def test_a_zip_can_repeat_values_but_not_positions() -> None:
     assert "zip[0]: value [3, 0.0]: is given twice" in refusal(read_axes, {}, both, None)
 
 
-def test_range_option() -> None:
+def test_the_range_option_is_parsed_into_an_axis() -> None:
     axis = parse_range("cluster.nodes=1..10:2")
     assert (axis.keys, list(axis.columns[0])) == (("cluster.nodes",), [1, 3, 5, 7, 9])
     assert list(parse_range(" network.loss = 0..0.15:.05").columns[0]) == [0, 0.05, 0.1, 0.15]
@@ -151,7 +151,7 @@ def test_range_option() -> None:
         ("stop.on=leader", ["leader"]),
     ],
 )
-def test_list_option(text: str, expected: list[Any]) -> None:
+def test_the_list_option_is_parsed_into_an_axis(text: str, expected: list[Any]) -> None:
     assert list(parse_list(text).columns[0]) == expected
 
 
@@ -188,7 +188,7 @@ def test_files_in_options_are_relative_to_the_working_directory(
         (parse_list, "timeouts.election_ms=[150,300", "must be a TOML value"),
     ],
 )
-def test_invalid_axis_options(call: Any, text: str, message: str) -> None:
+def test_invalid_axis_options_are_refused(call: Any, text: str, message: str) -> None:
     assert message in refusal(call, text)
 
 

@@ -111,7 +111,7 @@ def refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_pa
 
 
 @pytest.mark.slow
-def test_a_cluster_that_loses_its_processes_one_by_one(cluster, tmp_path, monkeypatch):
+def test_a_sweep_survives_losing_its_workers_one_by_one(cluster, tmp_path, monkeypatch):
     """The steps share one cluster, because starting a cluster takes seconds."""
     monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0.05)
     monkeypatch.setattr("raftfast.sweeps.session._ALONE_S", 0)
@@ -159,7 +159,7 @@ def reports_lost_workers_and_a_lost_scheduler(address, last_worker, scheduler, t
 
 
 @pytest.mark.slow
-def test_a_cluster_of_this_machine_is_interrupted_quietly(tmp_path):
+def test_a_local_cluster_is_interrupted_quietly(tmp_path):
     """As a terminal does it, which sends Ctrl-C to the workers, too."""
     spec, out = tmp_path / "small.toml", tmp_path / "out.db"
     spec.write_text(TOML)
@@ -189,7 +189,7 @@ def _trials(path):
         return result.status()["trials"]
 
 
-def test_a_scheduler_that_does_not_answer(tmp_path, monkeypatch):
+def test_an_unresponsive_scheduler_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 0.1)
     address = f"tcp://127.0.0.1:{free_port()}"
     with pytest.raises(InputError, match=r"^scheduler: .*no Dask scheduler answers"):

@@ -52,7 +52,7 @@ def random_sweep(rng):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seeds", [40, pytest.param(500, marks=pytest.mark.slow)])
-def test_tables_errors_and_configurations_are_those_of_whole_scenarios(seeds):
+def test_dials_give_the_same_tables_errors_and_configurations_as_whole_scenarios(seeds):
     compared = 0
     for rng in map(random.Random, range(seeds)):
         try:
@@ -77,7 +77,7 @@ def test_tables_errors_and_configurations_are_those_of_whole_scenarios(seeds):
     assert compared > 3 * seeds
 
 
-def test_one_scenario_and_one_group_serve_all_numbers(monkeypatch):
+def test_numeric_axes_share_one_scenario_and_one_group(monkeypatch):
     axes = {
         "timeouts.parameters.k": [0, 40],
         "timeouts.election_ms.low": [200, 900],

@@ -62,7 +62,7 @@ def test_json_is_one_list(swept):
     assert len(rows) == 12
 
 
-def test_a_file_is_written_as_its_name_says(tmp_path):
+def test_the_file_suffix_selects_the_export_format(tmp_path):
     results = str(tmp_path / "some.db")
     sweep({**SPEC, "trials": 10}, results, jobs=1).close()
     for name, start in (("a.parquet", b"PAR1"), ("a.JSON", b"[\n{"), ("a.csv", b"point,")):

@@ -95,7 +95,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.slow
-def test_mutated_results_files(folder: Path) -> None:
+def test_mutated_results_files_are_read_or_refused_cleanly(folder: Path) -> None:
     good = folder / "good.db"
     failures = []
     for number in (-1, *seeds(3)):
@@ -268,7 +268,7 @@ def _seal(db: sqlite3.Connection) -> None:
     update("SELECT point, * FROM result", "UPDATE result SET checksum = ? WHERE point = ?", of_row)
 
 
-def test_the_seal_fits(folder: Path) -> None:
+def test_recomputed_checksums_are_accepted(folder: Path) -> None:
     """Otherwise the checksums alone would reveal every mutation."""
     file = Path(shutil.copy(folder / "good.db", folder / "sealed.db"))
     with closing(sqlite3.connect(file)) as db, db:

@@ -72,7 +72,7 @@ def of(spec: Mapping[str, Any], by: str, **how: Any) -> Importance:
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", KNOWN)
-def test_effects_are_those_of_the_formula(name: str) -> None:
+def test_effects_match_the_analytic_values(name: str) -> None:
     spec, by, formula = KNOWN[name]
     found = of(spec, by)
     truths = []
@@ -108,7 +108,7 @@ def test_effects_cover_the_truth_if_points_share_their_random_numbers() -> None:
     assert covered >= 18
 
 
-def test_the_strongest_interaction() -> None:
+def test_the_strongest_interaction_is_found() -> None:
     found = of(
         {"sweep": {LATENCY: [7.5, 15, 30], NODES: [3, 5], "network.loss": [0]}},
         "rate.split_first_term",
@@ -128,7 +128,7 @@ def by_key(found: Importance) -> dict[str, Effect]:
     return {"+".join(effect.keys): effect for effect in found.effects}
 
 
-def test_what_cannot_be_told_apart() -> None:
+def test_confounded_keys_get_no_separate_effects() -> None:
     diagonal = [{NODES: 3, TIMEOUT: TIMEOUTS[0]}, {NODES: 5, TIMEOUT: TIMEOUTS[1]}]
     spec = {"sweep": {NODES: [3, 5], TIMEOUT: TIMEOUTS[:2], "network.loss": [0, 0.1]}}
     found = by_key(of({**spec, "exclude": diagonal}, "detect_ms.mean"))
@@ -140,7 +140,7 @@ def test_what_cannot_be_told_apart() -> None:
     assert [*by_key(of({"zip": [joint]}, "detect_ms.mean"))] == [f"timeouts.heartbeat_ms+{LATENCY}"]
 
 
-def test_keys_with_one_value() -> None:
+def test_importance_handles_keys_with_a_single_value() -> None:
     one = by_key(of({"sweep": {NODES: [3], "network.loss": [0, 0.1]}}, "messages.mean"))
     assert one[NODES].problem == "has one value only"
     assert one["network.loss"].difference is not None
@@ -161,7 +161,7 @@ def test_quantiles_beyond_the_limit_count_as_the_limit() -> None:
     assert (nodes.difference, nodes.ci95) == (0, (0, 0))
 
 
-def test_the_limit_is_an_end_of_intervals() -> None:
+def test_the_time_limit_closes_open_intervals_of_effects() -> None:
     """Where few trials reach the limit, a p99 is known, but not how large it may be."""
     spec = {"trials": 1000, "base": {"stop": {"limit_ms": 330}}}
     found = of({**spec, "sweep": {NODES: [3, 9], "network.loss": [0, 0.15]}}, "election_ms.p99")
@@ -202,7 +202,7 @@ def test_intervals_allow_for_values_that_are_compared_through_others(shared: boo
     assert missed <= 0.05 * 500
 
 
-def test_scattered_settings_that_imply_each_other() -> None:
+def test_importance_handles_scattered_settings_that_imply_each_other() -> None:
     random = np.random.default_rng(2)
     first, other = random.uniform(size=(2, 100))
     knots = np.array([0.0, 1.0])
@@ -215,7 +215,7 @@ def test_scattered_settings_that_imply_each_other() -> None:
     assert levels_of_scattered(other[:7], np.zeros(7), few) == [None] * 3
 
 
-def test_interactions_in_a_random_sample() -> None:
+def test_interactions_are_found_in_a_random_sample() -> None:
     keys = {LATENCY: {"low": 7.5, "high": 30}, NODES: {"choice": [3, 5]}}
     sample = {"points": 200, "keys": {**keys, "network.loss": {"low": 0, "high": 0.001}}}
     found = of({"sample": sample}, "rate.split_first_term").interactions

@@ -24,7 +24,7 @@ def spec_of(trials):
 
 
 @pytest.mark.parametrize("begin", [0, 7])
-def test_parts_are_joined_as_they_come_to_what_they_are_at_once(begin):
+def test_joining_parts_incrementally_equals_joining_them_at_once(begin):
     spec = spec_of(20 * BLOCK)
     starts = [begin, *range(BLOCK, 20 * BLOCK, BLOCK)]
     ends = [*starts[1:], 20 * BLOCK]
@@ -45,7 +45,7 @@ def test_parts_are_joined_as_they_come_to_what_they_are_at_once(begin):
     assert parts[0] == made[0]
 
 
-def test_the_last_point_is_not_cut_into_crumbs():
+def test_the_last_point_is_not_split_into_tiny_parts():
     store, _ = open_for(spec_of(60_000_000), None)
     plan = Plan(spec_of(60_000_000), [0], store)
     plan.rate = 1e6
@@ -60,7 +60,7 @@ def test_the_last_point_is_not_cut_into_crumbs():
     store.close()
 
 
-def test_a_point_in_parts_goes_on_from_what_it_had(tmp_path, monkeypatch):
+def test_a_split_point_resumes_from_its_stored_parts(tmp_path, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.session.TASK_S", 1e-9)
     monkeypatch.setattr("raftfast.sweeps.plan._LEAST_S", 1e-9)
     monkeypatch.setattr("raftfast.sweeps.plan._WHOLE_S", 0.0)
@@ -91,7 +91,7 @@ def test_a_point_in_parts_goes_on_from_what_it_had(tmp_path, monkeypatch):
     assert contents(path)[0][:-1] == contents(tmp_path / "whole.db")[0][:-1]
 
 
-def test_with_fail_fast_what_was_finished_is_kept(tmp_path, monkeypatch):
+def test_fail_fast_keeps_the_finished_results(tmp_path, monkeypatch):
     from raftfast import RunError
 
     monkeypatch.setattr("raftfast.runs.worker.QUEUE_LIMIT", 1024)

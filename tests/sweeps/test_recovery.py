@@ -91,7 +91,9 @@ def is_running(process: int) -> bool:
 
 
 @pytest.mark.slow
-def test_killed_at_random_moments(spec, undisturbed, tmp_path, monkeypatch):
+def test_a_sweep_resumes_after_being_killed_at_random_moments(
+    spec, undisturbed, tmp_path, monkeypatch
+):
     """The sweep is a forked process that commits after every task, so it takes little time."""
     monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0)
     monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 2)
@@ -124,7 +126,7 @@ def test_killed_at_random_moments(spec, undisturbed, tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_interrupted_it_stops_and_says_what_is_kept(spec, tmp_path):
+def test_an_interrupted_sweep_stops_and_reports_its_saved_results(spec, tmp_path):
     out = tmp_path / "interrupted.db"
 
     command = [*sweep_command(spec, out, "-n", "1e6", "-j", "2")]
@@ -155,7 +157,7 @@ def test_an_interrupt_does_not_wait_for_the_end_of_a_trial(endless, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
-def test_a_worker_that_ends_costs_nothing(spec, undisturbed, tmp_path, monkeypatch, how):
+def test_a_dead_worker_loses_no_results(spec, undisturbed, tmp_path, monkeypatch, how):
     monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 2)  # Most tasks come after the signal.
     others = {*multiprocessing.active_children()}
     done_at_signal = []

@@ -44,13 +44,13 @@ def swept():
         ("election_ms.over_1s>=100%", [1, 1, 1]),
     ],
 )
-def test_conditions_on_one_two_and_three(text, holds):
+def test_each_operator_selects_the_expected_values(text, holds):
     each = (condition.holds([1, 2.0, 3]) for condition in parse_conditions(text, str, ()))
     assert [*map(all, zip(*each, strict=True))] == holds
 
 
 @pytest.mark.parametrize("end", ["count", "ratio", "sigma", "shape"])
-def test_a_part_of_a_time_that_is_no_time_takes_no_unit(end):
+def test_a_dimensionless_part_of_a_time_key_refuses_a_unit(end):
     with pytest.raises(raftfast.InputError, match="a number without a unit"):
         parse_conditions(f"election_ms.{end}<1s", str, ())
 
@@ -72,7 +72,7 @@ def test_a_censored_value_is_the_largest_and_a_missing_value_comes_last(swept):
 
 
 @pytest.mark.parametrize("point", [3, 4])
-def test_rates_and_limits_are_those_of_each_point(swept, point):
+def test_each_point_has_its_own_rates_and_limits(swept, point):
     single, (row,) = raftfast.run(swept.scenario(point), jobs=1), swept.rows_of([point])
     rates = single.summary()["rates"]
     assert ("availability" in rates) == (point == 4)

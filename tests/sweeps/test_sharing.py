@@ -44,7 +44,7 @@ def test_two_sweeps_do_not_make_or_write_one_file(tmp_path, small, monkeypatch):
     assert list(tmp_path.iterdir()) == [path]
 
 
-def test_a_lock_that_was_left_behind_or_taken_away_locks(tmp_path, monkeypatch):
+def test_locking_works_after_a_stale_or_deleted_lock_file(tmp_path, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.storage.opening._TIMEOUT_S", 0)
     path, beside = tmp_path / "x.db", tmp_path / "x.db.lock"
     beside.touch()  # by a sweep that was killed
@@ -60,7 +60,7 @@ def test_a_lock_that_was_left_behind_or_taken_away_locks(tmp_path, monkeypatch):
     assert beside.exists()
 
 
-def test_readers_do_not_take_the_log_from_a_running_sweep(tmp_path, small):
+def test_readers_do_not_remove_the_write_ahead_log_of_a_running_sweep(tmp_path, small):
     """Opening and closing the file in the sweep's own process would end SQLite's locks on it. The
     next program to close it would then delete the log, as if it were the last one."""
     path = tmp_path / "read.db"
@@ -78,7 +78,7 @@ def test_readers_do_not_take_the_log_from_a_running_sweep(tmp_path, small):
     assert seen == [True] * 3
 
 
-def test_a_program_that_writes_to_the_file_only_delays_what_is_saved(tmp_path, small, monkeypatch):
+def test_another_writer_only_delays_saving(tmp_path, small, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.session._LOCK_TIMEOUT_S", 0.01)
     monkeypatch.setattr("raftfast.sweeps.storage.database.BUSY_S", 0.01)
     path = tmp_path / "busy.db"
@@ -119,7 +119,9 @@ def test_results_that_cannot_be_saved_at_the_end_are_reported(tmp_path, small, m
     assert len(small(path)) == 12
 
 
-def test_a_copy_of_the_file_alone_has_what_was_folded_into_it(tmp_path, small, monkeypatch):
+def test_a_copy_without_the_write_ahead_log_has_the_checkpointed_points(
+    tmp_path, small, monkeypatch
+):
     monkeypatch.setattr("raftfast.sweeps.session._CHECKPOINT_S", 0)
     path, copy = tmp_path / "whole.db", tmp_path / "copy.db"
     found = []

@@ -52,7 +52,7 @@ def rows(spec: Spec) -> list[tuple[Any, ...]]:
     return [tuple(point.values.get(key) for key in spec.keys) for point in spec.points()]
 
 
-def test_a_complete_spec(tmp_path: Path) -> None:
+def test_a_complete_sweep_file_is_parsed(tmp_path: Path) -> None:
     spec = Spec.load(file(tmp_path, COMPLETE))
     assert (spec.name, spec.seed, spec.trials) == ("timeouts for a WAN", 1, 10_000)
     assert spec.common_random_numbers
@@ -124,7 +124,7 @@ def test_distributions_can_vary() -> None:
     )
 
 
-def test_exclude() -> None:
+def test_exclude_removes_the_matching_points() -> None:
     sweep = {"cluster.nodes": [3, 5], "timeouts.election_ms": [[150, 300], 200]}
     zips = [{"node.process_ms": [0, 1, 2], "node.persist_ms": [0, 1, 2]}]
 
@@ -268,7 +268,7 @@ def test_the_seed_of_a_point_depends_only_on_its_values() -> None:
     assert hashed == few[str(sorted({"cluster.nodes": 3, "network.loss": 0.1}.items()))]
 
 
-def test_a_spec_of_options_only() -> None:
+def test_options_alone_can_define_a_sweep() -> None:
     axes = [parse_range("cluster.nodes=3..7:2"), parse_list("preset=paper,etcd-3.4")]
     spec = Spec.from_dict({}, axes=axes, overrides=["network.loss=0.01", "seed=5"])
     assert rows(spec) == [(n, preset) for n in (3, 5, 7) for preset in ("paper", "etcd-3.4")]
@@ -291,7 +291,7 @@ def test_an_option_replaces_an_axis() -> None:
     assert {row[0] for row in rows(spec)} == {3, 9}
 
 
-def test_replace_seed_and_trials() -> None:
+def test_the_seed_and_trials_can_be_replaced() -> None:
     spec = Spec.from_dict({"sweep": {"cluster.nodes": [3, 5]}}).replace(seed=3, trials=20)
     assert (spec.seed, spec.trials) == (3, 20)
     assert (spec.scenario(0).seed, spec.scenario(0).trials) == (3, 20)
@@ -305,7 +305,7 @@ def test_replace_seed_and_trials() -> None:
         Spec.from_dict({"sweep": {"seed": [3, 4]}}, "wan.toml", overrides=["seed=7"])
 
 
-def test_adaptive() -> None:
+def test_the_adaptive_table_is_parsed_and_validated() -> None:
     tables: dict[str, Any] = {"sweep": {"cluster.nodes": [3, 5]}, "trials": 100}
     adaptive = Spec.from_dict({**tables, "adaptive": {"max_trials": 5000}}).adaptive
     assert adaptive is not None

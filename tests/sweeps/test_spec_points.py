@@ -58,7 +58,7 @@ def test_a_point_with_only_a_name_is_the_base(tmp_path: Path) -> None:
         bad.validate()
 
 
-def test_effective_values_of_keys_that_a_point_does_not_set(tmp_path: Path) -> None:
+def test_a_point_has_effective_values_for_keys_that_it_does_not_set(tmp_path: Path) -> None:
     file(tmp_path, "network.latency_ms = { samples = 'slow.csv' }\nstop.on = 'stable'", "slow.toml")
     file(tmp_path, "7\n9\n", "slow.csv")
     latency, plus = "network.latency_ms", "network.latency_ms.plus"

@@ -128,7 +128,7 @@ def test_a_stored_point_runs_as_before(folder: Path, engine: str) -> None:
         assert raftfast.run(again.scenario(i), engine=engine).digest == digest
 
 
-def test_store_the_template_with_options(tmp_path: Path) -> None:
+def test_the_template_can_be_stored_with_options(tmp_path: Path) -> None:
     (tmp_path / "sweep.toml").write_text(template())
     axes = [parse_list("network.loss=0,0.05"), parse_list("network.duplicate=0,0.1")]
     spec = Spec.load(tmp_path / "sweep.toml", ["cluster.log=distinct"], axes)
@@ -158,7 +158,9 @@ def test_samples_are_stored_with_their_values() -> None:
         lambda tables: tables["contents"][0].update(law={"law": 3}),
     ],
 )
-def test_invalid_stored_specs(folder: Path, change: Callable[[dict[str, Any]], None]) -> None:
+def test_invalid_stored_specs_are_refused(
+    folder: Path, change: Callable[[dict[str, Any]], None]
+) -> None:
     tables = stored(load(folder))
     change(tables)
     with pytest.raises(InputError) as caught:
@@ -202,7 +204,9 @@ OTHER = [
 
 
 @pytest.mark.parametrize(("name", "old", "new"), SAME)
-def test_changes_that_keep_the_fingerprint(folder: Path, name: str, old: str, new: str) -> None:
+def test_irrelevant_changes_keep_the_fingerprint(
+    folder: Path, name: str, old: str, new: str
+) -> None:
     before = load(folder)
     text = (folder / name).read_text()
     assert old in text
@@ -213,7 +217,9 @@ def test_changes_that_keep_the_fingerprint(folder: Path, name: str, old: str, ne
 
 @pytest.mark.sampled
 @pytest.mark.parametrize(("name", "old", "new", "line"), OTHER)
-def test_changes_of_the_fingerprint(folder: Path, name: str, old: str, new: str, line: str) -> None:
+def test_relevant_changes_alter_the_fingerprint(
+    folder: Path, name: str, old: str, new: str, line: str
+) -> None:
     before = load(folder)
     text = (folder / name).read_text()
     assert old in text

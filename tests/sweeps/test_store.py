@@ -33,7 +33,7 @@ def file(tmp_path):
     return path
 
 
-def test_a_file_that_is_none_of_ours_is_refused(tmp_path):
+def test_a_foreign_file_is_refused(tmp_path):
     text = tmp_path / "notes.db"
     text.write_text("all work and no play makes a dull database")
     other = tmp_path / "other.db"
@@ -57,7 +57,7 @@ def test_a_file_that_is_none_of_ours_is_refused(tmp_path):
 
 
 @pytest.mark.parametrize("cut", [0.3, 0.6, 0.95])
-def test_a_file_cut_short_is_damaged(file, cut):
+def test_a_truncated_file_is_reported_as_damaged(file, cut):
     data = file.read_bytes()
     file.write_bytes(data[: int(len(data) * cut)])
     with pytest.raises(InputError, match=r"tiny\.db: is damaged: "):
@@ -78,7 +78,7 @@ def test_a_file_of_another_format_is_refused(file, version, problem):
         SweepResult.open(file)
 
 
-def test_nothing_is_kept_of_what_was_not_committed(file):
+def test_uncommitted_results_are_discarded(file):
     store, _ = open_for(Spec.from_dict(TINY), file)
     with pytest.raises(ZeroDivisionError), store.file.writing():
         store.fail([(1, "a trial failed")])
@@ -87,7 +87,7 @@ def test_nothing_is_kept_of_what_was_not_committed(file):
     store.close()
 
 
-def test_a_part_takes_the_place_of_those_within_it(file):
+def test_a_larger_part_replaces_the_parts_that_it_contains(file):
     store, _ = open_for(Spec.from_dict(TINY), file)
     spans = [(0, 10), (10, 10), (20, 10), (0, 20)]
     with store.file.writing():
@@ -96,7 +96,7 @@ def test_a_part_takes_the_place_of_those_within_it(file):
     store.close()
 
 
-def test_a_folder_that_is_not_there(tmp_path):
+def test_a_missing_folder_is_reported(tmp_path):
     with pytest.raises(InputError, match="does not exist"):
         sweep(TINY, tmp_path / "no" / "x.db")
 
@@ -150,7 +150,7 @@ def test_damage_in_a_large_file_is_found_when_a_point_is_read(file, monkeypatch)
             result.whole(1)
 
 
-def test_a_link_stays_and_results_are_where_it_leads_to(tmp_path):
+def test_results_are_written_to_the_target_of_a_symlink(tmp_path):
     (tmp_path / "data").mkdir()
     link = tmp_path / "latest.db"
     link.symlink_to("data/real.db")
@@ -160,7 +160,7 @@ def test_a_link_stays_and_results_are_where_it_leads_to(tmp_path):
     assert sorted(contents(link)) == [0, 1]
 
 
-def test_results_do_not_take_the_place_of_a_pipe(tmp_path):
+def test_results_do_not_replace_a_pipe(tmp_path):
     pipe = tmp_path / "pipe.db"
     os.mkfifo(pipe)
     for command in ("sweep", "-P", "cluster.nodes=3..4", "-o"), ("status",):
@@ -173,13 +173,13 @@ def test_results_do_not_take_the_place_of_a_pipe(tmp_path):
 
 
 @pytest.mark.skipif(not os.path.isdir("/proc/self"), reason="needs a folder closed to root, too")
-def test_a_folder_that_cannot_be_written_to(tmp_path):
+def test_a_read_only_folder_is_reported(tmp_path):
     done = run("sweep", "-P", "cluster.nodes=3..4", "-o", "/proc/self/x.db")
     assert done.returncode == 2
     assert done.stderr.startswith("raftfast: /proc/self/x.db: cannot be written: ")
 
 
-def test_a_sweep_killed_while_it_made_its_file_is_begun_again(tmp_path):
+def test_a_sweep_killed_while_creating_its_file_starts_again(tmp_path):
     path = tmp_path / "begun.db"
     script = (
         "import os, sys\n"
@@ -195,7 +195,7 @@ def test_a_sweep_killed_while_it_made_its_file_is_begun_again(tmp_path):
     assert list(tmp_path.iterdir()) == [path]
 
 
-def test_results_that_were_being_written_when_the_writer_was_killed(file):
+def test_a_file_is_recovered_after_its_writer_was_killed(file):
     """Without a log, as when a file is made or closed: SQLite rolls back an unfinished write."""
     before = exported(file)
     script = (

@@ -110,7 +110,7 @@ def test_every_stored_state_is_resumed_to_the_same_results(tmp_path, kind, seed)
             assert contents(state) == expected, state.name
 
 
-def test_a_file_alone_knows_what_is_left_to_do(tmp_path):
+def test_a_results_file_can_be_resumed_without_its_sweep_file(tmp_path):
     options = {**STALLS, "samples": True}
     *states, whole = stored_states(SHORT, tmp_path / "state.db", options, random.Random(0))
     for state in states:

@@ -82,7 +82,7 @@ def assert_damaged(ended: Ended) -> None:
     ],
     ids=["view", "trigger", "table", "column", "virtual", "missing"],
 )
-def test_other_tables_than_ours_are_refused(file: Path, statements: list[str]) -> None:
+def test_foreign_tables_are_refused(file: Path, statements: list[str]) -> None:
     change(file, *statements)
     assert_damaged(raftfast("status", file))
     assert_damaged(raftfast("merge", file.with_name("merged.db"), file))
@@ -104,7 +104,7 @@ def test_samples_that_memory_cannot_hold_are_refused(
         result.samples(0)
 
 
-def test_a_table_whose_pages_refer_to_the_same_page_is_damage(
+def test_a_table_with_duplicate_page_references_is_reported_as_damaged(
     file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """SQLite's check would find it, but takes too long for a large file."""
@@ -154,9 +154,7 @@ def test_a_table_whose_pages_refer_to_the_same_page_is_damage(
     ],
     ids=["samples", "ping", "matrix", "file", "preset", "contents", "kind"],
 )
-def test_no_file_is_read_that_a_stored_spec_names(
-    file: Path, edit: Callable[[Any], object]
-) -> None:
+def test_a_stored_spec_cannot_read_other_files(file: Path, edit: Callable[[Any], object]) -> None:
     secret = file.with_name("secret")
     os.mkfifo(secret)  # Opening it would block, or fail with another message.
 
@@ -198,7 +196,7 @@ def test_control_characters_do_not_reach_the_terminal(file: Path) -> None:
         "INSERT INTO failure VALUES (99, 'no such point')",
     ],
 )
-def test_cells_of_another_kind_are_damage(file: Path, statement: str) -> None:
+def test_cells_of_the_wrong_type_are_reported_as_damaged(file: Path, statement: str) -> None:
     change(file, statement)
     with pytest.raises(InputError, match="is damaged"), SweepResult.open(file) as result:
         assert result.status() and result.failures is not None
@@ -220,7 +218,7 @@ def test_cells_of_another_kind_are_damage(file: Path, statement: str) -> None:
         lambda spec: spec["contents"][0].update(written={}),
     ],
 )
-def test_a_spec_that_nobody_can_have_written_is_damage(
+def test_an_impossible_stored_spec_is_reported_as_damaged(
     file: Path, edit: Callable[[Any], object]
 ) -> None:
     change_spec(file, edit)
@@ -229,7 +227,7 @@ def test_a_spec_that_nobody_can_have_written_is_damage(
 
 
 @pytest.mark.parametrize("text", ["{", "[" * 10**5, "[" * 100 + "]" * 100, "[NaN]", "[1e999]", "7"])
-def test_a_spec_that_is_no_json_is_damage(file: Path, text: str) -> None:
+def test_a_stored_spec_with_invalid_json_is_reported_as_damaged(file: Path, text: str) -> None:
     with closing(sqlite3.connect(file)) as db, db:
         known = (text, text_checksum("spec", text))
         db.execute("UPDATE meta SET value = ?, checksum = ? WHERE key = 'spec'", known)

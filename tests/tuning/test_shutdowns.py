@@ -76,7 +76,7 @@ def test_a_quoted_error_stays_text(tmp_path):
 
 
 @pytest.mark.parametrize("level", ["info", "error"])
-def test_a_refuted_rate_is_in_no_format(tmp_path, level):
+def test_a_refuted_rate_is_omitted_from_every_format(tmp_path, level):
     cluster = Cluster(tmp_path, "consul")
     for day in range(6):
         cluster.log(day % 3, day * DAY_S, FULL, level)

@@ -40,7 +40,7 @@ def here(
     return Folder(tmp_path, monkeypatch, capsys)
 
 
-def test_the_name_of_a_scenario_is_no_formula(here: Folder) -> None:
+def test_a_scenario_name_cannot_become_a_spreadsheet_formula(here: Folder) -> None:
     here.write(LAN.replace("lan", "=1+1") + "thresholds = { 'election_ms.p50' = '<= 900' }\n")
     rows = [*csv.DictReader(io.StringIO(here.check("--format", "csv").out))]
     assert {row["scenario"] for row in rows} == {"'=1+1"}

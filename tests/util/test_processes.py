@@ -94,7 +94,7 @@ def test_a_dead_worker_is_reported():
         dict(processes.each_result(os._exit, [1, 2], 2))
 
 
-def test_work_that_cannot_be_sent_runs_here(spawned):
+def test_unpicklable_work_runs_in_the_calling_process(spawned):
     function = ctypes.CFUNCTYPE(ctypes.c_int64)(lambda: 1)
     address = ctypes.cast(function, ctypes.c_void_p).value
     bound = raftfast.Scenario.preset("paper").with_strategy(address)
@@ -102,7 +102,7 @@ def test_work_that_cannot_be_sent_runs_here(spawned):
 
 
 @pytest.mark.parametrize("obstacle", ["daemon", "semaphores", "processes"])
-def test_work_runs_here_if_no_process_can_start(monkeypatch, obstacle):
+def test_work_runs_in_the_calling_process_if_no_worker_can_start(monkeypatch, obstacle):
     def refuse(*_, **__):
         raise OSError
 
@@ -118,7 +118,9 @@ def test_work_runs_here_if_no_process_can_start(monkeypatch, obstacle):
 
 
 @pytest.mark.slow
-def test_a_class_stays_here_if_a_worker_would_see_other_values(spawned, monkeypatch):
+def test_a_class_runs_in_the_calling_process_if_a_worker_would_see_other_values(
+    spawned, monkeypatch
+):
     paper = raftfast.Scenario.preset("paper")
     assert not runs_here(paper.with_strategy(Steps))
     monkeypatch.setitem(globals(), "STEP_MS", 30)

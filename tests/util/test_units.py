@@ -34,12 +34,12 @@ from ..support.command import raftfast as command
         ("scenario.writes_per_s=600/min", "scenario.writes_per_s=10"),
     ],
 )
-def test_values_of_a_scenario(override: str, same: str) -> None:
+def test_scenario_values_can_have_units(override: str, same: str) -> None:
     read, wanted = (Scenario.preset("etcd-3.5", [one]) for one in (override, same))
     assert read.to_toml() == wanted.to_toml()
 
 
-def test_times_of_events(tmp_path: Path) -> None:
+def test_event_times_can_have_units(tmp_path: Path) -> None:
     text = """
     name = "5%"
     scenario.kind = "steady"
@@ -57,13 +57,13 @@ def test_times_of_events(tmp_path: Path) -> None:
     assert (event["at_ms"], event["for_ms"]) == (30_000, {"uniform": [200, 1500]})
 
 
-def test_sweeps_store_numbers() -> None:
+def test_sweeps_convert_values_with_units_to_numbers() -> None:
     assert list(parse_list("network.loss=1%,0.02").columns[0]) == [0.01, 0.02]
     assert list(parse_list("election-timeout=500ms,1s").columns[0]) == [500, 1000]
 
 
 @pytest.mark.parametrize("text", ["1x", "5 %%", "ms", "1s2", "twenty"])
-def test_other_texts_are_no_numbers(text: str) -> None:
+def test_other_strings_are_not_parsed_as_numbers(text: str) -> None:
     with pytest.raises(InputError, match="must be"):
         Scenario.preset("etcd-3.5", [f"timeouts.heartbeat_ms={text}"])
 
@@ -72,7 +72,7 @@ def test_other_texts_are_no_numbers(text: str) -> None:
     ("text", "days"),
     [("1/Month", 365.25 / 12), ("2 per week", 3.5), ("0.5/day", 2), ("3 an hour", 1 / 72)],
 )
-def test_rates(text: str, days: float) -> None:
+def test_rates_are_parsed_with_their_period(text: str, days: float) -> None:
     assert rate(text) == pytest.approx(1 / days)
 
 
@@ -85,7 +85,7 @@ def test_rates(text: str, days: float) -> None:
         ("1,5s", (1500, 1500)),
     ],
 )
-def test_ranges_of_times(text: str, ends: tuple[float, float]) -> None:
+def test_ranges_of_times_are_parsed(text: str, ends: tuple[float, float]) -> None:
     assert lengths_ms(text) == ends
 
 
@@ -109,13 +109,13 @@ def test_numbers_with_two_meanings_are_refused() -> None:
         (["tune", "--preset", "consul", "--stall-ms", "5000..200"], "must begin with the shorter"),
     ],
 )
-def test_problems_are_named(arguments: list[str], problem: str) -> None:
+def test_invalid_quantities_are_refused_with_the_reason(arguments: list[str], problem: str) -> None:
     done = command(*arguments)
     assert done.returncode == 2
     assert problem in done.stderr
 
 
-def test_curly_quotes(tmp_path: Path) -> None:
+def test_a_curly_quote_is_reported_with_its_position(tmp_path: Path) -> None:
     (tmp_path / "a.toml").write_text("preset = \u201cetcd-3.5\u201d")
     with pytest.raises(InputError, match="line 1, column 10: has a curly quote"):
         Scenario.load(tmp_path / "a.toml")
@@ -150,7 +150,7 @@ def _quantities(text):
         ("1 500 ms", 1500),
     ],
 )
-def test_a_time_is_the_same_everywhere(text, time_ms):
+def test_a_time_is_parsed_identically_everywhere(text, time_ms):
     assert [read() for read in _quantities(text)] == pytest.approx([time_ms] * 6)
 
 

@@ -243,7 +243,7 @@ def test_late_heartbeats_alone_show_how_many_members_there_are(tmp_path: Path) -
     assert (len(data.members), len(data.stalls)) == (3, 3)
 
 
-def test_unknown_names_of_months(tmp_path: Path) -> None:
+def test_logs_with_unknown_month_names_are_handled(tmp_path: Path) -> None:
     data = read_cluster([write(tmp_path / "log", syslog(UNHEARD))])
     assert len(data.stalls) == 3
     assert data.days == pytest.approx(10, abs=1.01)  # The length of the month is unknown.
@@ -388,7 +388,7 @@ NEW_FORMS = {
 
 
 @pytest.mark.parametrize("form", NEW_FORMS)
-def test_forms_of_json(form: str, tmp_path: Path) -> None:
+def test_every_json_log_layout_gives_the_same_stalls(form: str, tmp_path: Path) -> None:
     data = read_cluster([write(tmp_path / "log", NEW_FORMS[form])])
     assert [stall.length_ms for stall in data.stalls] == [900.5] * 3
     assert data.days == 8
@@ -443,7 +443,7 @@ def test_a_few_lines_that_cannot_be_read_are_noted(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("twelve", "hour"), [("12:05:00 AM", "00"), ("12:05:00 PM", "12"), ("01:05:00 PM", "13")]
 )
-def test_noon_and_midnight_on_a_clock_with_twelve_hours(twelve, hour):
+def test_noon_and_midnight_are_read_on_a_twelve_hour_clock(twelve, hour):
     found, wanted = (
         LogClock(0).read(f"2026-03-02 {x} a".encode()) for x in (twelve, f"{hour}:05:00")
     )
@@ -463,7 +463,7 @@ def test_noon_and_midnight_on_a_clock_with_twelve_hours(twelve, hour):
         ("Jan  5 10:00:00 a raft2021/01/05 10:00:00 INFO: a", "2021-01-05 10:00:00"),
     ],
 )
-def test_the_time_of_a_line_in_a_file_from_the_second_of_march(line, utc):
+def test_incomplete_timestamps_are_completed_from_the_date_of_the_file(line, utc):
     clock = LogClock(datetime(2026, 3, 2, 10, tzinfo=UTC).timestamp())
     time = clock.read(line.encode())
     expected_s = datetime.fromisoformat(f"{utc}Z").timestamp()

@@ -70,7 +70,7 @@ FIRST, SECOND = set(range(0, 100)), set(range(100, 241))
 LATE_HOURS = [*[10] * 40, 100]
 
 
-def test_a_stall_that_cost_the_leadership() -> None:
+def test_a_stall_that_cost_the_leadership_is_recognised() -> None:
     found = read(
         page("a", LATE_HOURS, FIRST, [0, 100]),
         page("b", [150], SECOND, [0, 100]),

@@ -66,7 +66,7 @@ def data_of(folder, *contents):
     ],
     ids=len,
 )
-def test_forms_of_a_log(tmp_path, content):
+def test_a_log_is_recognised_in_every_form(tmp_path, content):
     plain = data_of(tmp_path / "plain", LOG)
     assert len(plain.stalls) == 6
     assert data_of(tmp_path / "other", content) == plain
@@ -74,7 +74,7 @@ def test_forms_of_a_log(tmp_path, content):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("order", ["012", "102", "201", "21", "01"])
-def test_a_log_metrics_and_pings_in_one_file(tmp_path, order):
+def test_a_log_metrics_and_pings_are_read_from_one_file(tmp_path, order):
     hosts = [(2, 0.4), (3, 240), (4, 0.5)]
     parts = [[PAGE], [LOG * 80], [pings(host).encode() for host in hosts]]
     files = [content for i in order for content in parts[int(i)]]

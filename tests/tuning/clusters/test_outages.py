@@ -191,7 +191,7 @@ def campaigns(first_s, last_s):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("system", LINES)
-def test_outages_of_hashicorp_raft(tmp_path, system):
+def test_outages_are_found_in_logs_of_hashicorp_raft(tmp_path, system):
     def found(**logs):
         return outages(hashicorp(tmp_path, system, **logs))
 

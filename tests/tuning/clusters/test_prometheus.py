@@ -203,7 +203,7 @@ def test_saved_responses_of_prometheus_are_read(prometheus: str, tmp_path: Path)
 
 
 @pytest.mark.slow
-def test_a_dump_of_the_database(tmp_path: Path) -> None:
+def test_a_dump_of_the_prometheus_database_is_read(tmp_path: Path) -> None:
     (tmp_path / "dump").write_text(text(("prod", "")))
     assert_history(read_cluster([tmp_path / "dump"]))
 
@@ -289,7 +289,7 @@ def whole_answer(**more: object) -> Answer:
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("page", ["", "/", "/graph", "/api/v1/query_range"])
-def test_a_tenant_behind_a_service_proxy_with_warnings(page: str) -> None:
+def test_a_tenant_behind_a_proxy_is_read_despite_warnings(page: str) -> None:
     proxy = "/api/v1/namespaces/monitoring/services/query:9090/proxy"
     answer, requests = whole_answer(warnings=["a store is down"]), []
 
@@ -308,7 +308,7 @@ def test_a_tenant_behind_a_service_proxy_with_warnings(page: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
-def test_a_private_ca_and_a_client_certificate(tmp_path, monkeypatch) -> None:
+def test_a_private_ca_and_a_client_certificate_are_supported(tmp_path, monkeypatch) -> None:
     certificate, key = str(tmp_path / "cert.pem"), str(tmp_path / "key.pem")
     subprocess.run(
         [
@@ -344,7 +344,7 @@ def test_a_private_ca_and_a_client_certificate(tmp_path, monkeypatch) -> None:
         assert_history(read_cluster(prometheus=f"https://{address}"))
 
 
-def test_a_slow_server(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_slow_server_causes_a_timeout_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("raftfast.tuning.clusters.prometheus._SILENT_S", 0.1)
     with socket.create_server(("127.0.0.1", 0)) as server:  # It accepts, and says nothing.
         address = f"http://127.0.0.1:{server.getsockname()[1]}"

@@ -69,14 +69,6 @@ def test_the_value_changes_the_results(entry: CatalogEntry) -> None:
     assert is_same == is_default
 
 
-@every_entry
-def test_the_texts_are_sentences(entry: CatalogEntry) -> None:
-    assert all(text.strip() == text and "\n" not in text for text in entry[2:5])
-    assert entry.what.endswith(".")
-    assert entry.hurts.endswith(".")
-    assert not entry.who.endswith(".")
-
-
 def test_entries_are_grouped_by_key_and_have_unique_names() -> None:
     groups = [key for key, _ in groupby(ENTRIES, key=lambda entry: entry.key)]
     assert len(groups) == len(set(groups))

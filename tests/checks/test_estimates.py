@@ -139,7 +139,7 @@ def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
         Meter(minutes)
 
 
-def test_optional_columns_are_read_only_if_a_metric_needs_them() -> None:
+def test_a_default_comparison_does_not_read_optional_columns() -> None:
     result = run(Scenario.preset("paper"), 50)
     unread = set(ON_REQUEST) - {"lost_leases"}  # Those are shown if there are any.
     samples = {name: values for name, values in result.samples.items() if name not in unread}

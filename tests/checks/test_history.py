@@ -54,7 +54,7 @@ def creeping(tmp_path_factory):
 
 
 @pytest.mark.slow
-def test_a_drift_is_shown_and_can_fail_a_check(creeping, tmp_path):
+def test_a_drift_is_shown_in_every_format(creeping, tmp_path):
     document = history(creeping)
     (trend,) = document["trends"]
     assert (len(document["versions"]), trend["metric"]) == (8, "election_ms.p50")
@@ -68,18 +68,24 @@ def test_a_drift_is_shown_and_can_fail_a_check(creeping, tmp_path):
         assert trend["steps"][0]["version"] in done.stdout
     assert "election_ms.p50 of lan rose by 3" in (tmp_path / "a.html").read_text()
 
+
+def test_a_drift_fails_a_check_against_an_early_revision(creeping, tmp_path):
+    pictures = ["--plot", str(tmp_path / "a.svg"), "--report", str(tmp_path / "a.html")]
     words = ["check", "--allow-changed", "--against"]
     assert raftfast(*words, "HEAD~1:baseline.json", cwd=creeping).returncode == 0
     assert raftfast(*words, "HEAD~7:baseline.json", *pictures, cwd=creeping).returncode == 3
     assert "1 threshold is breached" in (tmp_path / "a.html").read_text()
-    for missing in ("HEAD~9:baseline.json", "HEAD:other.json"):
-        done = raftfast(*words, missing, cwd=creeping)
-        assert (done.returncode, done.stderr.count("\n")) == (4, 1)
+
+
+@pytest.mark.parametrize("missing", ["HEAD~9:baseline.json", "HEAD:other.json"])
+def test_a_baseline_that_git_lacks_is_exit_code_4(creeping, missing):
+    done = raftfast("check", "--allow-changed", "--against", missing, cwd=creeping)
+    assert (done.returncode, done.stderr.count("\n")) == (4, 1)
 
 
 @pytest.mark.slow
 @pytest.mark.follows("git fetch --unshallow")
-def test_history_handles_shallow_untracked_renamed_and_damaged_baselines(creeping, tmp_path):
+def test_history_notes_a_shallow_clone_a_rename_and_a_damaged_version(creeping, tmp_path):
     git(tmp_path, "clone", "--depth=2", creeping.as_uri(), "clone")
     folder = tmp_path / "clone"
     content = (folder / "baseline.json").read_text()
@@ -103,6 +109,12 @@ def test_history_handles_shallow_untracked_renamed_and_damaged_baselines(creepin
     whole = history(folder, "a b.json")
     assert len(whole["versions"]) > len(document["versions"])
     assert "shallow" not in " ".join(whole["notes"])
+
+
+def test_history_refuses_an_untracked_baseline(creeping, tmp_path):
+    git(tmp_path, "clone", creeping.as_uri(), "clone")
+    folder = tmp_path / "clone"
+    content = (folder / "baseline.json").read_text()
     for place in (folder, tmp_path):
         (place / "new.json").write_text(content)
         done = raftfast("history", "new.json", cwd=place)

@@ -188,14 +188,28 @@ def test_intervals_widen_with_the_number_of_comparisons() -> None:
 @pytest.mark.parametrize(
     ("evidence", "status"),
     [
-        (ThresholdEvidence(None, (900.0, None), None, 800.0), BREACHED),
-        (ThresholdEvidence(None, (700.0, None), None, 800.0), UNDECIDED),
-        (ThresholdEvidence(750.0, (None, 790.0), None, 800.0), OK),
-        (ThresholdEvidence(750.0, (700.0, None), None, 800.0), UNDECIDED),
-        (ThresholdEvidence(None, (None, None), None, 800.0), UNDECIDED),
-        (ThresholdEvidence(1.0, (0.5, 2.0), None, None), UNDECIDED),
-        (ThresholdEvidence(3.0, (3.0, 3.0), None, 2.9, exact=True), BREACHED),
-        (ThresholdEvidence(0.0, (0.0, 0.0), -0.0, 0.0, exact=True), OK),
+        pytest.param(
+            ThresholdEvidence(None, (900.0, None), None, 800.0), BREACHED, id="bound-above-limit"
+        ),
+        pytest.param(
+            ThresholdEvidence(None, (700.0, None), None, 800.0), UNDECIDED, id="bound-below-limit"
+        ),
+        pytest.param(
+            ThresholdEvidence(750.0, (None, 790.0), None, 800.0), OK, id="upper-end-below-limit"
+        ),
+        pytest.param(
+            ThresholdEvidence(750.0, (700.0, None), None, 800.0), UNDECIDED, id="no-upper-end"
+        ),
+        pytest.param(ThresholdEvidence(None, (None, None), None, 800.0), UNDECIDED, id="no-ends"),
+        pytest.param(ThresholdEvidence(1.0, (0.5, 2.0), None, None), UNDECIDED, id="no-limit"),
+        pytest.param(
+            ThresholdEvidence(3.0, (3.0, 3.0), None, 2.9, exact=True),
+            BREACHED,
+            id="exact-above-limit",
+        ),
+        pytest.param(
+            ThresholdEvidence(0.0, (0.0, 0.0), -0.0, 0.0, exact=True), OK, id="exact-zero"
+        ),
     ],
 )
 def test_an_open_ended_interval_is_judged_by_its_known_end(

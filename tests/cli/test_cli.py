@@ -212,9 +212,12 @@ def test_invalid_durations_are_refused(text: str) -> None:
 @pytest.mark.parametrize(
     "source",
     [
-        ScenarioSource(None, None, ()),
-        ScenarioSource("a b.toml", "paper", ("cluster.nodes=3", "-x=1")),
-        ScenarioSource("-n.toml", None, ()),
+        pytest.param(ScenarioSource(None, None, ()), id="empty"),
+        pytest.param(
+            ScenarioSource("a b.toml", "paper", ("cluster.nodes=3", "-x=1")),
+            id="file-preset-and-overrides",
+        ),
+        pytest.param(ScenarioSource("-n.toml", None, ()), id="file-named-like-an-option"),
     ],
 )
 def test_a_scenario_source_round_trips_through_its_command_line(source: ScenarioSource) -> None:

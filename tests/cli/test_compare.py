@@ -154,9 +154,15 @@ def test_markdown_has_the_finding_and_a_table(here, capsys):
     assert lines[head + 2].startswith("| `election_ms.mean` | ")
     assert all(line.count(" | ") == 5 for line in lines[head : head + 4])
     assert lines[-1] == "    raftfast compare before.toml after.toml -n 300 -s 5"
+
+
+def test_markdown_of_three_sides_has_a_column_for_each_metric(here, capsys):
     more = compare(capsys, "paper", "etcd-3.5", "consul", "-n", "400", "--format", "md")
     assert more.startswith("**paper has the shortest election time (mean")
     assert "|  | `election_ms.mean` | `election_ms.p99` |" in more
+
+
+def test_variants_are_labelled_with_their_values(here, capsys):
     labels = compare(capsys, "-L", "cluster.nodes=3,5", "-n", "300")
     assert labels.startswith("2 variants of cluster.nodes: cold start, election timeout ")
     assert "nodes=5 instead of nodes=3" in labels

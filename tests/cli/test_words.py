@@ -123,22 +123,33 @@ def test_a_fault_from_the_command_line_replaces_the_fault_of_an_entry():
 @pytest.mark.parametrize(
     ("function", "arguments"),
     [
-        (
+        pytest.param(
             partial(raftfast.compare, *FILES, column="same_ms"),
             {"correction": "none", "until": "decided", "trials": 5, "seed": 0, "stalls": "own"},
+            id="compare-files",
         ),
-        (
+        pytest.param(
             partial(raftfast.compare, "paper", "nats", n=5),
             {"max_trials": 9, "crashes_per_month": 2},
+            id="compare-presets",
         ),
-        (
+        pytest.param(
             partial(raftfast.check, measured=[1, 2], thresholds="mean<=5"),
             {"trials": 5, "seed": 2, "allow_changed": True, "allow_missing": True},
+            id="check-measured",
         ),
-        (partial(sweep, vary={"nodes": [3]}), {"crashes_per_month": 2, "nodes": 5, "stable_ms": 5}),
-        (partial(raftfast.run, n=5), {"stable_ms": 5}),
-        (raftfast.trace, {"stable_ms": 5}),
-        (partial(raftfast.check, "paper", n=5, thresholds="mean<=5s"), {"stable_ms": 5}),
+        pytest.param(
+            partial(sweep, vary={"nodes": [3]}),
+            {"crashes_per_month": 2, "nodes": 5, "stable_ms": 5},
+            id="sweep",
+        ),
+        pytest.param(partial(raftfast.run, n=5), {"stable_ms": 5}, id="run"),
+        pytest.param(raftfast.trace, {"stable_ms": 5}, id="trace"),
+        pytest.param(
+            partial(raftfast.check, "paper", n=5, thresholds="mean<=5s"),
+            {"stable_ms": 5},
+            id="check-preset",
+        ),
     ],
 )
 def test_an_argument_without_effect_gets_a_warning(function, arguments):

@@ -90,9 +90,9 @@ def test_an_estimate_that_may_be_noise_gives_no_trial_count():
 @pytest.mark.parametrize(
     "seen",
     [
-        found(100.0, 100.0, (-5.0, 5.0), 1.0),
-        found(0.0, 0.0, (-0.1, 0.1), 1.0),
-        found(90.0, 91.0, UNKNOWN, 1.0),
+        pytest.param(found(100.0, 100.0, (-5.0, 5.0), 1.0), id="equal-values"),
+        pytest.param(found(0.0, 0.0, (-0.1, 0.1), 1.0), id="both-zero"),
+        pytest.param(found(90.0, 91.0, UNKNOWN, 1.0), id="unknown-interval"),
     ],
 )
 def test_equality_cannot_be_decided_without_a_band(seen):

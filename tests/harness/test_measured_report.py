@@ -40,17 +40,41 @@ FAILURES = row("rate.censored", 0.1, 0.3, 0.2, 0.5, "higher")
 @pytest.mark.parametrize(
     ("rows", "said"),
     [
-        ([SLOWER], "new is 25 % slower than old (95 % interval: 10 to 50 %)."),
-        ([FASTER], "new is 25 % faster than old (95 % interval: 1.5 to 40 %)."),
-        ([replace(OPEN, verdict="same")], "new is as fast as old: +5.0 %"),
-        ([OPEN], "undecided for new against old: +5.0 % (95 % interval: -5.0 to +25.0 %)."),
-        ([replace(OPEN, more_trials=1234)], "About 1,300 more elections in each file would"),
-        ([SLOWER, FAILURES], "than old: 1 of 3 against 0 of 4. At the median, new is 25 % slower"),
-        ([STALLS], "less often in new than in old: 25.0 % against 50.0 % (95 % interval of the "
-                   "difference: -40.0 to -5.0 points)"),
-        ([replace(STALLS, verdict="undecided")], "The result is undecided for the"),
+        pytest.param(
+            [SLOWER], "new is 25 % slower than old (95 % interval: 10 to 50 %).", id="slower"
+        ),
+        pytest.param(
+            [FASTER], "new is 25 % faster than old (95 % interval: 1.5 to 40 %).", id="faster"
+        ),
+        pytest.param([replace(OPEN, verdict="same")], "new is as fast as old: +5.0 %", id="same"),
+        pytest.param(
+            [OPEN],
+            "undecided for new against old: +5.0 % (95 % interval: -5.0 to +25.0 %).",
+            id="undecided",
+        ),
+        pytest.param(
+            [replace(OPEN, more_trials=1234)],
+            "About 1,300 more elections in each file would",
+            id="more-elections-needed",
+        ),
+        pytest.param(
+            [SLOWER, FAILURES],
+            "than old: 1 of 3 against 0 of 4. At the median, new is 25 % slower",
+            id="failures",
+        ),
+        pytest.param(
+            [STALLS],
+            "less often in new than in old: 25.0 % against 50.0 % (95 % interval of the "
+            "difference: -40.0 to -5.0 points)",
+            id="stalls",
+        ),
+        pytest.param(
+            [replace(STALLS, verdict="undecided")],
+            "The result is undecided for the",
+            id="undecided-stalls",
+        ),
     ],
-)  # fmt: skip
+)
 def test_the_finding_has_the_direction_the_size_and_the_interval(rows, said):
     assert said in " ".join(report(*rows).document().sections[0])
 

@@ -56,11 +56,13 @@ def test_values_are_formatted_according_to_their_metric(metric, number, text):
 @pytest.mark.parametrize(
     ("found", "text"),
     [
-        (row(), "-12.0 to -8.0"),
-        (row(value=8521.2, ci95=(8378.6, 8463.9)), "8379 to 8464"),
-        (row("rate.multi_term", 0.1452, 0.1202, (-0.0319, -0.0181)), "-3.19 to -1.81"),
-        (row(ci95=(0.0, 0.0), value=100.0), "0"),
-        (row(value=None, ci95=(12.5, None)), "12.5 to ?"),
+        pytest.param(row(), "-12.0 to -8.0", id="small"),
+        pytest.param(row(value=8521.2, ci95=(8378.6, 8463.9)), "8379 to 8464", id="large"),
+        pytest.param(
+            row("rate.multi_term", 0.1452, 0.1202, (-0.0319, -0.0181)), "-3.19 to -1.81", id="rate"
+        ),
+        pytest.param(row(ci95=(0.0, 0.0), value=100.0), "0", id="zero"),
+        pytest.param(row(value=None, ci95=(12.5, None)), "12.5 to ?", id="open-end"),
     ],
 )
 def test_differences_have_two_significant_digits(found, text):

@@ -81,7 +81,14 @@ def test_plot_labels_do_not_overlap(words, grid, tmp_path, monkeypatch):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("layout", [Layout(), Layout(x="a"), Layout(x="a", y=LONG)])
+@pytest.mark.parametrize(
+    "layout",
+    [
+        pytest.param(Layout(), id="automatic-axes"),
+        pytest.param(Layout(x="a"), id="given-x"),
+        pytest.param(Layout(x="a", y=LONG), id="given-x-and-y"),
+    ],
+)
 def test_a_hundred_thousand_points_can_be_plotted(layout):
     rng, size = np.random.default_rng(1), 100_000
     a, b = 10 ** rng.uniform(-2, 2, size), rng.uniform(0, 1, size)

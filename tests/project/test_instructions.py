@@ -67,20 +67,38 @@ def test_the_compiler_and_cython_versions_are_read_from_an_extension(extension, 
 @pytest.mark.parametrize(
     ("now", "verdicts", "code"),
     [
-        (_now(), ["same", "same"], 0),
-        (_now(engine=2098.0), ["same", "same"], 0),
-        (_now(engine=2102.0), ["more", "same"], 3),
-        (_now(engine=1890.0), ["fewer", "same"], 0),
-        (_now(engine=1000.0, interpreted=430_000.0), ["fewer", "more"], 3),
-        (
+        pytest.param(_now(), ["same", "same"], 0, id="unchanged"),
+        pytest.param(_now(engine=2098.0), ["same", "same"], 0, id="within-tolerance"),
+        pytest.param(_now(engine=2102.0), ["more", "same"], 3, id="more"),
+        pytest.param(_now(engine=1890.0), ["fewer", "same"], 0, id="fewer"),
+        pytest.param(
+            _now(engine=1000.0, interpreted=430_000.0), ["fewer", "more"], 3, id="fewer-and-more"
+        ),
+        pytest.param(
             _now(compiler="GCC: (x) 13.1.0"),
             ["not comparable: compiler is GCC: (x) 13.1.0, was GCC: (x) 12.2.0", "same"],
             4,
+            id="other-compiler",
         ),
         # A regression counts even if another workload is not comparable.
-        (_now(interpreted=500_000.0, cython="3.4.0"), ["not comparable", "more"], 3),
-        (_now(engine=4000.0, python="3.13.0"), ["not comparable", "not comparable"], 4),
-        (Counts(HERE, {"engine": Count(2000.0)}), ["same", "not counted now"], 4),
+        pytest.param(
+            _now(interpreted=500_000.0, cython="3.4.0"),
+            ["not comparable", "more"],
+            3,
+            id="other-cython",
+        ),
+        pytest.param(
+            _now(engine=4000.0, python="3.13.0"),
+            ["not comparable", "not comparable"],
+            4,
+            id="other-python",
+        ),
+        pytest.param(
+            Counts(HERE, {"engine": Count(2000.0)}),
+            ["same", "not counted now"],
+            4,
+            id="missing-workload",
+        ),
     ],
 )
 def test_instruction_counts_determine_the_verdict_and_exit_code(now, verdicts, code):

@@ -24,10 +24,10 @@ def paper(overrides=""):
 @pytest.mark.parametrize(
     ("scenario", "failures"),
     [
-        (paper(), {FLAPS}),
-        (paper("timeouts.strategy=slots"), {FLAPS, NO_LEADER}),
-        (paper("protocol.pre_vote=on"), {NO_LEADER}),
-        (Scenario.preset("etcd-3.5"), set()),
+        pytest.param(paper(), {FLAPS}, id="paper"),
+        pytest.param(paper("timeouts.strategy=slots"), {FLAPS, NO_LEADER}, id="slots"),
+        pytest.param(paper("protocol.pre_vote=on"), {NO_LEADER}, id="pre-vote"),
+        pytest.param(Scenario.preset("etcd-3.5"), set(), id="etcd"),
     ],
 )
 def test_five_servers_fail_in_the_known_ways(scenario, failures):

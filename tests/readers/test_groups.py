@@ -70,13 +70,25 @@ def test_stalls_are_read_with_their_outcomes_and_their_method(tmp_path):
 @pytest.mark.parametrize(
     ("first", "second", "conflict"),
     [
-        (PAUSES, Method(fault="kill"), ("fault", "pause", "kill")),
-        (PAUSES, Method(stall_ms=(1, 2)), ("stall_ms", "0.5..1234.5678", "1..2")),
-        (PAUSES, Method(stall_ms=UNSTATED), None),
-        (Method(tool="t", column="a"), Method(tool="t", column="b"), ("the metric", "a", "b")),
-        (Method(tool="t", column="a"), Method(tool="u", column="b"), None),
-        (Method(tool="t", column="a"), Method(tool="t"), None),
-        (Method(column="a"), Method(column="b"), None),
+        pytest.param(PAUSES, Method(fault="kill"), ("fault", "pause", "kill"), id="other-fault"),
+        pytest.param(
+            PAUSES,
+            Method(stall_ms=(1, 2)),
+            ("stall_ms", "0.5..1234.5678", "1..2"),
+            id="other-stalls",
+        ),
+        pytest.param(PAUSES, Method(stall_ms=UNSTATED), None, id="unstated-stalls"),
+        pytest.param(
+            Method(tool="t", column="a"),
+            Method(tool="t", column="b"),
+            ("the metric", "a", "b"),
+            id="other-metric",
+        ),
+        pytest.param(
+            Method(tool="t", column="a"), Method(tool="u", column="b"), None, id="other-tool"
+        ),
+        pytest.param(Method(tool="t", column="a"), Method(tool="t"), None, id="unstated-metric"),
+        pytest.param(Method(column="a"), Method(column="b"), None, id="no-tool"),
     ],
 )
 def test_methods_conflict_only_in_fields_that_both_state(first, second, conflict):

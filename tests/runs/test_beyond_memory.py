@@ -93,13 +93,13 @@ def test_chunks_may_arrive_in_any_order():
     assert counted.digest == whole.digest()
 
 
-def test_samples_are_whole_for_an_encoder():
+def test_samples_can_be_encoded_as_json():
     samples = raftfast.run(trials=3).samples
     decoded = json.loads(json.dumps(samples, default=lambda array: array.tolist()))
     assert decoded["election_ms"] == samples["election_ms"].tolist()
 
 
-def test_python_takes_what_python_users_give():
+def test_a_sweep_accepts_a_scenario_ranges_and_numpy_values():
     base = raftfast.Scenario.preset("etcd-3.5")
     lists = {"cluster.nodes": range(3, 6), "network.loss": np.array([0, 0.1])}
     with raftfast.sweep({"trials": 20, "base": base, "sweep": lists}, jobs=1) as points:
@@ -109,8 +109,16 @@ def test_python_takes_what_python_users_give():
             again["election_ms.mean"]
         )
     assert again.scenario.timeouts == base.timeouts
-    slower = raftfast.compare(again, 3 * again["election_ms"]).pairs[0].rows
+
+
+def test_a_result_can_be_compared_with_an_array_of_times():
+    result = raftfast.run("etcd-3.5", 20)
+    slower = raftfast.compare(result, 3 * result["election_ms"]).pairs[0].rows
     assert next(x.verdict for x in slower if x.metric == "election_ms.p50") == "higher"
-    worst = raftfast.trace(again.scenario, again.worst_trial)
-    assert worst.outcome["election_ms"] == pytest.approx(again["election_ms.max"])
+
+
+def test_the_worst_trial_of_a_result_can_be_traced():
+    result = raftfast.run("etcd-3.5", 20)
+    worst = raftfast.trace(result.scenario, result.worst_trial)
+    assert worst.outcome["election_ms"] == pytest.approx(result["election_ms.max"])
     assert len(worst.to_pandas()) == len(worst.events)

@@ -253,9 +253,7 @@ def test_unusable_files_of_latencies_are_refused(
     assert error.problem.startswith(f"{tmp_path / 'data'}: ") and says in error.problem
 
 
-def test_directories_pipes_large_and_forbidden_files_are_refused(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_oversized_files_are_refused(tmp_path: Path) -> None:
     with (tmp_path / "large").open("wb") as sparse:
         sparse.truncate(2**26 + 1)
     assert "large: is over 64 MiB" in refusal({"ping": "large"}, tmp_path).problem
@@ -265,6 +263,11 @@ def test_directories_pipes_large_and_forbidden_files_are_refused(
     assert (
         "data line 1: has over 65,536 characters" in refusal({"samples": "data"}, tmp_path).problem
     )
+
+
+def test_paths_that_are_not_readable_files_are_refused(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert "is a directory" in refusal({"ping": "."}, tmp_path).problem
     assert "not a regular file" in refusal({"ping": "/dev/null"}).problem
     put(tmp_path, "1\n")

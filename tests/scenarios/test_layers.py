@@ -73,7 +73,7 @@ def test_a_table_replaces_only_the_keys_it_names(tmp_path: Path) -> None:
     }
 
 
-def test_alternative_keys_replace_those_of_lower_layers(tmp_path: Path) -> None:
+def test_a_latency_key_replaces_its_alternatives_in_lower_layers(tmp_path: Path) -> None:
     file(tmp_path, MATRIX, "regions.csv")
     matrix = file(tmp_path, "cluster.nodes = 3\nnetwork.matrix_ms = 'regions.csv'")
     scenario = Scenario.load(matrix)
@@ -91,11 +91,14 @@ def test_alternative_keys_replace_those_of_lower_layers(tmp_path: Path) -> None:
     assert back.network.matrix is None
     assert back.network.matrix_rtt_ms is None
     assert back == Scenario.from_dict({"cluster": {"nodes": 3}, "network": {"latency_ms": 3}})
+    with pytest.raises(InputError, match=r"-p: cluster.nodes: value 5: .*\(5\) servers, not 3"):
+        Scenario.load(matrix, ["cluster.nodes=5"])
+
+
+def test_a_single_write_time_replaces_the_table_of_a_lower_layer():
     once = Scenario.from_dict({"node": {"persist": {"vote": 1}}}, overrides=["node.persist_ms=4"])
     assert once.node.persist is None
     assert once.node.persist_ms == Distribution("constant", (4.0,))
-    with pytest.raises(InputError, match=r"-p: cluster.nodes: value 5: .*\(5\) servers, not 3"):
-        Scenario.load(matrix, ["cluster.nodes=5"])
 
 
 def test_servers_have_places_in_a_table_of_regions(tmp_path: Path) -> None:
@@ -265,7 +268,7 @@ def test_a_range_of_timeouts_must_contain_a_multiple_of_ticks(
             Scenario.from_dict({"timeouts": timeouts})
 
 
-def test_edge_cases_of_a_cluster_are_accepted() -> None:
+def test_extreme_but_valid_values_are_accepted() -> None:
     alone = {"cluster": {"nodes": 5, "down": [4, 0, 1, 2]}, "scenario": {"kind": "leader-crash"}}
     cluster = Scenario.from_dict(alone).cluster
     assert cluster.running == (3,)

@@ -28,15 +28,31 @@ def run(name, trials=2000, **keys):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", preset.names())
-def test_every_preset_states_its_validation_and_campaigns_in_time(name):
+def test_every_preset_states_how_it_was_validated(name):
     assert preset.describe(name).validated in preset.VALIDATIONS or name == "default"
+
+
+def cold_start(name):
     cold = {"scenario.kind": "cold-start", "stop.on": "leader", "cluster.nodes": 3}
     own = raftfast.Scenario.preset(name)
     if own.cluster.down or not isinstance(own.cluster.log, str):
         del cold["cluster.nodes"]
+    return cold
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("name", preset.names())
+def test_every_preset_campaigns_within_its_longest_timeout(name):
+    own, cold = raftfast.Scenario.preset(name), cold_start(name)
     timeouts, delay_ms = own.timeouts, 10 if own.node.process_ms.kind != "constant" else 0
     latest_ms = LATEST_MS.get(name, timeouts.election_ms[1] + timeouts.poll_ms[1] + delay_ms)
     assert run(name, **cold)["detect_ms.max"] <= latest_ms
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("name", preset.names())
+def test_the_formula_uniform_ms_reproduces_every_preset(name):
+    timeouts, cold = raftfast.Scenario.preset(name).timeouts, cold_start(name)
     # etcd 2.3 draws at every tick, so that its timeouts are not uniform.
     if timeouts.timer != "redraw-each-tick":
         for keys in ({}, cold, {"cluster.log": "distinct", "network.latency_ms": 30}):
@@ -44,6 +60,11 @@ def test_every_preset_states_its_validation_and_campaigns_in_time(name):
                 run(name, 300, **keys).digest
                 == run(name, 300, strategy="uniform_ms", **keys).digest
             )
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("name", preset.names())
+def test_every_preset_runs_a_steady_scenario_for_a_fixed_duration(name):
     assert run(name, 1, **{"scenario.kind": "steady"}).scenario.stop.on == "duration"
 
 

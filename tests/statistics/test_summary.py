@@ -333,7 +333,7 @@ def test_a_summary_names_every_metric_and_rate():
     assert rates["multi_term"] == rate(2, 6)
 
 
-def test_a_summary_with_a_censored_trial_restricts_times_to_the_limit_and_counts_to_their_top():
+def test_a_summary_with_a_censored_trial_has_restricted_means():
     metrics, rates = plain_summary(batch(censored=True), limit_ms=1000.0)
     assert strict([metrics, rates]) == [metrics, rates]
     assert rates["censored"] == rate(1, 6)

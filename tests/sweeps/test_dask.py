@@ -111,7 +111,9 @@ def refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_pa
 
 
 @pytest.mark.slow
-def test_a_sweep_survives_losing_its_workers_one_by_one(cluster, tmp_path, monkeypatch):
+def test_lost_workers_wrong_versions_and_a_lost_scheduler_are_handled(
+    cluster, tmp_path, monkeypatch
+):
     """The steps share one cluster, because starting a cluster takes seconds."""
     monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0.05)
     monkeypatch.setattr("raftfast.sweeps.session._ALONE_S", 0)

@@ -48,7 +48,12 @@ def test_sampled_keys_are_put_into_bins(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "draw", [lambda u: 10 ** (4 * u - 3), lambda u: u - 0.5, lambda u: 1000 + u / 7]
+    "draw",
+    [
+        pytest.param(lambda u: 10 ** (4 * u - 3), id="logarithmic"),
+        pytest.param(lambda u: u - 0.5, id="around-zero"),
+        pytest.param(lambda u: 1000 + u / 7, id="narrow"),
+    ],
 )
 def test_bins_are_few_and_hold_their_values(draw):
     values = draw(np.random.default_rng(1).random(2000))

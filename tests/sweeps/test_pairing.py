@@ -70,9 +70,12 @@ def uniform(draw):
 @pytest.mark.parametrize(
     "options",
     [
-        {"tables": {"common_random_numbers": False}},
-        {"axes": {"seed": [1, 2]}},
-        {"axes": {"latency": [1, 5]}, "base": {"preset": "etcd"}, "strategy": uniform},
+        pytest.param({"tables": {"common_random_numbers": False}}, id="independent-random-numbers"),
+        pytest.param({"axes": {"seed": [1, 2]}}, id="swept-seed"),
+        pytest.param(
+            {"axes": {"latency": [1, 5]}, "base": {"preset": "etcd"}, "strategy": uniform},
+            id="python-strategy",
+        ),
     ],
 )
 def test_other_random_numbers_and_code_are_not_replayed(options, monkeypatch):

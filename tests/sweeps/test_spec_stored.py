@@ -151,11 +151,11 @@ def test_samples_are_stored_with_their_values() -> None:
 @pytest.mark.parametrize(
     "change",
     [
-        lambda tables: tables.pop("axes"),
-        lambda tables: tables.update(format=0),
-        lambda tables: tables.update(seed="one"),
-        lambda tables: tables["contents"][0].pop("folder"),
-        lambda tables: tables["contents"][0].update(law={"law": 3}),
+        pytest.param(lambda tables: tables.pop("axes"), id="no-axes"),
+        pytest.param(lambda tables: tables.update(format=0), id="format-zero"),
+        pytest.param(lambda tables: tables.update(seed="one"), id="seed-as-string"),
+        pytest.param(lambda tables: tables["contents"][0].pop("folder"), id="no-folder"),
+        pytest.param(lambda tables: tables["contents"][0].update(law={"law": 3}), id="invalid-law"),
     ],
 )
 def test_invalid_stored_specs_are_refused(
@@ -268,22 +268,26 @@ SLOW = {"node": {"persist_ms": 30}}
     ("one", "other"),
     [
         # A built-in scenario is between the file and the keys of [base].
-        (
+        pytest.param(
             {"base": {"file": "slow.toml", "under": "slow-disk"}, "sweep": NODES},
             {"base": {**SLOW, "under": "slow-disk"}, "sweep": NODES},
+            id="scenario-in-base",
         ),
-        (
+        pytest.param(
             {"base": {"file": "slow.toml"}, "sweep": {"under": ["slow-disk", "deaf"]}},
             {"base": SLOW, "sweep": {"under": ["slow-disk", "deaf"]}},
+            id="swept-scenario",
         ),
         # The file or preset of a point replaces that of [base], but not its keys.
-        (
+        pytest.param(
             {"base": {"file": "slow.toml"}, "sweep": NODES, "point": [{"file": "plain.toml"}]},
             {"base": SLOW, "sweep": NODES, "point": [{"file": "plain.toml"}]},
+            id="file-in-point",
         ),
-        (
+        pytest.param(
             {"base": {"preset": "etcd-3.4"}, "sweep": NODES, "point": [{"preset": "paper"}]},
             {"base": {"preset": "paper"}, "sweep": NODES, "point": [{"preset": "paper"}]},
+            id="preset-in-point",
         ),
     ],
 )
@@ -299,29 +303,35 @@ def test_the_layer_of_a_key_matters_if_points_have_layers_in_between(
 @pytest.mark.parametrize(
     ("one", "other"),
     [
-        (
+        pytest.param(
             {"zip": [{"cluster.nodes": [3, 5], "network.loss": [0, 0.1]}]},
             {"zip": [{"network.loss": [0, 0.1], "cluster.nodes": [3, 5]}]},
+            id="zip-order",
         ),
-        (
+        pytest.param(
             {"sweep": {"timeouts.election_ms": [200, [150, 300]]}},
             {"sweep": {"timeouts.election_ms": [[200, 200], [150, 300]]}},
+            id="constant-range-in-axis",
         ),
-        (
+        pytest.param(
             {"base": {"timeouts": {"election_ms": 200}}, "sweep": NODES},
             {"base": {"timeouts": {"election_ms": [200, 200.0]}}, "sweep": NODES},
+            id="constant-range-in-base",
         ),
-        (
+        pytest.param(
             {"sweep": {"network.latency_ms": [{"samples": "slow.csv"}, 1]}},
             {"sweep": {"network.latency_ms": [{"samples": "again.csv"}, 1]}},
+            id="copied-samples",
         ),
-        (
+        pytest.param(
             {"sweep": {"network.latency_ms.samples": ["slow.csv", "costs.csv"]}},
             {"sweep": {"network.latency_ms.samples": ["again.csv", "costs.csv"]}},
+            id="copied-samples-by-dotted-key",
         ),
-        (
+        pytest.param(
             {"base": {"file": "plain.toml"}, "sweep": {"file": ["base.toml"]}},
             {"sweep": {"file": ["base.toml"]}},
+            id="replaced-base-file",
         ),
     ],
 )

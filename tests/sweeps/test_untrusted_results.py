@@ -206,16 +206,18 @@ def test_cells_of_the_wrong_type_are_reported_as_damaged(file: Path, statement: 
 @pytest.mark.parametrize(
     "edit",
     [
-        lambda spec: spec.update(axes=[]),
-        lambda spec: spec["axes"][0].update(values=[[]]),
-        lambda spec: spec["axes"][0].update(values=[[3, 5], [7]]),
-        lambda spec: spec["axes"][0].update(keys=["no.such"]),
-        lambda spec: spec["own"]["values"].update({"no.such": 1}),
-        lambda spec: spec.update(trials=-1),
-        lambda spec: spec.update(name=ESCAPES),
-        lambda spec: spec["contents"][0]["law"].update(values_ms=[]),
-        lambda spec: spec["contents"][0]["law"].update(law="uniform"),
-        lambda spec: spec["contents"][0].update(written={}),
+        pytest.param(lambda spec: spec.update(axes=[]), id="no-axes"),
+        pytest.param(lambda spec: spec["axes"][0].update(values=[[]]), id="empty-axis"),
+        pytest.param(lambda spec: spec["axes"][0].update(values=[[3, 5], [7]]), id="ragged-axis"),
+        pytest.param(lambda spec: spec["axes"][0].update(keys=["no.such"]), id="unknown-axis-key"),
+        pytest.param(
+            lambda spec: spec["own"]["values"].update({"no.such": 1}), id="unknown-base-key"
+        ),
+        pytest.param(lambda spec: spec.update(trials=-1), id="negative-trials"),
+        pytest.param(lambda spec: spec.update(name=ESCAPES), id="control-characters"),
+        pytest.param(lambda spec: spec["contents"][0]["law"].update(values_ms=[]), id="no-samples"),
+        pytest.param(lambda spec: spec["contents"][0]["law"].update(law="uniform"), id="wrong-law"),
+        pytest.param(lambda spec: spec["contents"][0].update(written={}), id="empty-original"),
     ],
 )
 def test_an_impossible_stored_spec_is_reported_as_damaged(

@@ -136,7 +136,8 @@ def vault(folder, *logs, **options):
     for name, lines in enumerate(logs):
         (folder / str(name)).write_text(
             "".join(
-                f"{datetime.fromtimestamp(1.7e9 + at_s, UTC).isoformat()} [INFO] storage.raft: {x}\n"
+                f"{datetime.fromtimestamp(1.7e9 + at_s, UTC).isoformat()} "
+                f"[INFO] storage.raft: {x}\n"
                 for at_s, x in lines
             )
         )

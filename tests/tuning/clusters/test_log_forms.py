@@ -243,7 +243,7 @@ def test_late_heartbeats_alone_show_how_many_members_there_are(tmp_path: Path) -
     assert (len(data.members), len(data.stalls)) == (3, 3)
 
 
-def test_logs_with_unknown_month_names_are_handled(tmp_path: Path) -> None:
+def test_logs_with_unknown_month_names_are_read(tmp_path: Path) -> None:
     data = read_cluster([write(tmp_path / "log", syslog(UNHEARD))])
     assert len(data.stalls) == 3
     assert data.days == pytest.approx(10, abs=1.01)  # The length of the month is unknown.

@@ -6,9 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from .method import (
-    Method,
-)
+from .method import Method
 
 
 class ElectionTimes(NamedTuple):

@@ -154,6 +154,8 @@ def _candidates(
         if not (is_selected or (wanted.column and column.is_named)) and _is_range(
             table, column, timed
         ):
+            if _may_be_timeouts(table) and not wanted.column:
+                _warn_of_omission(table, wanted)
             remedy = f"confirm it with {wanted.option('column')} {shlex.quote(column.name)}"
             raise table.file.fail(
                 f"{column.name} seems to be a setting; add the times, or {remedy}"
@@ -226,6 +228,14 @@ def _is_round(value: float) -> bool:
 def _values(table: TextTable, column: ChosenColumn) -> list[float]:
     matches = (_NUMBER.search(row.cell(column.at)) for row in table.rows)
     return [float(match[0]) for match in matches if match]
+
+
+def _warn_of_omission(table: TextTable, wanted: Wanted) -> None:
+    problem = f"left out {table.name}, which looks like a range of timeouts"
+    remedy = reworded(
+        f"to read it as times, add {wanted.option('column')} {shlex.quote(table.name)}"
+    )
+    warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)
 
 
 def _warn_if_doubtful(

@@ -92,6 +92,13 @@ def test_a_few_round_values_beside_a_larger_table_are_read_only_on_request(tmp_p
     assert read(tmp_path, text, column="gaps_ms") == values
 
 
+def test_a_documented_heading_is_left_out_only_with_a_warning(tmp_path):
+    text = json.dumps({"election_ms": [210, 260], "trials": [{"gap_ms": x} for x in TIMES_MS]})
+    with pytest.warns(raftfast.Notice, match="left out election_ms"):
+        assert read(tmp_path, text) == TIMES_MS
+    assert read(tmp_path, text, column="election_ms") == [210, 260]
+
+
 def test_two_times_are_read_under_a_key_that_names_a_setting(tmp_path):
     for times in {"failover_ms": [310, 420]}, [{"failover_ms": 310}, {"failover_ms": 420}]:
         assert read(tmp_path, json.dumps({"timeout_150": times})) == [310, 420]

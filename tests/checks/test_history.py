@@ -69,6 +69,7 @@ def test_a_drift_is_shown_in_every_format(creeping, tmp_path):
     assert "election_ms.p50 of lan rose by 3" in (tmp_path / "a.html").read_text()
 
 
+@pytest.mark.slow
 def test_a_drift_fails_a_check_against_an_early_revision(creeping, tmp_path):
     pictures = ["--plot", str(tmp_path / "a.svg"), "--report", str(tmp_path / "a.html")]
     words = ["check", "--allow-changed", "--against"]
@@ -77,6 +78,7 @@ def test_a_drift_fails_a_check_against_an_early_revision(creeping, tmp_path):
     assert "1 threshold is breached" in (tmp_path / "a.html").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("missing", ["HEAD~9:baseline.json", "HEAD:other.json"])
 def test_a_baseline_that_git_lacks_is_exit_code_4(creeping, missing):
     done = raftfast("check", "--allow-changed", "--against", missing, cwd=creeping)
@@ -111,6 +113,7 @@ def test_history_notes_a_shallow_clone_a_rename_and_a_damaged_version(creeping, 
     assert "shallow" not in " ".join(whole["notes"])
 
 
+@pytest.mark.slow
 def test_history_refuses_an_untracked_baseline(creeping, tmp_path):
     git(tmp_path, "clone", creeping.as_uri(), "clone")
     folder = tmp_path / "clone"

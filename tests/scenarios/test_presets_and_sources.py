@@ -15,9 +15,10 @@ pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without 
 
 LATEST_MS = {
     "braft": 2000,  # Its timer is 1 to 2 s, whereas election_ms is the lease.
+    # These systems triple the first timeout.
     "vault": 30_000,
     "vault-1.17": 30_000,
-    "openbao": 30_000,  # The first timeout is tripled.
+    "openbao": 30_000,
 }
 
 

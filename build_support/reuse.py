@@ -16,9 +16,17 @@ from setuptools.command.build_ext import build_ext
 
 KEPT = Path("build/kept")
 VARIABLES = (
-    "CC", "CFLAGS", "CPPFLAGS", "LDFLAGS", "LDSHARED", "ARCHFLAGS", "MACOSX_DEPLOYMENT_TARGET",
-    "CL", "_CL_", "VCToolsVersion",
-)  # fmt: skip
+    "CC",
+    "CFLAGS",
+    "CPPFLAGS",
+    "LDFLAGS",
+    "LDSHARED",
+    "ARCHFLAGS",
+    "MACOSX_DEPLOYMENT_TARGET",
+    "CL",
+    "_CL_",
+    "VCToolsVersion",
+)
 
 
 def source_path(name: str, inputs: list[object]) -> Path:

@@ -26,7 +26,7 @@ HISTOGRAM_WIDTH = 64  # Histograms also loop over the lanes, so wider vectors wo
 def widened(original: type, width: int) -> Any:
     """Return a copy of a class whose vectors have `width` lanes, as do those of its parts."""
     names = vars(sys.modules[original.__module__])
-    if "WIDTH" not in names:
+    if names.keys().isdisjoint(functions(width)):
         return original
     parts = {
         name: widened(part, width)

@@ -32,14 +32,14 @@ POLICIES: Mapping[str, TimersConfig] = {
     "keep": TimersConfig(redraw_on=_NEW_ROLE | constants.ON_NEW_TERM, restart_on=_HEARD | _EXPIRED),
     "poll": TimersConfig(redraw_on=_FREE_RUNNING, restart_on=0, free_running=1),
     "poll-own-draw": TimersConfig(redraw_on=_FREE_RUNNING, restart_on=0, free_running=2),
-    "boot": replace(_REDRAW, single_draw=1),
+    "boot": replace(_REDRAW, single_draw=True),
     "fixed": _REDRAW,
     # As in MongoDB (`DelayableTimeoutCallbackWithJitter`), where jitter does not depend on the
     # role. Only a leader that steps down always draws a new timeout.
     "jitter": TimersConfig(
-        redraw_on=_BEGINS, restart_on=_HEARD | _EXPIRED | constants.ON_CAMPAIGN, jitter_window=1
+        redraw_on=_BEGINS, restart_on=_HEARD | _EXPIRED | constants.ON_CAMPAIGN, jitter_window=True
     ),
-    "redraw-each-tick": replace(_REDRAW, each_tick=1),
+    "redraw-each-tick": replace(_REDRAW, each_tick=True),
 }
 """Every timer policy by its name in a scenario, assuming `step_down_timer = "keep"`."""
 

@@ -1,18 +1,15 @@
 """Which arrays of the core become pointers."""
 
-import ast
-
 import pytest
 
-from build_support.c_types import Declarations
-from build_support.pointers import Pointers
+from build_support.pointers import find_pointers
+
+from .small_builds import checked
 
 OWNER = """
 class Owner:
     def __init__(self, size: int) -> None:
-        self.items: array[int] = integers(
-            size
-        )  # a comment
+        self.items: array[int] = integers(size)
 
     def grow(self, size: int) -> None:
         self.items = integers(size)
@@ -24,23 +21,13 @@ class User:
 """
 
 
-def rewritten(folder, use, visible=()):
-    for name, text in {"config": "", "owner": OWNER, "user": USER.format(use)}.items():
-        (folder / name).write_text(text)
-    declarations = Declarations({}, folder / "config")
-    declaration = declarations.declare(folder / "owner", visible)
-    declarations.declare(folder / "user", ())
-    return Pointers(declarations).rewrite(folder / "owner", declaration, OWNER)
+def pointers(folder, use, visible=()):
+    program = checked(folder, {"owner": OWNER, "user": USER.format(use)}, visible)
+    return find_pointers(program)["Owner"]
 
 
-def test_every_allocation_keeps_the_array_and_renews_the_pointer(tmp_path):
-    declaration, source = rewritten(tmp_path, "owner.items[0] = owner.items[1]")
-    assert "cdef int64_t* items" in declaration
-    assert source.count("\n") == OWNER.count("\n")
-    for method in ast.parse(source).body[0].body:
-        keeps, points = map(ast.unparse, method.body)
-        assert keeps.startswith("self.owner_of_items") and keeps.endswith("integers(size)")
-        assert points.startswith("self.items = ") and "items_of(self.owner_of_items)" in points
+def test_an_array_that_is_only_allocated_and_indexed_becomes_a_pointer(tmp_path):
+    assert pointers(tmp_path, "owner.items[0] = owner.items[1]") == {"items"}
 
 
 @pytest.mark.parametrize(
@@ -48,15 +35,13 @@ def test_every_allocation_keeps_the_array_and_renews_the_pointer(tmp_path):
     [
         "self.alias = owner.items",
         "size = len(owner.items)",
-        "part = owner.items[1:]",
         "owner.items = other",
         "owner.items = integers(1)",
     ],
 )
 def test_an_array_that_is_used_whole_stays_a_view(tmp_path, use):
-    declaration, source = rewritten(tmp_path, use)
-    assert "cdef int64_t[::1] items" in declaration and source == OWNER
+    assert not pointers(tmp_path, use)
 
 
 def test_an_array_that_python_reads_stays_a_view(tmp_path):
-    assert rewritten(tmp_path, "pass", {"items"})[1] == OWNER
+    assert not pointers(tmp_path, "pass", {"items"})

@@ -382,7 +382,7 @@ def test_a_growing_queue_changes_nothing(engine: str, monkeypatch: pytest.Monkey
         ({"timeouts": {"tick_ms": 10}}, 'detector "dynatune" needs timer "redraw" and tick_ms = 0'),
         ({"timeouts": {"timer": "keep"}}, 'needs timer "redraw"'),
     ],
-)  # fmt: skip
+)
 def test_incompatible_timers_are_refused(tables: dict[str, Any], message: str) -> None:
     with pytest.raises(InputError) as caught:
         scenario(1, **tables)
@@ -392,9 +392,12 @@ def test_incompatible_timers_are_refused(tables: dict[str, Any], message: str) -
 def test_heartbeats_that_tcp_sends_again_keep_their_measurements() -> None:
     """Without them, a leader once took a round trip of -1 for the interval that was wanted."""
     keys = {
-        "preset": "etcd-3.5", "strategy": "dynatune", "network.loss": 0.05,
-        "scenario.kind": "steady", "stop.duration_ms": 600_000,
-    }  # fmt: skip
+        "preset": "etcd-3.5",
+        "strategy": "dynatune",
+        "network.loss": 0.05,
+        "scenario.kind": "steady",
+        "stop.duration_ms": 600_000,
+    }
     result = raftfast.run(keys, 1)
     # Four followers get at most one heartbeat a millisecond, and answer it.
     assert 0 < result.samples["messages"][0] < 8 * 600_000

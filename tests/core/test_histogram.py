@@ -139,7 +139,7 @@ def test_the_histogram_does_not_depend_on_blocks(both, share, again):
 @pytest.mark.slow
 @settings(max_examples=examples(8))
 @given(columns(most=60), columns(most=60))
-def test_a_cleared_builder_is_as_new(engine, values, others):
+def test_a_cleared_builder_equals_a_new_builder(engine, values, others):
     builder = counted(new_builder(engine), values)
     builder.clear()
     assert builder.trials == 0

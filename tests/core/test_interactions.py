@@ -40,10 +40,23 @@ GROUPS = {
 # By bit, as in core/constants.py.
 WRITES = ("candidacy", "term", "vote", "lead")
 TIMER_EVENTS = (
-    "start", "contact", "vote granted", "new term", "candidate step-down", "timer reset",
-    "follow leader", "pre-campaign", "campaign", "heartbeat sent", "timer expired",
-    "election lost", "campaign transfer", "campaign skipped", "quorum missed", "log outdated",
-)  # fmt: skip
+    "start",
+    "contact",
+    "vote granted",
+    "new term",
+    "candidate step-down",
+    "timer reset",
+    "follow leader",
+    "pre-campaign",
+    "campaign",
+    "heartbeat sent",
+    "timer expired",
+    "election lost",
+    "campaign transfer",
+    "campaign skipped",
+    "quorum missed",
+    "log outdated",
+)
 NS_PER_MS = 1_000_000
 
 
@@ -184,7 +197,7 @@ def replay(script: str, engine: str) -> str:
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
-def test_the_answers_are_those_of_the_script(path: Path, engine: str) -> None:
+def test_servers_respond_as_the_script_records(path: Path, engine: str) -> None:
     script = path.read_text()
     answered = replay(script, engine)
     if os.environ.get("RAFTFAST_REWRITE") == "1":

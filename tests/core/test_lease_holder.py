@@ -26,7 +26,7 @@ CRASH = {
 ONE_REQUEST = {"lease": "kubernetes", "deadline_ms": 5000, "request_ms": 5000}
 
 
-def test_crashes_cost_as_many_leases_as_the_distribution_of_failovers_says():
+def test_lost_leases_follow_from_the_distribution_of_failovers():
     """A renewal begins up to 2 s after the crash, and may take 10 s."""
     result = raftfast.run(CRASH, trials=20_000)
     failover_s = result.samples["election_ms"] / 1000
@@ -41,7 +41,7 @@ def test_crashes_cost_as_many_leases_as_the_distribution_of_failovers_says():
 
 
 @pytest.mark.parametrize("contenders", [1, 2, 3])
-def test_who_has_not_seen_the_last_renewal_waits_for_a_whole_lease(contenders):
+def test_a_client_that_missed_the_last_renewal_waits_for_a_whole_lease(contenders):
     """It was up to 2 s before the outage, and each of the others looks once in 3.2 s."""
     stall = {"do": "disk-stall", "who": [0, 1, 2], "for_ms": 30_000}
     hiccup = {**stall, "at_ms": 50_000, "for_ms": 200}
@@ -106,10 +106,16 @@ def test_without_time_for_a_second_request_any_renewal_in_a_failover_costs_the_l
 def running(preset, lease, *events, **keys):
     """Three servers for 200 s. Events are of the leader after 10 s, unless they say otherwise."""
     events = [{"who": "leader", "at_ms": 10_000, **event} for event in events]
-    return raftfast.Scenario.preset(preset).replace(**{
-        "cluster.nodes": 3, "clients.lease": lease, "scenario.kind": "steady",
-        "scenario.event": events, "stop.duration_ms": 200_000, **keys,
-    })  # fmt: skip
+    return raftfast.Scenario.preset(preset).replace(
+        **{
+            "cluster.nodes": 3,
+            "clients.lease": lease,
+            "scenario.kind": "steady",
+            "scenario.event": events,
+            "stop.duration_ms": 200_000,
+            **keys,
+        }
+    )
 
 
 @pytest.mark.parametrize(
@@ -134,7 +140,7 @@ def running(preset, lease, *events, **keys):
         ("cockroachdb", "cockroachdb", {"do": "isolate", "for_ms": 60_000}, 1, (3.5, 11)),
     ],
 )
-def test_what_a_fault_costs(preset, lease, event, share, away_s):
+def test_each_fault_loses_the_expected_leases(preset, lease, event, share, away_s):
     scenario = running(preset, lease, event, **{"scenario.writes_per_s": 50})
     samples = raftfast.run(scenario, trials=400).samples
     lost = samples["lost_leases"]
@@ -254,13 +260,20 @@ def test_run_says_what_outages_cost_a_client():
     ("options", "says"),
     [
         (["-p", 'scenario.event=[{do="pause", who="leader", every_ms=1e8}]'], "% of crashes"),
-        (["-p", "scenario.kind=steady", "-p", 'scenario.event=[{do="pause", who=0, every_ms=1e8}]'],
-         "This excludes crashes"),
+        (
+            [
+                "-p",
+                "scenario.kind=steady",
+                "-p",
+                'scenario.event=[{do="pause", who=0, every_ms=1e8}]',
+            ],
+            "This excludes crashes",
+        ),
         (["-p", "stop.limit_ms=9000"], "raise stop.limit_ms"),
         (["-p", "clients.lease=pd"], "--preset pd"),
     ],
-)  # fmt: skip
-def test_run_says_what_its_leases_are_of(options, says):
+)
+def test_run_describes_the_simulated_lease(options, says):
     command = ["run", "--preset", "etcd-3.5", "-p", "election-timeout=7500", "-n", "200"]
     found = run_command(*command, "--clients", "kubernetes", *options)
     assert says in " ".join(found.stdout.split())
@@ -296,7 +309,7 @@ def test_a_check_sees_leases_although_digests_do_not(tmp_path, monkeypatch, caps
         ("pd", {"preset": "pd", "settings": {}, "clients": {}}),
     ],
 )
-def test_a_real_cluster_costs_as_much(name, tables):
+def test_lost_leases_agree_with_a_real_cluster(name, tables):
     """Crashes of etcd 3.5.1, measured by validation/lease_holders.py."""
     found = compare((DATA / f"etcd-leases-{name}.csv").read_text(), {**CRASH, **tables})
     assert len(found) == 4

@@ -25,7 +25,7 @@ def results_of(scenario):
 
 
 @pytest.mark.filterwarnings("ignore::raftfast.Notice")
-def test_results_stay(monkeypatch):
+def test_pinned_results_are_unchanged(monkeypatch):
     monkeypatch.setenv("RAFTFAST_EVERY_EVENT", "1")  # A shortcut would hide a change of the rules.
     stored = [json.loads(line) for line in FILE.read_text().splitlines()]
     found = [[results_of(scenario), scenario] for _, scenario in stored]

@@ -193,7 +193,7 @@ def test_two_leaders_in_one_term_are_caught_on_both_backends(engine):
     assert constants.UNSAFE_TWO_LEADERS in broken
 
 
-def test_each_invariant_by_itself(engine):
+def test_each_invariant_is_checked_separately(engine):
     """Calls the checks as the ensemble does."""
     safety_type = engines.load(engine).Safety
 
@@ -265,9 +265,11 @@ def test_recorded_votes_count_once_and_only_from_voters(engine):
     safety.check_change(1, 0, constants.NONE)
     cast(1, 0)
     assert (safety.broken, safety.violations) == (
-        constants.UNSAFE_NO_MAJORITY | constants.UNSAFE_TERM_WENT_BACK
-        | constants.UNSAFE_VOTED_TWICE, 3
-    )  # fmt: skip
+        constants.UNSAFE_NO_MAJORITY
+        | constants.UNSAFE_TERM_WENT_BACK
+        | constants.UNSAFE_VOTED_TWICE,
+        3,
+    )
     # Now there is a majority. Repeating the same vote is no violation, even if it was forgotten.
     safety.check_leader(0, 6, 2)
     safety.check_change(0, 0, constants.NONE)

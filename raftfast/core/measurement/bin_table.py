@@ -5,7 +5,7 @@ from __future__ import annotations
 from array import array
 
 from ..constants import *
-from ..primitives.functions import *
+from ..primitives.functions import byte
 
 
 class BinTable:
@@ -73,13 +73,13 @@ class BinTable:
                 seen[code % count] = i
             equal[i] = other
 
-    def are_equal(self, one: int, other: int) -> int:
+    def are_equal(self, one: int, other: int) -> bool:
         """Return whether two series have the same bins and counts."""
         first = self.starts[one]
         second = self.starts[other]
         size = self.starts[one + 1] - first
         if size != self.starts[other + 1] - second:
-            return 0
+            return False
         key_shift = (other - one) * HISTOGRAM_BINS
         count_shift = self.before[second] - self.before[first]
         for i in range(size):
@@ -87,8 +87,8 @@ class BinTable:
                 self.keys[second + i] - self.keys[first + i] != key_shift
                 or self.before[second + i + 1] - self.before[first + i + 1] != count_shift
             ):
-                return 0
-        return 1
+                return False
+        return True
 
     def small_sums(self, series: array[int], count: int, sums: array[int]) -> None:
         """Add up the values below EXACT_END in each of the `count` series.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import *
+from ..primitives.functions import flags, make_packet
 from ..world.disks import Disks
 from .stop import Stop
 
@@ -29,7 +29,7 @@ class FirstEntry:
         # The term of the last entry that each follower began to write, and the end of that write.
         self.stored_term = integers(self.nodes)
         self.stored_at = integers(self.nodes)
-        self.has_acknowledged = integers(self.nodes)
+        self.has_acknowledged = flags(self.nodes)
         self.acknowledgements = 0
 
     def clear(self) -> None:
@@ -43,7 +43,7 @@ class FirstEntry:
             return
         self.acknowledgements = 0
         for i in range(self.nodes):
-            self.has_acknowledged[i] = 0
+            self.has_acknowledged[i] = False
         written_at = self.write(leader, now)
         if written_at > now:
             self.queue.push(written_at, make_packet(PACKET_ENTRY_WRITTEN, 0, leader, 0), term)
@@ -100,14 +100,14 @@ class FirstEntry:
         """Let a leader learn that `server` has its entry, and end the trial with a majority."""
         if not self.is_newest(leader, term) or self.has_acknowledged[server]:
             return
-        self.has_acknowledged[server] = 1
+        self.has_acknowledged[server] = True
         self.acknowledgements += self.raft.voter[server]
         if self.acknowledgements >= self.raft.quorum:
             self.stop.record_commit(now)
             if self.trace_buffer.enabled:
                 self.trace_buffer.record(now, TRACE_COMMIT, leader, NONE, 0, term, 0, 0)
 
-    def is_newest(self, leader: int, term: int) -> int:
+    def is_newest(self, leader: int, term: int) -> bool:
         """Return whether `leader` still leads in `term`, and has no successor."""
         is_leading = self.raft.role[leader] == ROLE_LEADER and self.raft.term[leader] == term
         return is_leading and leader == self.stop.leader and term == self.stop.leader_term

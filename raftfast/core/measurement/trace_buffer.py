@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import *
+from ..primitives.functions import kind_of, payload_of, receiver_of, sender_of
 
 
 class TraceBuffer:
@@ -29,7 +29,7 @@ class TraceBuffer:
     """
 
     def __init__(self, capacity: int, nodes: int) -> None:
-        self.enabled = 0
+        self.enabled = False
         self.nodes = nodes
         self.capacity = capacity
         self.rows = integers(8 * capacity)
@@ -39,14 +39,14 @@ class TraceBuffer:
     def clear(self) -> None:
         """Remove all rows."""
         self.size = 0
-        self.overflowed = 0
+        self.overflowed = False
         if self.enabled:
             for i in range(self.nodes):
                 self.expiry[i] = NEVER
 
     def enable(self) -> None:
         """Start tracing with the next trial."""
-        self.enabled = 1
+        self.enabled = True
 
     def record(
         self,
@@ -61,7 +61,7 @@ class TraceBuffer:
     ) -> None:
         """Add a row. If the buffer is full, set `overflowed` instead."""
         if self.size == self.capacity:
-            self.overflowed = 1
+            self.overflowed = True
             return
         i = 8 * self.size
         self.size += 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..config import TimersConfig
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import *
+from ..primitives.functions import inline, random_key, unlikely
 from .free_running import FreeRunning
 
 
@@ -13,8 +13,8 @@ class FirstTimers:
     """Call `start_all`, or else `Timeouts.clear` and then one start method for every server.
 
     Attributes:
-        fast_start: 1 if `start` does not need `start_special`.
-        starts_by_clock: 1 if `start_special` only needs to draw a timeout and consult the clock.
+        fast_start: Whether `start` does not need `start_special`.
+        starts_by_clock: Whether `start_special` only needs to draw a timeout and consult the clock.
     """
 
     def __init__(self, free_running: FreeRunning, options: TimersConfig) -> None:
@@ -23,16 +23,15 @@ class FirstTimers:
         self.clock = self.timeouts.clock
         self.rng = self.clock.rng
         self.fast_forward = options.fast_forward
-        self.has_first_ranges = int(len(options.first_ranges) > 0)
+        self.has_first_ranges = len(options.first_ranges) > 0
         self.first_low = integers(options.first_ranges[0::2])
         self.first_high = integers(options.first_ranges[1::2])
-        special_boot = self.has_first_ranges or self.fast_forward or options.start_factor > 1.0
+        special_boot = self.has_first_ranges or self.fast_forward != 0 or options.start_factor > 1.0
         is_plain = not (self.timeouts.learns or options.free_running or special_boot)
-        self.fast_start = int(
-            is_plain and self.timeouts.fast_restart and not self.timeouts.special_draw
-        )
-        self.starts_by_clock = int(is_plain and not options.jitter_window)
+        self.fast_start = is_plain and self.timeouts.fast_restart and not self.timeouts.special_draw
+        self.starts_by_clock = is_plain and not options.jitter_window
 
+    @inline
     def start_all(self) -> None:
         """Begin a trial at time 0, and start the timers of all servers that are up."""
         self.timeouts.clear(0)
@@ -42,23 +41,23 @@ class FirstTimers:
             if unlikely(not self.timeouts.up[i]):
                 self.start_stopped(i)
                 continue
-            at = self.start(i, 0, 1)
+            at = self.start(i, 0, True)
             first = i if at < earliest else first
             earliest = at if at < earliest else earliest
         self.timeouts.first = first
         self.timeouts.first_at = earliest
 
     @inline
-    def start(self, server: int, now: int, boots: int) -> int:
+    def start(self, server: int, now: int, boots: bool) -> int:
         """Start a follower's timer at `now`, which may be negative, and return the time at which it
         is due.
 
-        `boots` is 1 if the server boots, and 0 if it has been running for a long time.
+        `boots` is True if the server boots, and False if it has been running for a long time.
         """
         self.timeouts.election_draws[server] = 1
         self.timeouts.candidacy_draws[server] = 0
         self.timeouts.timeout_kind[server] = DRAW_ELECTION
-        self.timeouts.draw_pending[server] = 1
+        self.timeouts.draw_pending[server] = True
         if unlikely(not self.fast_start):
             at = self.start_special(server, now, boots)
         else:
@@ -67,7 +66,7 @@ class FirstTimers:
         self.timeouts.start_number[server] = server
         return at
 
-    def start_special(self, server: int, now: int, boots: int) -> int:
+    def start_special(self, server: int, now: int, boots: bool) -> int:
         """Return the time at which the server's first timer is due. This is used if `fast_start` is
         0.
 
@@ -77,13 +76,13 @@ class FirstTimers:
         """
         self.timeouts.started_at[server] = now
         self.timeouts.lost[server] = 0
-        self.timeouts.was_refused[server] = 0
+        self.timeouts.was_refused[server] = False
         if self.starts_by_clock:
             if self.timeouts.bounds_formula:
-                self.timeouts.draw_pending[server] = 0
+                self.timeouts.draw_pending[server] = False
                 self.timeouts.timeout[server] = self.timeouts.draw_by_formula(server)
                 return max(0, now + self.timeouts.timeout[server])
-            return max(0, self.clock.expiry_seen_at(server, self.timeouts.draw(server), 0, now))
+            return max(0, self.clock.expiry_seen_at(server, self.timeouts.draw(server), False, now))
         if self.timeouts.strategy.has_history:
             self.start_history(server, not boots, now)
         # A follower that did not boot keeps what Dynatune measured before the trial.
@@ -122,12 +121,14 @@ class FirstTimers:
 
         if boots and self.fast_forward > 0:
             timeout = timeout - self.fast_forward if timeout > self.fast_forward else 1
-        return max(0, self.clock.expiry_seen_at(server, timeout, 0, now))
+        return max(0, self.clock.expiry_seen_at(server, timeout, False, now))
 
     def start_slowly(self, server: int, now: int, draws: int) -> int:
         """Start a free-running timer whose first timeouts are lengthened by `start_factor`."""
         timeout = self.free_running.slow_timeout(server, draws)
-        self.free_running.slow_until[server] = self.clock.expiry_seen_at(server, timeout, 0, now)
+        self.free_running.slow_until[server] = self.clock.expiry_seen_at(
+            server, timeout, False, now
+        )
         return self.free_running.slow_expiry(server, now)
 
     def start_midway(self, server: int, now: int, draws: int) -> int:
@@ -144,19 +145,19 @@ class FirstTimers:
     def boot(self, server: int, now: int) -> None:
         """Start the timer of a server that restarts after a crash."""
         self.timeouts.forget_suspended(server)
-        self.timeouts.request_draw(server, 0)
-        at = self.start_special(server, now, 1)
+        self.timeouts.request_draw(server, False)
+        at = self.start_special(server, now, True)
         self.timeouts.set_due(server, at if at > now else now)
 
     def start_leader(self, server: int, at: int) -> None:
         """Start a leader's timer. On an exact clock, its next heartbeat would be due at `at`."""
         self.start_stopped(server)
         self.timeouts.kept_due[server] = 0
-        self.timeouts.was_refused[server] = 0
+        self.timeouts.was_refused[server] = False
         self.timeouts.timeout_kind[server] = DRAW_ELECTION
         self.timeouts.start_number[server] = server
         due = self.clock.next_heartbeat(
-            server, self.timeouts.heartbeat_ns, 1, at - self.timeouts.heartbeat_ns
+            server, self.timeouts.heartbeat_ns, True, at - self.timeouts.heartbeat_ns
         )
         self.timeouts.due[server] = due if due > 0 else 0
         # If the leader steps down, its free-running timer will need a last contact time.
@@ -171,13 +172,13 @@ class FirstTimers:
         if unlikely(self.timeouts.detector.kind > 0):
             self.timeouts.detector.start(server, 0)
         if unlikely(self.timeouts.strategy.has_history):
-            self.start_history(server, 0, 0)
+            self.start_history(server, False, 0)
         self.timeouts.due[server] = NEVER
-        self.timeouts.draw_pending[server] = 0
+        self.timeouts.draw_pending[server] = False
         self.timeouts.election_draws[server] = 0
         self.timeouts.candidacy_draws[server] = 0
 
-    def start_history(self, server: int, has_leader: int, now: int) -> None:
+    def start_history(self, server: int, has_leader: bool, now: int) -> None:
         """Reset the history that the strategy keeps for `server`, including its last timeout."""
         self.timeouts.timeout[server] = 0
         self.timeouts.strategy.start(server, self.timeouts.heartbeat_ns, has_leader, now)

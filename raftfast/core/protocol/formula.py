@@ -7,7 +7,7 @@ from math import exp, isnan, log, sqrt
 from ..config import FormulaConfig
 from ..constants import *
 from ..primitives.arrays import floats, integers
-from ..primitives.functions import *
+from ..primitives.functions import inline, modulo, power, to_int
 
 
 class Formula:
@@ -50,7 +50,7 @@ class Formula:
     def whole_ns(self, wait_ms: float) -> int:
         """Convert a timeout to whole ns, rounding like `round`. Return 0 if it is invalid."""
         rounded_ns = (wait_ms * MILLISECOND_NS + ROUNDER) - ROUNDER
-        return to_int(rounded_ns) if 1.0 <= rounded_ns <= DURATION_MAX_NS else 0
+        return to_int(rounded_ns) if rounded_ns >= 1.0 and rounded_ns <= DURATION_MAX_NS else 0
 
     def apply(self, operation: int, x: float, y: float, z: float) -> float:  # noqa: PLR0912
         """Return the result of a less common operation."""
@@ -72,7 +72,7 @@ class Formula:
         elif operation == OPERATION_DIVIDE and y != 0.0:
             result = x / y
         elif operation == OPERATION_MODULO and y != 0.0 and -self.infinity < y < self.infinity:
-            result = x % y
+            result = modulo(x, y)
         elif operation == OPERATION_POWER and (x != 0.0 or y >= 0.0):
             result = power(x, y)
         elif operation == OPERATION_SQRT and x >= 0.0:

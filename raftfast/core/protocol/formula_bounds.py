@@ -7,7 +7,6 @@ from math import isnan
 from ..config import FormulaConfig
 from ..constants import *
 from ..primitives.arrays import floats
-from ..primitives.functions import *
 from .formula import Formula
 
 
@@ -23,7 +22,7 @@ class FormulaBounds:
         self.formula = Formula(config, 0)
         self.low = floats(config.registers)
         self.high = floats(config.registers)
-        self.set_range(INPUT_NODES, nodes, nodes)
+        self.set_integers(INPUT_NODES, nodes, nodes)
         self.set_range(INPUT_U, 0.0, 1.0 - UNIT_SCALE)
 
     def set_range(self, register: int, low: float, high: float) -> None:
@@ -31,17 +30,22 @@ class FormulaBounds:
         self.low[register] = low
         self.high[register] = high
 
+    def set_integers(self, register: int, low: int, high: int) -> None:
+        """Set the range of an input that is an integer."""
+        self.low[register] = low
+        self.high[register] = high
+
     def set_times(self, register: int, low_ns: int, high_ns: int) -> None:
         """Set the range of an input that is a time."""
         self.set_range(register, low_ns / MILLISECOND_NS, high_ns / MILLISECOND_NS)
 
-    def shortest_ns(self, campaigning: int, low_ns: int, high_ns: int) -> int:
+    def shortest_ns(self, campaigning: bool, low_ns: int, high_ns: int) -> int:
         """Return a lower bound on the timeouts for a configured range, or 0 if one may be invalid.
 
         The caller first sets the ranges of `server`, of `lost`, and of the history that the formula
         uses.
         """
-        self.set_range(INPUT_CAMPAIGNING, campaigning, campaigning)
+        self.set_integers(INPUT_CAMPAIGNING, campaigning, campaigning)
         self.set_times(INPUT_LOW_MS, low_ns, low_ns)
         self.set_times(INPUT_HIGH_MS, high_ns, high_ns)
         self.set_times(INPUT_UNIFORM_MS, low_ns, high_ns)
@@ -83,10 +87,10 @@ class FormulaBounds:
             return x * y
         return self.formula.apply(operation, x, y, 0.0)
 
-    def is_bounded(self, operation: int, x: int, y: int) -> int:
+    def is_bounded(self, operation: int, x: int, y: int) -> bool:
         """Return whether the ends of the operands' ranges determine the range of the result."""
         if not self.high[x] - self.low[x] + self.high[y] - self.low[y] < self.formula.infinity:
-            return 0
+            return False
         if operation == OPERATION_DIVIDE:
             return self.low[y] > 0.0 or self.high[y] < 0.0
         if operation == OPERATION_MODULO:

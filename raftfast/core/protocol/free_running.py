@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..config import TimersConfig
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import *
+from ..primitives.functions import to_int
 from .timeouts import Timeouts
 
 
@@ -31,7 +31,7 @@ class FreeRunning:
         elif timer_events & (ON_CAMPAIGN | ON_PRE_CAMPAIGN):
             self.slow_until[server] = 0
 
-    def is_overdue(self, server: int, now: int) -> int:
+    def is_overdue(self, server: int, now: int) -> bool:
         """Return whether the expiry of a follower's free-running timer starts a campaign.
 
         If the last contact with a leader is too recent (see `TimersConfig.free_running`), the timer
@@ -42,15 +42,15 @@ class FreeRunning:
         )
         if now < self.slow_until[server]:
             age_min = to_int(age_min * self.start_factor)
-        if now >= self.clock.expires_at(server, age_min, 0, self.last_contact[server]):
-            return 1
-        self.timeouts.request_draw(server, 0)
+        if now >= self.clock.expires_at(server, age_min, False, self.last_contact[server]):
+            return True
+        self.timeouts.request_draw(server, False)
         self.timeouts.restart_by_clock(server, ON_TIMER_EXPIRED, now)
         if now < self.slow_until[server]:
             self.timeouts.set_due(server, self.slow_expiry(server, now))
         else:
             self.slow_until[server] = 0
-        return 0
+        return False
 
     def run_on(self, server: int, end: int) -> int:
         """Advance the free-running timer of a follower that keeps hearing from its leader.
@@ -84,5 +84,5 @@ class FreeRunning:
     def slow_expiry(self, server: int, now: int) -> int:
         """Return the expiry time of a lengthened post-boot timeout that starts at `now`."""
         timeout = to_int(self.timeouts.timeout[server] * self.start_factor)
-        at = self.clock.expiry_seen_at(server, timeout, 0, now)
+        at = self.clock.expiry_seen_at(server, timeout, False, now)
         return at if at < self.slow_until[server] else self.slow_until[server]

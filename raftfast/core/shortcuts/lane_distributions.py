@@ -11,8 +11,27 @@ from __future__ import annotations
 from ..config import LaneConfig
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import *
-from ..primitives.vectors import *
+from ..primitives.functions import inline, to_float, unlikely
+from ..primitives.vectors import (
+    WIDTH,
+    Floats,
+    Ints,
+    any_lane,
+    clamped,
+    every,
+    exponents,
+    floors,
+    lane_of,
+    load_lanes,
+    pick,
+    powers_of_two,
+    ratios,
+    share_of,
+    store_lanes,
+    to_floats,
+    to_ints,
+    to_signed,
+)
 from ..world.distributions import Distributions
 from .lane_rng import LaneRng
 
@@ -30,8 +49,8 @@ class LaneDistributions:
         self.keys: list[Ints] = [0] * LANE_SERVERS
         self.ordinals: list[Ints] = [0] * LANE_SERVERS
         self.times: list[Ints] = [0] * LANE_SERVERS
-        self.u: list[Floats] = [0] * LANE_SERVERS  # uniform over (0, 1)
-        self.x: list[Floats] = [0] * LANE_SERVERS  # intermediate values between u and the time
+        self.u: list[Floats] = [0.0] * LANE_SERVERS  # uniform over (0, 1)
+        self.x: list[Floats] = [0.0] * LANE_SERVERS  # intermediate values between u and the time
         self.lanes = integers(WIDTH)
 
     def sample(self, row: int, count: int) -> None:
@@ -60,6 +79,7 @@ class LaneDistributions:
             for i in range(count):
                 self.times[i] = low + self.rng.below(self.keys[i], self.ordinals[i], every(span))
 
+    @inline
     def approximate(self, row: int, count: int) -> None:
         """Draw `count` times from a lognormal or exponential distribution."""
         scale = self.table.a[row]
@@ -83,8 +103,8 @@ class LaneDistributions:
                 self.x[i] = -scale * self.log(1.0 - self.u[i])
         error = APPROXIMATION_ERROR * (1.0 + sigma)
         for i in range(count):
-            least = to_ints(clamped(self.x[i] * (1.0 - error), 0.0, DURATION_MAX_NS))
-            most = to_ints(clamped(self.x[i] * (1.0 + error), 0.0, DURATION_MAX_NS))
+            least = to_ints(clamped(self.x[i] * (1.0 - error), 0.0, to_float(DURATION_MAX_NS)))
+            most = to_ints(clamped(self.x[i] * (1.0 + error), 0.0, to_float(DURATION_MAX_NS)))
             is_doubtful = (least != most) | (self.u[i] * (1.0 - self.u[i]) < least_tail)
             self.times[i] = pick(is_doubtful, -1, self.table.base[row] + least)
             if unlikely(any_lane(is_doubtful)):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ..config import LaneConfig
 from ..constants import *
-from ..primitives.functions import *
-from ..primitives.vectors import *
+from ..primitives.functions import inline
+from ..primitives.vectors import Ints, Mask, any_lane, earlier, every, later, negated, ones, pick
 from .lane_rules import LaneRules
 from .lane_servers import LaneServers
 
@@ -27,7 +27,7 @@ class LaneHeartbeats:
         self.heartbeat_ns = config.heartbeat_ns
         self.tick_ns = config.tick_ns
         self.rounds_max: int = min(config.unchecked_heartbeats, LANE_HEARTBEATS)
-        self.writes_block = int(config.write != NONE and config.writes_block_receiving)
+        self.writes_block = config.write != NONE and config.writes_block_receiving
         self.leader = every(0)
         self.first_slot = 0  # 1 if the leader is in slot 0 in all lanes
         self.rounds = 0  # the most broadcasts in any lane

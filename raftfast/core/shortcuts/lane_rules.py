@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ..config import LaneConfig
 from ..constants import *
-from ..primitives.functions import *
-from ..primitives.vectors import *
+from ..primitives.functions import inline
+from ..primitives.vectors import Ints, Mask, earlier, every, later
 
 
 class LaneRules:

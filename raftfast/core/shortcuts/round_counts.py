@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import *
-from ..primitives.vectors import *
+from ..primitives.functions import inline
+from ..primitives.vectors import WIDTH, Ints, Mask, earlier, every, negated, ones, pick, store_lanes
 from .round_election import LaneRoundElection
 
 

@@ -14,8 +14,8 @@ from __future__ import annotations
 
 from ..config import LaneConfig
 from ..constants import *
-from ..primitives.functions import *
-from ..primitives.vectors import *
+from ..primitives.functions import inline
+from ..primitives.vectors import Ints, Mask, any_lane, earlier, every, later, negated, ones, pick
 from .lane_rules import LaneRules
 from .round_messages import LaneRoundMessages
 from .round_servers import LaneRoundServers
@@ -311,7 +311,7 @@ class LaneRoundElection:
         for slot in range(self.slots):
             self.enter(slot)
         self.servers.apply()
-        has_third_step = 0
+        has_third_step = False
         for slot in range(self.slots):
             has_third_step |= self.vote_or_step_down(slot)
         if has_third_step:
@@ -356,7 +356,7 @@ class LaneRoundElection:
         self.servers.report(slot, enters, pick(campaigns, ON_CAMPAIGN, events), at)
 
     @inline
-    def vote_or_step_down(self, slot: int) -> int:
+    def vote_or_step_down(self, slot: int) -> bool:
         """Make a server vote after it has entered the term, or step down after its rejection.
 
         Returns whether either happens in any lane.
@@ -365,13 +365,13 @@ class LaneRoundElection:
         votes = (voted_at < self.until) & (voted_at > self.entered_at[slot])
         is_rejected = self.rejected_at[slot] < self.until
         if not any_lane(votes | is_rejected):
-            return 0
+            return False
         self.servers.has_voted[slot] = self.servers.has_voted[slot] | ones(votes)
         self.change_role(slot, is_rejected, every(ROLE_FOLLOWER))
         events = pick(votes, ON_VOTE_GRANTED, ON_TIMER_RESET)
         at = pick(votes, voted_at, self.rejected_at[slot])
         self.servers.report(slot, votes | is_rejected, events, at)
-        return 1
+        return True
 
     @inline
     def change_role(self, slot: int, changes: Mask, role: Ints) -> None:

@@ -3,8 +3,19 @@
 from __future__ import annotations
 
 from ..constants import *
-from ..primitives.functions import *
-from ..primitives.vectors import *
+from ..primitives.functions import inline
+from ..primitives.vectors import (
+    Ints,
+    Mask,
+    any_lane,
+    earlier,
+    every,
+    later,
+    negated,
+    ones,
+    pick,
+    small_products,
+)
 from .round_servers import LaneRoundServers
 
 
@@ -21,9 +32,9 @@ class LaneRoundMessages:
         self.batch = self.links.batch
         self.slots = self.servers.slots
         self.kind = kind
-        self.is_random = int(self.links.is_lossy or not self.links.are_constant)
-        self.is_constant = int(not (self.is_random or self.links.per_link))
-        self.is_drawn = 0  # 1 if the latencies are the same in every round, and already known
+        self.is_random = self.links.is_lossy or not self.links.are_constant
+        self.is_constant = not (self.is_random or self.links.per_link)
+        self.is_drawn = False  # whether the latencies are known, and the same in every round
         self.requests: list[Ints] = [0] * ROUND_SERVERS  # the ordinals at the start of the round
         self.responses: list[Ints] = [0] * ROUND_SERVERS
         self.sent_at: list[Ints] = [0] * ROUND_SERVERS
@@ -188,9 +199,9 @@ class LaneRoundMessages:
                     lost += ones(responds & (answered_at == LATE))
                 arrival = pick(answered_at < LATE, answered_at, asked_at)
                 last_at = later(last_at, pick(arrival < LATE, arrival, 0))
-        self.sent = to_signed(short_product(broadcasts, self.links.nodes - 1)) + responses
+        self.sent = small_products(broadcasts, every(self.links.nodes - 1)) + responses
         self.lost = lost
-        self.dropped = to_signed(short_product(broadcasts, self.links.nodes - self.slots))
+        self.dropped = small_products(broadcasts, every(self.links.nodes - self.slots))
         self.events = events
         self.last_at = last_at
         self.has_tie |= has_tie

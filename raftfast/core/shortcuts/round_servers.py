@@ -5,8 +5,19 @@ from __future__ import annotations
 from ..config import LaneConfig
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import *
-from ..primitives.vectors import *
+from ..primitives.functions import inline
+from ..primitives.vectors import (
+    Ints,
+    Mask,
+    any_lane,
+    earlier,
+    every,
+    gather,
+    later,
+    negated,
+    ones,
+    pick,
+)
 from .lane_start import LaneStart
 from .lane_timeouts import LaneTimeouts
 
@@ -27,11 +38,11 @@ class LaneRoundServers:
         self.tick_ns = config.tick_ns
         self.redraw_on = config.redraw_on
         self.restart_on = config.restart_on
-        self.free_running = config.free_running
+        self.free_running = config.free_running != 0
         self.has_history = config.has_history
-        self.uses_lost = config.formula.inputs >> INPUT_LOST & 1
+        self.uses_lost = (config.formula.inputs >> INPUT_LOST) & 1 != 0
         self.term_steps = integers(config.term_steps)
-        self.has_steps = int(max(config.term_steps) > 1)
+        self.has_steps = max(config.term_steps) > 1
         self.is_unsure: Mask = every(0) != 0
 
         # What does not change during a trial.

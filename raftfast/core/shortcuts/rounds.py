@@ -12,8 +12,20 @@ from array import array
 from ..config import LaneConfig
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import *
-from ..primitives.vectors import *
+from ..primitives.functions import inline, nogil, uint64
+from ..primitives.vectors import (
+    WIDTH,
+    Mask,
+    any_lane,
+    every,
+    lane_numbers,
+    lane_of,
+    later,
+    load_lanes,
+    ones,
+    pick,
+    store_lanes,
+)
 from .lane_distributions import LaneDistributions
 from .lane_links import LaneLinks
 from .lane_rng import LaneRng
@@ -42,13 +54,13 @@ class LaneRounds:
         self.rows = integers(WIDTH)  # the row of each lane's trial, or NONE
         # These factors were fitted to measurements; EVENT_COST gives their unit.
         cells = start.slots * start.slots * (7 if config.pre_vote else 3)
-        self.round_cost: int = cells * (2 if WIDTH == 8 else 3 if WIDTH == 4 else 10)
+        self.round_cost = cells * (2 if WIDTH == 8 else 3 if WIDTH == 4 else 10)
         self.credit = ROUND_PROBE * self.round_cost
-        self.cancelled = 0
+        self.cancelled = False
 
     def cancel(self) -> None:
         """Make `settle` return after the current round. Any thread may call this."""
-        self.cancelled = 1
+        self.cancelled = True
 
     def never_give_up(self) -> None:
         """Take every trial, even if the event loop would be faster. This is for tests."""
@@ -80,8 +92,8 @@ class LaneRounds:
         self.rng.start_trials(later(load_lanes(self.rows, 0), 0))
         self.counts.start_trials(starts)
 
-    def take_row(self, lane: int) -> int:
-        """Give a lane the next trial. Return 0 if there is none, or if rounds do not pay off."""
+    def take_row(self, lane: int) -> bool:
+        """Give a lane the next trial. Return False if there is none, or rounds do not pay off."""
         row = self.next_row
         while row < self.stride and self.events[row] > 0:
             row += 1

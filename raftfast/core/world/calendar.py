@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..constants import *
 from ..primitives.arrays import integers
-from ..primitives.functions import *
+from ..primitives.functions import bit_length, inline
 
 
 class Calendar:
@@ -42,16 +42,16 @@ class Calendar:
         self.shift = bit_length(span_ns // BUCKETS + 1)
 
     @inline
-    def add(self, at: int, packet: int, tag: int) -> int:
-        """Add a delivery after all that are due no later. Return 0 if the delivery is refused."""
+    def add(self, at: int, packet: int, tag: int) -> bool:
+        """Add a delivery after all that are due no later. Return False if it is refused."""
         last_at = max(at, self.last_at)
         next_at = min(at, self.next_at)
         if (last_at >> self.shift) - (next_at >> self.shift) >= BUCKETS:
-            return 0
+            return False
         slot = self.slots_end if self.free_slot == NONE else self.free_slot
         next_free = NONE if self.free_slot == NONE else self.slots[slot + SLOT_NEXT]
         if not self.link(slot, at):
-            return 0
+            return False
         self.free_slot = next_free
         self.slots_end = max(self.slots_end, slot + SLOT_SIZE)
         self.slots[slot + SLOT_AT] = at
@@ -61,11 +61,11 @@ class Calendar:
         self.next_at = next_at
         self.last_at = last_at
         self.size += 1
-        return 1
+        return True
 
     @inline
-    def link(self, slot: int, at: int) -> int:
-        """Insert `slot` into the list for the time `at`. Return 0 if that would take too long."""
+    def link(self, slot: int, at: int) -> bool:
+        """Insert `slot` into the list for the time `at`. Return False if that takes too long."""
         bucket = (at >> self.shift) & (BUCKETS - 1)
         bit: int = 1
         bit <<= bucket & 31
@@ -89,10 +89,10 @@ class Calendar:
                 after = self.slots[before + SLOT_NEXT]
                 steps += 1
                 if steps == BUCKET_STEPS_MAX:
-                    return 0
+                    return False
             self.slots[before + SLOT_NEXT] = slot
         self.slots[slot + SLOT_NEXT] = after
-        return 1
+        return True
 
     @inline
     def remove_first(self) -> None:
@@ -105,8 +105,8 @@ class Calendar:
         self.size -= 1
         bucket = (self.next_at >> self.shift) & (BUCKETS - 1)
         self.head[bucket] = after
-        is_emptied: int = after == NONE
-        self.occupied[bucket >> 5] -= is_emptied << (bucket & 31)
+        emptied: int = after == NONE
+        self.occupied[bucket >> 5] -= emptied << (bucket & 31)
         if self.size == 0:
             self.forget_slots()
             return

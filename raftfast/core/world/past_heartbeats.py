@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ..constants import *
-from ..primitives.functions import *
+from ..primitives.functions import make_packet, random_key
 from .network import Network
 
 
@@ -14,7 +14,7 @@ class PastHeartbeats:
     distribution of the processing time, or NONE.
     """
 
-    def __init__(self, network: Network, process: int, every_event: int) -> None:
+    def __init__(self, network: Network, process: int, every_event: bool) -> None:
         self.network = network
         self.distributions = self.network.distributions
         self.rng = self.network.rng
@@ -34,7 +34,7 @@ class PastHeartbeats:
         else:
             self.measure_each(server)
 
-    def has_plain_round_trips(self, server: int) -> int:
+    def has_plain_round_trips(self, server: int) -> bool:
         """Return whether `measure_sums` can compute the round trips to `server`."""
         return (
             not self.every_event
@@ -43,7 +43,7 @@ class PastHeartbeats:
             and self.is_plain(server, self.leader)
         )
 
-    def is_plain(self, sender: int, to: int) -> int:
+    def is_plain(self, sender: int, to: int) -> bool:
         """Return whether a link loses nothing, and has a uniform or constant latency."""
         row = self.network.latency_row(sender * self.network.nodes + to)
         return (
@@ -101,7 +101,7 @@ class PastHeartbeats:
             loss = self.network.loss_of(sender, receiver)
             kind = PACKET_APPEND_RESPONSE if is_response else PACKET_APPEND_REQUEST
             link = make_packet(kind, sender, receiver, 0)
-            lossy = loss > 0.0 and (is_response or ago > 0)
+            lossy = loss > 0.0 and (is_response != 0 or ago > 0)
             if (
                 lossy
                 and self.rng.draw(random_key(DRAW_PAST_ROUND_TRIP, link), ago) * UNIT_SCALE < loss

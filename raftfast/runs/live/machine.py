@@ -194,11 +194,12 @@ class Raft:
         chosen = load(engine)
         rng = chosen.Rng()
         rng.start_trial(whole("seed", seed, 0, SEED_MAX), 0)
+        voters = [True] * self._nodes
         ones, leases_ns = [1] * self._nodes, [ns(election[0])] * self._nodes
         self._raft = chosen.RaftServers(
-            VotingConfig(ones, needed, pre_vote=int(asks), term_steps=ones, lease_ns=leases_ns)
+            VotingConfig(voters, needed, pre_vote=int(asks), term_steps=ones, lease_ns=leases_ns)
         )
-        up = [int(i == self._server) for i in range(self._nodes)]
+        up = [i == self._server for i in range(self._nodes)]
         clock = chosen.Clock(rng, self._nodes)
         detector = chosen.Detector(self._nodes, 0, heartbeat_ns, 1)
         plain = chosen.CustomTimeouts(self._raft, StrategyConfig(), 0)

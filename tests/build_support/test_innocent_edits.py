@@ -62,5 +62,6 @@ def test_names_layout_and_comments_do_not_matter(tmp_path):
 
 def test_an_error_of_cython_names_the_line_in_the_core(tmp_path):
     program = checked(tmp_path, {"part": SOURCE.replace("self.total", "self.cdef")})
-    with pytest.raises(SystemExit, match=r"part\.py:7: "):
+    with pytest.raises(SystemExit, match=r"part\.py:7: ") as failure:
         compiled(tmp_path, program)
+    assert str(failure.value).count("Error compiling") == 1

@@ -24,6 +24,7 @@ from .c_types import (
     Items,
     Type,
     View,
+    allocates,
     is_python_object,
     items_of,
     type_of_number,
@@ -116,7 +117,14 @@ class Expressions:
         elif isinstance(self.method.types[node], Array):
             raise RefusalError(node, "an array has no truth value in C: test its size")
 
-    def item_of(self, node: ast.expr) -> Type:
+    def loop_item(self, node: ast.expr) -> Type:
+        """Return the type of the variable of a loop over a Python collection."""
+        _refuse_repeated_list(node)
+        if isinstance(node, ast.Tuple | ast.List | ast.Set) and node.elts:
+            self._choice(node.elts)  # Cython puts the items into a C array.
+        return self._item_of(node)
+
+    def _item_of(self, node: ast.expr) -> Type:
         """Return the type of the items that Python gets by iterating over an expression."""
         kind = self.type_of(node)
         if not isinstance(kind, View):
@@ -148,6 +156,8 @@ class Expressions:
     def _attribute(self, node: ast.Attribute) -> Type:
         kind = self.type_of(node.value)
         if is_python_object(kind):
+            if isinstance(kind, Items) and node.attr not in ("count", "index"):
+                raise RefusalError(node, f"a {kind} has no {node.attr} here: use a comprehension")
             return self.program.config_fields.get(kind, {}).get(node.attr, OBJECT)
         owner = self._owner(node)
         if node.attr not in owner.attributes:
@@ -191,6 +201,7 @@ class Expressions:
                     return BOOL
         operands = [node.left, *node.comparators]
         for operand in operands:
+            _refuse_repeated_list(operand)
             self.type_of(operand)
         kinds = [
             self.operators.comparison(left, op, right)
@@ -215,6 +226,10 @@ class Expressions:
                 return self._function_call(node, name)
             case ast.Attribute(value, name) if isinstance(self.type_of(value), Instance):
                 owner = self._owner(node.func)
+                if name == "__init__":
+                    raise RefusalError(
+                        node, "a second __init__ would not clear lists: add a method"
+                    )
                 if name in owner.methods:
                     return self._method_call(node, owner.methods[name])
         if self.type_of(node.func) == STRATEGY:
@@ -249,10 +264,13 @@ class Expressions:
         return self._python_call(node, name)
 
     def _python_call(self, node: ast.Call, name: str) -> Type:
-        items = [self.item_of(argument) for argument in node.args]
+        item_of = self._item_of if allocates(node) else self.loop_item
+        items = [item_of(argument) for argument in node.args]
         match name, node.args:
             case "array", [ast.Constant(str(code)), _] if code in TYPE_CODES:
                 return TYPE_CODES[code]
+            case "flags", [content] if items != [BOOL] and self.method.types[content] != INT:
+                raise RefusalError(node, "flags() takes a size, or a list of bool")
             case "min" | "max" | "sum", [_] if items[0] in NUMBERS:
                 return INT if (name, items[0]) == ("sum", BOOL) else items[0]
         result = ALLOCATORS.get(name) or _BUILT_INS.get(name)
@@ -285,10 +303,19 @@ class Expressions:
                 return items_of(kinds.pop()) if is_uniform else OBJECT
             case ast.ListComp(item, [ast.comprehension(ast.Name(name), values, conditions)]):
                 outside = self.method.variables
-                self.method.variables = outside | {name: self.item_of(values)}
+                self.method.variables = outside | {name: self.loop_item(values)}
                 for condition in conditions:
                     self.condition(condition)
                 self.expect(item, OBJECT)
                 self.method.variables = outside
                 return items_of(self.method.types[item])
         raise RefusalError(node, f"the core has no expressions such as `{ast.unparse(node)}`")
+
+
+def _refuse_repeated_list(node: ast.expr) -> None:
+    match node:
+        case ast.BinOp(left, ast.Mult(), right) if {type(left), type(right)} & {
+            ast.List,
+            ast.Tuple,
+        }:
+            raise RefusalError(node, "Cython may ignore the factor here: assign the list first")

@@ -67,8 +67,8 @@ class Operators:
         if any(map(is_python_object, kinds)):
             self.require(left, OBJECT)
             self.require(right, OBJECT)
-            is_repeated = isinstance(kinds[0], Items) and isinstance(op, ast.Mult)
-            return kinds[0] if is_repeated else OBJECT
+            keeps_items = isinstance(op, ast.Mult) or kinds[0] == kinds[1]
+            return kinds[0] if isinstance(kinds[0], Items) and keeps_items else OBJECT
         if MASK in kinds:
             if kinds != (MASK, MASK) or not isinstance(op, ast.BitAnd | ast.BitOr):
                 raise RefusalError(left, _MASK_IS_NO_NUMBER)

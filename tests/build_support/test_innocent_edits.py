@@ -51,7 +51,8 @@ def results(part):
 def test_names_layout_and_comments_do_not_matter(tmp_path):
     path = engine.vector_path(engine.COMPILED)
     flags = [flag for paths in VECTOR_FLAGS.values() for flag in paths.get(path, ())]
-    program = checked(tmp_path, {"part": SOURCE}, ["total", "is_on", "is_empty", "count"])
+    sources = {"empty": "class Empty:\n    def __init__(self) -> None: pass", "part": SOURCE}
+    program = checked(tmp_path, sources, ["total", "is_on", "is_empty", "count"])
     in_c = compiled(tmp_path, program, flags)["RoundCounts"]
     expected = results(interpreted(SOURCE)["RoundCounts"]([0.25, 0.5]))
     assert expected == "[0.75, True, True, 15, (2, 2)]"

@@ -102,10 +102,9 @@ class Operators:
         kinds = {self.types[value] for value in values}
         if not kinds.isdisjoint(LANE_TYPES):
             raise RefusalError(values[0], "lanes cannot branch: use &, |, pick() or earlier()")
-        for value in values:
-            items = self.types[value.value] if isinstance(value, ast.Subscript) else None
-            if isinstance(items, View) and items.bits < 32:
-                raise RefusalError(value, "C may narrow the other values: assign the item first")
+        arrays = [self.types[x.value] for x in values if isinstance(x, ast.Subscript)]
+        if sum(isinstance(array, View) and array.bits < 32 for array in arrays) > 1:
+            raise RefusalError(values[0], "C may narrow one of these items: assign it first")
         if len(kinds) == 1 and not isinstance(self.types[values[0]], Array):
             return kinds.pop()
         if len(kinds.intersection(NUMBERS)) <= 1 and any(map(is_python_object, kinds)):

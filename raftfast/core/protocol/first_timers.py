@@ -90,9 +90,8 @@ class FirstTimers:
             self.timeouts.detector.start(server, now)
 
         timeout = self.timeouts.draw(server)
-        draws = (
-            self.timeouts.election_draws[server] - 1
-        )  # each reboot thus gets different random numbers
+        # Each reboot gets different random numbers.
+        draws = self.timeouts.election_draws[server] - 1
         uses_first_range = boots and self.has_first_ranges
         if uses_first_range:
             low = self.first_low[server]

@@ -105,7 +105,7 @@ class Calendar:
         self.size -= 1
         bucket = (self.next_at >> self.shift) & (BUCKETS - 1)
         self.head[bucket] = after
-        emptied: int = after == NONE
+        emptied: int = after == NONE  # A bool would have too few bits for the shift.
         self.occupied[bucket >> 5] -= emptied << (bucket & 31)
         if self.size == 0:
             self.forget_slots()

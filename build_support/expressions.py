@@ -314,8 +314,6 @@ class Expressions:
 
 def _refuse_repeated_list(node: ast.expr) -> None:
     match node:
-        case ast.BinOp(left, ast.Mult(), right) if {type(left), type(right)} & {
-            ast.List,
-            ast.Tuple,
-        }:
-            raise RefusalError(node, "Cython may ignore the factor here: assign the list first")
+        case ast.BinOp(left, ast.Mult(), right):
+            if any(isinstance(side, ast.List | ast.Tuple) for side in (left, right)):
+                raise RefusalError(node, "Cython may ignore the factor here: assign the list first")

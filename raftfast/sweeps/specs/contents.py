@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import PurePath
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 from msgspec import Struct
@@ -14,13 +14,15 @@ from msgspec import Struct
 from ..._util.error_messages import mismatch
 from ..._util.units import MS_MAX
 from ...errors import InputError
-from ...readers.latencies import Latencies
 from ...scenarios.distributions import Distribution, is_valid
 from ...scenarios.event_fields import shape_of
 from ...scenarios.given import Layer
 from ...scenarios.layers import from_keys
 from ...scenarios.rules import ParsedFiles, names_file, parse_value
 from .axes import BASE_KEYS, canonical
+
+if TYPE_CHECKING:  # Most sweeps read no file, and the readers take long to import.
+    from ...readers.latencies import Latencies
 
 
 def read(
@@ -77,6 +79,11 @@ class _Entry(Struct, rename={"distribution": "law"}):
         times_ms = (ms for row in (*rows, self.within_ms) for ms in row)
         return bool(square) and places and all(0 <= ms <= MS_MAX for ms in times_ms)
 
+    def contents(self) -> Distribution | Latencies:
+        from ...readers.latencies import Latencies
+
+        return self.distribution or Latencies(self.matrix or (), self.names, self.within_ms)
+
 
 def restore(stored: object) -> ParsedFiles:
     """Restore the contents from the result of `store`. Raises InputError if they are invalid."""
@@ -86,10 +93,7 @@ def restore(stored: object) -> ParsedFiles:
         raise InputError(mismatch(stored, "a list of file contents"), key="contents") from None
     if not all(entry.is_valid for entry in entries):
         raise InputError("has contents that no valid file can have", key="contents")
-    return {
-        (x.written, x.folder): x.distribution or Latencies(x.matrix or (), x.names, x.within_ms)
-        for x in entries
-    }
+    return {(entry.written, entry.folder): entry.contents() for entry in entries}
 
 
 def comparable_value(
@@ -107,6 +111,8 @@ def comparable_value(
     if (shape := shape_of(whole)) is None or not names_file(whole, written):
         is_fixed = isinstance(value, list) and len(value) == 2 and value[0] == value[1]
         return value[0] if is_fixed and shape and shape.is_range else value
+    from ...readers.latencies import Latencies
+
     read = parse_value(whole, written, layer, dict(known))
     contents = read.matrix if isinstance(read, Latencies) else read
     return {"sha256": digest(msgspec.to_builtins(contents))}

@@ -284,6 +284,9 @@ WORKLOADS: Mapping[str, Workload] = {
     "dynatune": _trials(200, {"preset": "etcd-3.5", "strategy": "dynatune"}),
     **{name: _trials(400 if "stalls" in name else 40, tables) for name, tables in HOURS.items()},
     **{name: _trials(600, tables) for name, tables in TEN_MINUTES.items()},
+    "a formula with gap_ms": _trials(
+        30, {**_ten_minutes("paper", "crash", 5000), "strategy": "phi-accrual"}
+    ),
     "flaky link": _trials(20, _FLAKY),
     "steady, with events": _trials(100, _STEADY),
     "a year of etcd": _trials(10, {"preset": "etcd-3.5", **YEAR}),

@@ -124,12 +124,18 @@ def _against_heartbeats(scenario: Scenario, config: EngineConfig) -> str | None:
         bounds = engine.FormulaBounds(config.strategy.formula, config.nodes)
         bounds.set_range(constants.INPUT_SERVER, 0, config.nodes - 1)
         bounds.set_range(constants.INPUT_TERM, 1, 1)
+        bounds.set_times(constants.INPUT_GAP_MS, config.heartbeat_ns, config.heartbeat_ns)
         shortest_ns = bounds.shortest_ns(0, *(end * unit_ns for end in config.timeout_ranges[:2]))
         if shortest_ns <= config.heartbeat_ns:
             return _setting("strategy.formula", scenario)
     if config.heartbeat_ns + latency_ns > shortest_ns:
         return latency
-    if any(config.link_losses or config.probabilities) and 2 * latency_ns >= config.heartbeat_ns:
+    is_lossy = any(config.link_losses or config.probabilities)
+    uses_gap = config.strategy.formula.inputs >> constants.INPUT_GAP_MS & 1
+    if uses_gap and (is_lossy or latency_ns >= config.heartbeat_ns):
+        strategy = _setting("strategy.formula", scenario)
+        return f"{strategy} together with {'network.loss' if is_lossy else latency}"
+    if is_lossy and 2 * latency_ns >= config.heartbeat_ns:
         return f"network.loss together with {latency}"
     # After the first event, some message is then always in flight.
     half_ms, usual = scenario.timeouts.heartbeat_ms / 2, network.latency_ms

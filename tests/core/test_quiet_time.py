@@ -8,6 +8,7 @@ from itertools import cycle, islice
 import pytest
 
 from raftfast import InputError, Scenario, run
+from raftfast.core.constants import ROUNDS_MAX
 from raftfast.runs.batch import Worker
 from raftfast.runs.engine_config import EngineConfig, engine_config
 from raftfast.scenarios import builtin, preset
@@ -101,6 +102,14 @@ def test_long_round_trips_and_pauses_do_not_prevent_skipping(keys, load):
     assert worker.ensemble.quiet_time.events > 0.95 * events
 
 
+@pytest.mark.sampled
+@pytest.mark.parametrize("seed", seeds(4))
+def test_random_clusters_whose_timeouts_follow_the_gaps(seed):
+    cases = shortcuts.scenarios(shortcut_scenarios.cluster_with_gaps, seed)
+    for scenario, first in islice(cases, 40):
+        shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
+
+
 def test_both_backends_skip_the_same(both):
     cases = shortcuts.scenarios(shortcut_scenarios.any_cluster, SEED)
     short = (case for case in cases if shortcuts.trials_for(case[0], 20_000) > 10)
@@ -111,7 +120,7 @@ def test_both_backends_skip_the_same(both):
 @pytest.mark.parametrize(
     "keys",
     [
-        *({"strategy": name} for name in named() if name not in ("phi-accrual", "dynatune")),
+        *({"strategy": name} for name in named() if name != "dynatune"),
         {"strategy": "low_ms - 50 * log(1 - u) + term % 3 + now_ms / 1e6"},
         {"preset": "consul", "strategy": "low_ms + 900 * u**2"},
         {"preset": "etcd-3.5", "strategy": "slots", "network.loss": 0.01},
@@ -124,6 +133,19 @@ def test_nearly_all_heartbeats_of_a_healthy_cluster_are_skipped(keys):
     worker = Worker(engine_config(scenario), "python")
     events = worker.run(1, 0, 1)[1]
     assert worker.ensemble.quiet_time.events > 0.98 * events
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [{"strategy": "phi-accrual"}, {"network.loss": 1e-9}, {"timeouts.timer": "poll"}],
+    ids=str,
+)
+def test_a_cancelled_trial_ends_after_its_next_skip(keys, both):
+    year = Scenario.from_dict({**keys, "scenario.kind": "steady", "stop.duration_ms": "365 days"})
+    worker = Worker(engine_config(year), "compiled")
+    worker.stop()
+    assert worker.run(1, 0, 1)[0].size == 0
+    assert worker.ensemble.now < ROUNDS_MAX * worker.config.heartbeat_ns
 
 
 def test_a_reconfigured_worker_counts_entries_by_the_new_rate():

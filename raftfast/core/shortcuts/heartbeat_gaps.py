@@ -1,0 +1,52 @@
+"""Lets quiet time (quiet_time.py) skip heartbeats although the timeout formula reads `gap_ms`.
+
+A follower's average gap depends on when each heartbeat arrives. It needs neither the responses nor
+the timeouts that the follower draws in between, and those take most of the event loop's time.
+"""
+
+from __future__ import annotations
+
+from ..constants import *
+from ..primitives.functions import make_packet, to_float
+from .lost_heartbeats import LostHeartbeats
+
+
+class HeartbeatGaps:
+    """Keeps the average gaps in `CustomTimeouts` up to date, as long as they `are_regular`."""
+
+    def __init__(self, lost: LostHeartbeats) -> None:
+        self.lost = lost
+        self.outsiders = self.lost.outsiders
+        self.network = self.outsiders.network
+        self.strategy = self.outsiders.timeouts.strategy
+        self.nodes = self.outsiders.nodes
+        # The time after a failure of `are_regular` in which quiet time makes no further attempt.
+        self.irregular_from = 0
+        self.irregular_until = 0
+
+    def are_regular(self, now: int, period: int, latency_ns: int) -> bool:
+        """Return whether each heartbeat reaches every follower before the next one is sent."""
+        if self.lost.size == 0 and latency_ns < period:
+            return True
+        self.irregular_from = now
+        self.irregular_until = now + IRREGULAR_HEARTBEATS * period
+        return False
+
+    def set_bounds(self, server: int, now: int, period: int, latency_ns: int) -> None:
+        """Give the formula's bounds the range of a follower's averages from `now` (ns) on."""
+        since_ns = now - self.strategy.contact_at[server]
+        average_ns = self.strategy.gap[server]
+        shortest_ns = to_float(min(since_ns, period - latency_ns))
+        longest_ns = to_float(max(since_ns, period) + latency_ns)
+        low_ms = min(average_ns, shortest_ns) / MILLISECOND_NS
+        high_ms = max(average_ns, longest_ns) / MILLISECOND_NS
+        self.strategy.bounds.set_range(INPUT_GAP_MS, low_ms, high_ms)
+
+    def add_heartbeats(self, leader: int, rounds: int, now: int, period: int) -> None:
+        """Add the leader's next `rounds` heartbeats to the averages. The first is sent at `now`."""
+        first = self.network.count_of(make_packet(PACKET_APPEND_REQUEST, leader, 0, 0))
+        for i in range(self.nodes):
+            packet = make_packet(PACKET_APPEND_REQUEST, leader, i, 0)
+            for heartbeat in range(rounds if self.outsiders.follows(i) else 0):
+                at = now + heartbeat * period + self.network.latency_of(packet, first + heartbeat)
+                self.strategy.record_contact(i, at)

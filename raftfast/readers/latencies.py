@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import math
 import re
-import unicodedata
 from collections.abc import Sequence
 from itertools import combinations, permutations
 from pathlib import PurePath
-from typing import NamedTuple
 
 from .._util.error_messages import Origin, listed, show
 from .._util.wording import counted, joined
@@ -25,6 +23,7 @@ from .cells import (
     rough_times_ms,
     unit_words,
 )
+from .latency_matrix import Latencies, folded
 from .other_columns import with_units
 from .outcomes import Outcomes
 from .reading import Reading, announce
@@ -43,37 +42,6 @@ _STATISTICS = re.compile(
     r"min|max|dev|sd|jitter|loss|p\d|count|sent|rec|best|worst|last", re.IGNORECASE
 )
 _NO_LATENCY = re.compile(r"jitter|dev|loss", re.IGNORECASE)
-
-
-class Latencies(NamedTuple):
-    """A matrix of one-way latencies in ms. Entry [i][j] is the latency from place i to place j."""
-
-    matrix: tuple[tuple[float, ...], ...]
-    names: tuple[str, ...]
-    """The names of the places in the rows and columns, or an empty tuple if the table has no
-    names."""
-    within_ms: tuple[float, ...]
-    """For each place, the latency in ms between two servers located there. It comes from the
-    diagonal of the table, and is 0.5 ms if that cell is empty or 0."""
-
-    def between(self, places: Sequence[str]) -> tuple[tuple[float, ...], ...]:
-        """Return the latency matrix for servers at the given places.
-
-        Raises ValueError if a place is not in the table.
-        """
-        names = [*map(_folded, self.names)]
-        at = []
-        for place in places:
-            if _folded(place) not in names:
-                raise ValueError(place)
-            at.append(names.index(_folded(place)))
-        return tuple(
-            tuple(
-                0.0 if i == j else self.within_ms[a] if a == b else self.matrix[a][b]
-                for j, b in enumerate(at)
-            )
-            for i, a in enumerate(at)
-        )
 
 
 def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool) -> Latencies:
@@ -325,7 +293,7 @@ def _in_order(
     table: TextTable, columns: list[str], names: list[str], rows: list[Row]
 ) -> tuple[list[str], list[Row]]:
     """Return the names and the rows in column order, without summary rows or columns."""
-    of_column, of_row = [*map(_folded, columns)], [*map(_folded, names)]
+    of_column, of_row = [*map(folded, columns)], [*map(folded, names)]
 
     def is_summary(name: str) -> bool:
         if STATISTIC_OR_NAME.fullmatch(name) and name in of_column and name in of_row:
@@ -349,7 +317,7 @@ def _in_order(
     if len(lines) < sum(not is_summary(name) for name in of_row):
         raise table.file.fail("has several rows with the same name")
     table.left_out["other column"] += [x for i, x in enumerate(columns) if i not in kept]
-    table.left_out["row"] += [name for name in names if _folded(name) not in lines]
+    table.left_out["row"] += [name for name in names if folded(name) not in lines]
     if len(kept) == len(lines) and {of_column[i] for i in kept} != lines.keys():
         shown = f"columns are {listed(columns)}, rows {listed(names)}"
         raise table.file.fail(f"{shown}; must have the same names")
@@ -363,11 +331,6 @@ def _in_order(
 def _is_remark(rows: list[Row], column: int) -> bool:
     """Return whether a column has words instead of latencies."""
     return all(_is_name(row.cells[column]) for row in rows if len(row.cells) > column)
-
-
-def _folded(name: str) -> str:
-    """Normalise a name for comparison. For example, R writes "us-east-1" as "us.east.1"."""
-    return re.sub(r"[\s._-]+", " ", unicodedata.normalize("NFC", name).casefold()).strip()
 
 
 def _is_name(cell: str) -> bool:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from .._util.error_messages import NAMES_WIDTH, Origin, listed, show, suggestion
 from .._util.units import MS_MAX
 from ..errors import InputError
+from ..readers.latency_matrix import Latencies
 from . import event_fields, schema
 from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
@@ -34,7 +35,6 @@ from .schema import (
 from .value_types import UNSETTABLE, Key, convert, integer, short_ids
 
 if TYPE_CHECKING:
-    from ..readers.latencies import Latencies
     from .strategy_code import Code
 
 ParsedFiles = dict[tuple[str, str], Any]
@@ -195,7 +195,7 @@ def _distribution(spec: object, at: Origin, folder: PurePath, files: ParsedFiles
 
 
 def _latencies(path: str, key: str, layer: Layer, files: ParsedFiles) -> Latencies:
-    from ..readers.latencies import Latencies, read_latencies
+    from ..readers.latencies import read_latencies  # The readers take long to import.
 
     name = f"{key} = {path!r}", str(layer.folder)
     read = files.get(name)

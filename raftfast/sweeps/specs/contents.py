@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 from msgspec import Struct
@@ -14,15 +14,13 @@ from msgspec import Struct
 from ..._util.error_messages import mismatch
 from ..._util.units import MS_MAX
 from ...errors import InputError
+from ...readers.latency_matrix import Latencies
 from ...scenarios.distributions import Distribution, is_valid
 from ...scenarios.event_fields import shape_of
 from ...scenarios.given import Layer
 from ...scenarios.layers import from_keys
 from ...scenarios.rules import ParsedFiles, names_file, parse_value
 from .axes import BASE_KEYS, canonical
-
-if TYPE_CHECKING:  # Most sweeps read no file, and the readers take long to import.
-    from ...readers.latencies import Latencies
 
 
 def read(
@@ -80,8 +78,6 @@ class _Entry(Struct, rename={"distribution": "law"}):
         return bool(square) and places and all(0 <= ms <= MS_MAX for ms in times_ms)
 
     def contents(self) -> Distribution | Latencies:
-        from ...readers.latencies import Latencies
-
         return self.distribution or Latencies(self.matrix or (), self.names, self.within_ms)
 
 
@@ -111,8 +107,6 @@ def comparable_value(
     if (shape := shape_of(whole)) is None or not names_file(whole, written):
         is_fixed = isinstance(value, list) and len(value) == 2 and value[0] == value[1]
         return value[0] if is_fixed and shape and shape.is_range else value
-    from ...readers.latencies import Latencies
-
     read = parse_value(whole, written, layer, dict(known))
     contents = read.matrix if isinstance(read, Latencies) else read
     return {"sha256": digest(msgspec.to_builtins(contents))}

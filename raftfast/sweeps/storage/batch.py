@@ -36,7 +36,7 @@ def encode(
 ) -> RowBatch:
     """Return the batch for the rows of some points, which must be in ascending order."""
     with closing(sqlite3.connect(":memory:")) as db:
-        db.execute("PRAGMA page_size = 16384")
+        db.execute(sql_schema.LARGE_PAGES)
         db.execute("PRAGMA journal_mode = OFF")  # After an error, the whole batch is discarded.
         for statement in sql_schema.statements(rows.header(keys)):
             db.execute(statement)

@@ -102,9 +102,8 @@ class ResultsFile:
             # SQLite rolls back to empty at the first query.
             (pages,) = file.db.execute("PRAGMA page_count").fetchone()
             if not pages and (source == database.MEMORY or not os.path.getsize(source)):
-                # A page of the default size holds only two rows, and a fifth of it is wasted.
                 if points >= _MANY_POINTS:
-                    file.db.execute("PRAGMA page_size = 16384")
+                    file.db.execute(sql_schema.LARGE_PAGES)
                 file._create_tables(meta, header)
         return file if source == database.MEMORY else file._checked(to_write=True)
 

@@ -25,7 +25,10 @@ class HeartbeatGaps:
         self.irregular_until = 0
 
     def are_regular(self, now: int, period: int, latency_ns: int) -> bool:
-        """Return whether each heartbeat reaches every follower before the next one is sent."""
+        """Return whether each heartbeat reaches every follower before the next one is sent.
+
+        If not, this method also sets the time in which quiet time makes no further attempt.
+        """
         if self.lost.size == 0 and latency_ns < period:
             return True
         self.irregular_from = now

@@ -1,0 +1,149 @@
+"""The pre-campaigns before an election, for one trial in each lane of a vector."""
+
+from __future__ import annotations
+
+from ..config import LaneConfig
+from ..constants import *
+from ..primitives.functions import inline
+from ..primitives.vectors import Ints, Mask, any_lane, earlier, every, later, negated, ones, pick
+from .lane_ballot import LaneBallot
+from .lane_rules import LaneRules
+from .lane_servers import LaneServers
+
+
+class LanePreVotes:
+    """Finds when each rival (lane_election.py) may campaign. All times are in ns.
+
+    Call `pass_lost_pre_votes`, and then `collect` if there are several rivals.
+    """
+
+    def __init__(self, servers: LaneServers, rules: LaneRules, config: LaneConfig) -> None:
+        self.servers = servers
+        self.links = self.servers.links
+        self.rules = rules
+        self.ballot = LaneBallot(servers, rules)
+        self.slots = self.servers.slots
+        self.voters = config.voters
+        self.tcp = config.tcp
+        # Whether a server refuses pre-votes until its own timer has expired, as in Consul.
+        self.refuses_until_timeout = config.pre_vote_sticky_ns == LATE
+        self.quorum_at: list[Ints] = [0] * LANE_RIVALS
+        self.is_unsure: Mask = every(0) != 0
+
+        # The number of lost pre-campaigns that were skipped, and their messages and events.
+        self.passed = every(0)
+        self.sent = every(0)
+        self.lost = every(0)
+        self.dropped = every(0)
+        self.events = every(0)
+
+    @inline
+    def collect(self, rivals: int) -> None:
+        """Set `quorum_at` to the time when each rival reaches a quorum of pre-votes.
+
+        This method assumes that no server has entered the new term yet. `LaneElection` checks
+        the assumption.
+        """
+        self.ballot.start(PACKET_PRE_VOTE_REQUEST)
+        for rival in range(rivals):
+            ordinal = self.servers.pre_campaigns[rival]
+            self.ballot.send_requests(
+                PACKET_PRE_VOTE_REQUEST, rival, self.servers.due[rival], ordinal
+            )
+        for rival in range(rivals):
+            self.ballot.send_responses(PACKET_PRE_VOTE_RESPONSE, rivals, rival)
+            self.rules.clear_responses(self.rules.needed)
+            for slot in range(self.slots):
+                if slot != rival:
+                    cell = self.ballot.cell(rival, slot)
+                    answered_at = self.ballot.asked_at[cell] + self.ballot.way_back[cell]
+                    is_granted = self.ballot.is_accepted(rival, slot)
+                    self.rules.add_response(self.rules.needed, pick(is_granted, answered_at, LATE))
+            self.quorum_at[rival] = self.rules.enough_at(self.rules.needed)
+        self.is_unsure |= self.ballot.has_tie
+
+    @inline
+    def pass_lost_pre_votes(self) -> None:
+        """Skip the pre-campaigns that fail before any other timer expires.
+
+        Afterwards, `quorum_at[0]` is the time at which the next pre-campaign reaches a quorum,
+        assuming that no other server campaigns.
+        """
+        self.is_unsure = every(0) != 0
+        self.passed = every(0)
+        self.sent = every(0)
+        self.lost = every(0)
+        self.dropped = every(0)
+        self.events = every(0)
+        rounds = self.pass_hopeless_pre_votes() if self.servers.knows_next_timeout else 0
+        while True:
+            self.collect(1)
+            rounds += 1
+            is_lost = self.quorum_at[0] == LATE
+            if not (any_lane(is_lost) and self.servers.knows_next_timeout):
+                return
+            if rounds >= LANE_PRE_CAMPAIGNS:
+                return
+            if not any_lane(self.pass_pre_vote(is_lost)):
+                return
+            self.servers.move_first_timer_to_front()
+
+    @inline
+    def pass_hopeless_pre_votes(self) -> int:
+        """Skip lost pre-campaigns without drawing latencies, and return the number of rounds.
+
+        If voters change their minds only when their timers expire, all latencies give the same
+        responses, as long as the slowest response would arrive before the next expiry.
+        """
+        if not (self.refuses_until_timeout and self.links.are_plain):
+            return 0
+        rounds = 0
+        while rounds < LANE_PRE_CAMPAIGNS - 1:
+            is_lost = self.ballot.assume_longest_latency(PACKET_PRE_VOTE_REQUEST)
+            if not (any_lane(is_lost) and any_lane(self.pass_pre_vote(is_lost))):
+                break
+            self.servers.move_first_timer_to_front()
+            rounds += 1
+        return rounds
+
+    @inline
+    def pass_pre_vote(self, is_lost: Mask) -> Mask:
+        """Count the pre-campaign lost by the server in slot 0, and restart its timer.
+
+        Returns a mask of the lanes in which the pre-campaign could be skipped. The other lanes do
+        not change.
+        """
+        next_due = self.servers.due_after_pre_campaign()
+        next_timer = next_due
+        last_event = self.servers.due[0]
+        requests = every(0)  # the requests that arrive
+        responses = every(0)  # the responses that are sent
+        answers = every(0)  # the responses that arrive
+        refusals = every(0)
+        for slot in range(1, self.slots):
+            asked_at = self.ballot.asked_at[slot]
+            responds = self.ballot.responds(slot, asked_at)
+            answers_too = responds & (self.ballot.way_back[slot] < LATE)
+            requests += ones(asked_at < LATE)
+            responses += ones(responds)
+            answers += ones(answers_too)
+            refusals += ones(answers_too & negated(self.ballot.is_accepted(0, slot)))
+            arrival = pick(answers_too, asked_at + self.ballot.way_back[slot], asked_at)
+            last_event = later(last_event, pick(arrival < LATE, arrival, 0))
+            next_timer = earlier(next_timer, self.servers.due[slot])
+        lost = (self.slots - 1 - requests) + (responses - answers)
+        passes = is_lost & (last_event < next_timer)
+        if self.tcp:
+            passes &= lost == 0
+        passes &= refusals < self.rules.rejections
+
+        self.passed += ones(passes)
+        self.sent += pick(passes, self.voters - 1 + responses, 0)
+        self.dropped += pick(passes, self.voters - self.slots, 0)
+        self.lost += pick(passes, lost, 0)
+        self.events += pick(passes, 1 + requests + answers, 0)
+        for slot in range(1, self.slots):
+            responds = self.ballot.responds(slot, self.ballot.asked_at[slot])
+            self.servers.count_pre_vote_response(slot, passes & responds)
+        self.servers.lose_pre_campaign(passes, next_due)
+        return passes

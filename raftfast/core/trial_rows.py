@@ -52,6 +52,7 @@ class TrialRows:
     def run_rows(self, seed: uint64, first: int, count: int, settled: array[int]) -> int:
         """Do the work of `run`."""
         done = 0
+        settled_events = 0
         self.ensemble.status = STATUS_DONE
         if self.lease_holder.enabled:
             self.write_leases(seed, first, settled)
@@ -67,10 +68,11 @@ class TrialRows:
                 if self.replay(seed, first + done, done, events) != STATUS_DONE:
                     break
             else:
-                self.ensemble.events += events
+                settled_events += events
             if unlikely(done == replay_at):
                 replay_at = self.next_replay(first + done + 1) - first
             done += 1
+        self.ensemble.events += settled_events
         return done
 
     def write_leases(self, seed: uint64, first: int, settled: array[int]) -> None:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from .._util.limits import NS_PER_MS
 from ..core import constants
 from ..core.constants import FOLD_SIZE
+from .constant_columns import ConstantColumns, SparseColumn
 
 if TYPE_CHECKING:
     import numpy as np
@@ -58,6 +59,7 @@ def event_size(name: str, outage_ms: float | None) -> float:
 
 
 if TYPE_CHECKING:
+    _Packed = int | NDArray[np.integer] | SparseColumn
     _Arrays = Mapping[str, NDArray[np.float64]]
 else:
 
@@ -117,11 +119,11 @@ class Columns(_Arrays):
 
     The values are stored compactly, because touching new memory can take as long as the simulation.
     Each chunk of trials uses the smallest integer type that fits. A constant column is stored as
-    one number, and equal columns are stored once.
+    one number, a nearly constant column as its exceptions, and equal columns are stored once.
     """
 
     def __init__(self) -> None:
-        self._chunks: dict[int, tuple[int, list[int | NDArray[np.integer]]]] = {}
+        self._chunks: dict[int, tuple[int, list[_Packed]]] = {}
         self._firsts: list[int] = []  # The keys of `_chunks` in order; see `_pieces`.
         self._memory = _Memory()
         # Encoders written in C would take an empty dict for empty results.
@@ -139,18 +141,28 @@ class Columns(_Arrays):
             missing = [-1] * (len(COLUMNS) - len(packed))  # Earlier releases had fewer columns.
             self._chunks[first] = count, [*packed, *missing]
 
-    def add(self, first: int, block: NDArray[np.int64], bounds: Any = None) -> None:
+    def add(
+        self,
+        first: int,
+        block: NDArray[np.int64],
+        bounds: Any = None,
+        constant: ConstantColumns | None = None,
+    ) -> None:
         """Add a chunk of trials, in which `block[c, i]` is column c of trial `first + i`.
 
         If a `HistogramBuilder` has just counted the chunk, its `bounds` save reading it twice.
         """
         if bounds is None:
             bounds = zip(block.min(axis=1).tolist(), block.max(axis=1).tolist(), repeat(False))
-        packed: list[int | NDArray[np.integer]] = []
+        packed: list[_Packed] = []
         seen: dict[tuple[int, int], int] = {}
         for column, (low, high, is_copy) in enumerate(bounds):
             if is_copy or low == high:
                 packed.append(packed[0] if is_copy else low)
+                continue
+            if constant is not None and constant.bits >> column & 1:
+                usual, rows = constant.values[column], constant.exceptions
+                packed.append(SparseColumn(block[column], usual, rows, smallest(low, high)))
                 continue
             # Compare only times: they take the most memory, and two time columns with the same
             # first value and upper bound are probably equal.
@@ -183,8 +195,9 @@ class Columns(_Arrays):
         if name not in COLUMNS:
             raise KeyError(name)
         out, column = np.empty(self.trials), COLUMNS.index(name)
-        for there, _, packed in self._pieces(0, out.size):
-            part = np.divide(packed[column], NS_PER_MS if name in TIMES else 1, out=out[there])
+        for there, here, packed in self._pieces(0, out.size):
+            values = _part(packed[column], here)
+            part = np.divide(values, NS_PER_MS if name in TIMES else 1, out=out[there])
             part[part < 0] = np.nan
         return out
 
@@ -195,7 +208,7 @@ class Columns(_Arrays):
         if name in TIMES:
             return self[name]
         chunks = (packed[COLUMNS.index(name)] for _, packed in self._chunks.values())
-        kinds = {smallest(x, x) if isinstance(x, int) else x.dtype.str for x in chunks}
+        kinds = {smallest(x, x) if isinstance(x, int) else x.dtype for x in chunks}
         counts = self.integers(name, 0, self.trials, np.result_type("i1", *kinds).str)
         return counts if counts.min(initial=0) >= 0 else self[name]
 
@@ -231,7 +244,7 @@ class Columns(_Arrays):
         out = memory.reshape(len(COLUMNS), end - start)
         for there, here, packed in self._pieces(start, end):
             for row, values in zip(out[:, there], packed, strict=True):
-                row[:] = values if isinstance(values, int) else values[here]
+                row[:] = _part(values, here)
         return out
 
     def integers(self, name: str, start: int, end: int, dtype: str = "i8") -> NDArray[Any]:
@@ -240,13 +253,10 @@ class Columns(_Arrays):
 
         out, column = np.empty(end - start, dtype=dtype), COLUMNS.index(name)
         for there, here, packed in self._pieces(start, end):
-            values = packed[column]
-            out[there] = values if isinstance(values, int) else values[here]
+            out[there] = _part(packed[column], here)
         return out
 
-    def _pieces(
-        self, start: int, end: int
-    ) -> Iterator[tuple[slice, slice, list[int | NDArray[np.integer]]]]:
+    def _pieces(self, start: int, end: int) -> Iterator[tuple[slice, slice, list[_Packed]]]:
         """Yield each chunk that overlaps the trials start .. end - 1.
 
         Each item holds two slices and the chunk's columns. The first slice locates the overlap in
@@ -273,7 +283,11 @@ class Columns(_Arrays):
         """Return the exact sum of a column of counts."""
         column = COLUMNS.index(name)
         chunks = ((count, packed[column]) for count, packed in self._chunks.values())
-        return sum(x * n if isinstance(x, int) else int(x.sum(dtype="i8")) for n, x in chunks)
+        return sum(x * n if isinstance(x, int) else int(x[:].sum(dtype="i8")) for n, x in chunks)
+
+
+def _part(column: _Packed, here: slice) -> int | NDArray[Any]:
+    return column if isinstance(column, int) else column[here]
 
 
 def weighted_sums(values: NDArray[np.int64]) -> NDArray[np.uint64]:

@@ -14,6 +14,7 @@ import numpy as np
 import pytest
 from hypothesis import HealthCheck, given, settings, strategies as st
 
+import raftfast
 from raftfast import InputError, Scenario, engine as engines
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
@@ -31,6 +32,12 @@ SERVERS = [int(nodes) for nodes in os.environ.get("RAFTFAST_SERVERS", "3,14").sp
 
 def run(scenario: Scenario, trials: int, seed: int = 1) -> None:
     Worker(engine_config(scenario), "compiled").run(seed, 0, trials)
+
+
+@pytest.mark.parametrize("path", engines.VECTOR_WIDTHS)
+def test_a_run_that_skips_constant_columns(monkeypatch: pytest.MonkeyPatch, path: str) -> None:
+    monkeypatch.setenv("RAFTFAST_VECTORS", path)
+    raftfast.run("etcd", trials=100_000, jobs=1)
 
 
 @settings(max_examples=EXAMPLES, suppress_health_check=list(HealthCheck))

@@ -245,7 +245,8 @@ def _summaries() -> Callable[[int], int]:
     def run(count: int) -> int:
         counted = CountedTrials(kept=Columns())
         for first in range(0, count, BLOCK):
-            counted.add(first, values[:, : count - first])
+            constant = worker.constant_columns if count - first >= BLOCK else None
+            counted.add(first, values[:, : count - first], constant)
         Result(scenario, worker.config, Batch(counted, 1.0, 0, 1), "compiled").summary()
         return events * count // BLOCK
 

@@ -151,6 +151,7 @@ class Columns(_Arrays):
         """Add a chunk of trials, in which `block[c, i]` is column c of trial `first + i`.
 
         If a `HistogramBuilder` has just counted the chunk, its `bounds` save reading it twice.
+        For the columns that are known to be `constant`, only the exceptions are stored.
         """
         if bounds is None:
             bounds = zip(block.min(axis=1).tolist(), block.max(axis=1).tolist(), repeat(False))

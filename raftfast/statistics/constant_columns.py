@@ -26,7 +26,7 @@ class ConstantColumns(NamedTuple):
 class SparseColumn:
     """A column of a chunk that is stored as its usual value and its exceptions.
 
-    A slice of it is an array of the given type.
+    Slicing the column returns an array of the given dtype.
     """
 
     def __init__(

@@ -14,7 +14,6 @@ from msgspec.structs import replace
 from .._util.error_messages import NAMES_WIDTH, Origin, listed, show, suggestion
 from .._util.units import MS_MAX
 from ..errors import InputError
-from ..readers.latency_matrix import Latencies
 from . import event_fields, schema
 from .consistency import CHECKS
 from .distributions import FILES, Distribution, parse
@@ -35,6 +34,7 @@ from .schema import (
 from .value_types import UNSETTABLE, Key, convert, integer, short_ids
 
 if TYPE_CHECKING:
+    from ..readers.latency_matrix import Latencies
     from .strategy_code import Code
 
 ParsedFiles = dict[tuple[str, str], Any]
@@ -195,7 +195,8 @@ def _distribution(spec: object, at: Origin, folder: PurePath, files: ParsedFiles
 
 
 def _latencies(path: str, key: str, layer: Layer, files: ParsedFiles) -> Latencies:
-    from ..readers.latencies import read_latencies  # The readers take long to import.
+    from ..readers.latencies import read_latencies
+    from ..readers.latency_matrix import Latencies
 
     name = f"{key} = {path!r}", str(layer.folder)
     read = files.get(name)

@@ -28,7 +28,7 @@ WITH_RECIPE = 10_000
 """This is added to the format number if the file holds a sample's recipe instead of its values."""
 
 LARGE_PAGES = "PRAGMA page_size = 16384"
-"""A page of the default size holds only two rows, and a fifth of it is wasted."""
+"""Enlarges the pages, because a default page holds only two rows and is a fifth empty."""
 
 OBJECTS = "SELECT type, name, tbl_name, sql FROM sqlite_master"
 """The query that lists all tables, indexes, views and triggers of a database."""

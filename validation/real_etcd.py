@@ -322,15 +322,15 @@ def main() -> None:
     file = (options.csv or Path(os.devnull)).open("w", buffering=1, newline="")
     rows = csv.writer(file)
     rows.writerow(field.name for field in fields(Trial))
-    end = time.monotonic() + options.seconds
 
     def apply_hazards(cluster: Cluster, first: int) -> None:
+        end = time.monotonic() + options.seconds
         for i in itertools.count(first):
-            if time.monotonic() > end:
-                return
             trial = cluster.trial(hazards[i % len(hazards)])
             trials.append(trial)
             rows.writerow(astuple(trial))
+            if time.monotonic() > end:
+                return
 
     with contextlib.closing(ProcessGroups()) as processes:
         settings = (options.timeouts, options.writes_per_s, options.seed)

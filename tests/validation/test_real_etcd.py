@@ -20,16 +20,14 @@ from ..support.namespaces import network_or_skip
 def test_a_crash_costs_the_leadership(tmp_path: Path):
     network_or_skip(2).close()
     found = tmp_path / "found.csv"
-    command = [sys.executable, "validation/real_etcd.py", "--hazards=kill", "--seconds=1"]
+    command = [sys.executable, "validation/real_etcd.py", "--hazards=kill", "--seconds=0"]
     command += ["--clusters=1", f"--csv={found}"]
     subprocess.run(command, cwd=ROOT, env=environment(), check=True, stdout=subprocess.DEVNULL)
     with found.open() as file:
-        trials = list(csv.DictReader(file))
-    assert trials
-    for trial in trials:
-        assert trial["changed"] == "1"
-        # An election timeout is 10 to 19 ticks of 50 ms, the first of which may be short.
-        assert float(trial["new_leader_after_ms"]) > 400
+        (trial,) = csv.DictReader(file)
+    assert trial["changed"] == "1"
+    # An election timeout is 10 to 19 ticks of 50 ms, the first of which may be short.
+    assert float(trial["new_leader_after_ms"]) > 400
 
 
 @pytest.mark.slow

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pickle
+from array import array
 
 import numpy as np
 import pytest
@@ -31,7 +32,7 @@ def chunk_with(exceptions, is_censored):
         values[column, rows] = rng.choice(others, rows.size)
     values[CENSORED] = 0
     values[CENSORED, rows[-1:]] = is_censored
-    return values, ConstantColumns((1 << len(COLUMNS)) - (1 << VARYING), usual.tolist(), rows)
+    return values, ConstantColumns((1 << len(COLUMNS)) - (1 << VARYING), array("q", usual), rows)
 
 
 @pytest.mark.parametrize("is_censored", [False, True])

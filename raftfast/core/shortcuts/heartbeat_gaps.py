@@ -20,20 +20,18 @@ class HeartbeatGaps:
         self.network = self.outsiders.network
         self.strategy = self.outsiders.timeouts.strategy
         self.nodes = self.outsiders.nodes
-        # The time after a failure of `are_regular` in which quiet time makes no further attempt.
+        # See `note_irregular`.
         self.irregular_from = 0
         self.irregular_until = 0
 
-    def are_regular(self, now: int, period: int, latency_ns: int) -> bool:
-        """Return whether each heartbeat reaches every follower before the next one is sent.
+    def are_regular(self, period: int, latency_ns: int) -> bool:
+        """Return whether each heartbeat reaches every follower before the next one is sent."""
+        return self.lost.size == 0 and latency_ns < period
 
-        If not, this method also sets the time in which quiet time makes no further attempt.
-        """
-        if self.lost.size == 0 and latency_ns < period:
-            return True
+    def note_irregular(self, now: int, period: int) -> None:
+        """Keep quiet time from trying again for some heartbeats, because it would fail again."""
         self.irregular_from = now
         self.irregular_until = now + IRREGULAR_HEARTBEATS * period
-        return False
 
     def set_bounds(self, server: int, now: int, period: int, latency_ns: int) -> None:
         """Give the formula's bounds the range of a follower's averages from `now` (ns) on."""

@@ -138,7 +138,10 @@ def is_ping(start: str) -> bool:
     lines = [line for line in start.splitlines() if line.strip()]
     if any(map(_HEADER.match, lines)):
         return True
-    replies = sum(_note([_Run()], _parts(line)[0]) is not None for line in lines)
+    # Searching for a time is much faster than parsing a line, and most lines of a log have none.
+    parts = (_parts(line)[0] for line in lines)
+    timed = (part for part in parts if _TIME.search(part) or _FPING.match(part))
+    replies = sum(_note([_Run()], part) is not None for part in timed)
     return replies > _SHARE * len(lines)
 
 

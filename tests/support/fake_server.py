@@ -62,4 +62,4 @@ while True:
         os.close(os.open("writable", os.O_CREAT))
         writable_s = None
     known = leader
-    time.sleep(0.001)
+    time.sleep(0.005)

@@ -52,7 +52,7 @@ def stored_states(spec, path, options, rng):
     def copying(store, *arguments):
         with writing(store, *arguments):
             yield
-        if (key := repr(contents(path))) not in states:
+        if (key := contents(path)) not in states:
             states[key] = path.with_stem(f"{path.stem}-{len(states)}")
             with closing(sqlite3.connect(states[key])) as copy:
                 store.db.backup(copy)
@@ -87,7 +87,7 @@ def contents(path):
         "SELECT * FROM meta",
     )
     with closing(sqlite3.connect(path)) as db:
-        return [sorted(db.execute(query)) for query in queries]
+        return tuple(tuple(sorted(db.execute(query))) for query in queries)
 
 
 @pytest.mark.slow
@@ -103,7 +103,7 @@ def test_every_stored_state_is_resumed_to_the_same_results(tmp_path, kind, seed)
     waiting = stored_states(spec, tmp_path / "state.db", options, rng)
     assert len(waiting) > 1
     for state in waiting:
-        if (key := repr(contents(state))) not in seen:
+        if (key := contents(state)) not in seen:
             seen.add(key)
             later = stored_states(spec, state, options, rng)
             waiting += later if state.stem.count("-") == 1 else []

@@ -21,13 +21,13 @@ def test_a_crash_costs_the_leadership(tmp_path: Path):
     network_or_skip(2).close()
     found = tmp_path / "found.csv"
     command = [sys.executable, "validation/real_etcd.py", "--hazards=kill", "--seconds=0"]
-    command += ["--clusters=1", f"--csv={found}"]
+    command += ["--clusters=1", "--election-ms=2000", f"--csv={found}"]
     subprocess.run(command, cwd=ROOT, env=environment(), check=True, stdout=subprocess.DEVNULL)
     with found.open() as file:
         (trial,) = csv.DictReader(file)
     assert trial["changed"] == "1"
-    # An election timeout is 10 to 19 ticks of 50 ms, the first of which may be short.
-    assert float(trial["new_leader_after_ms"]) > 400
+    # The timers began at the last heartbeat, which can be well before the kill on a busy machine.
+    assert float(trial["new_leader_after_ms"]) > 0.8 * 2000
 
 
 @pytest.mark.slow

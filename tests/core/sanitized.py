@@ -28,6 +28,8 @@ from ..support.scenarios import scenarios
 
 EXAMPLES = examples(400)
 SERVERS = [int(nodes) for nodes in os.environ.get("RAFTFAST_SERVERS", "3,14").split(",")]
+DURATION_MAX_MS = 3 * 3_600_000
+"""Three hours contain some hourly faults. A day takes too long if no heartbeat is skipped."""
 
 
 def run(scenario: Scenario, trials: int, seed: int = 1) -> None:
@@ -88,7 +90,10 @@ def test_presets_under_built_in_scenarios(number: int) -> None:
         sized = [f"cluster.nodes={nodes}", "cluster.down=[]", "cluster.log=equal"]
         # Some presets cannot start with a leader: their shortest timeout is below heartbeat_ms.
         with suppress(InputError):
-            run(Scenario.preset(preset.names()[number], sized).under(scenario_name), 1)
+            scenario = Scenario.preset(preset.names()[number], sized).under(scenario_name)
+            if scenario.stop.duration_ms > DURATION_MAX_MS:
+                scenario = scenario.replace(**{"stop.duration_ms": DURATION_MAX_MS})
+            run(scenario, 1)
 
 
 @pytest.mark.parametrize("nodes", [33, 65, 301])

@@ -102,36 +102,6 @@ def test_a_baseline_stores_the_distribution_of_its_run(here: Folder) -> None:
         np.testing.assert_allclose(np.sort(saved[name]), np.sort(values), rtol=5e-4)
 
 
-def test_equal_digests_pass_relative_thresholds(here: Folder) -> None:
-    text = LAN + '[scenario.thresholds]\n"election_ms.p99" = "<= +0%"\n"rate.multi_term" = "+-0"\n'
-    here.save(text)
-    done = here.check("--against", "b.json")
-    assert (done.code, done.err) == (0, "")
-    assert "ok         election_ms.p99 <= +0%" in done.out
-    here.write(text + '"election_ms.p50" = "<= 100"\n"election_ms.mean" = ">= 100"\n')
-    done = here.check("--against", "b.json")
-    assert (done.code, done.err) == (3, "raftfast: scenario lan: breached: election_ms.p50\n")
-    assert "ok         election_ms.mean >= 100" in done.out
-    here.write(text + '"election_ms.p90" = "<= -5%"\n')  # a claimed improvement that did not happen
-    assert here.check("--against", "b.json").code == 3
-
-
-def test_absolute_thresholds_need_no_baseline(here: Folder) -> None:
-    text = LAN + '[scenario.thresholds]\n"election_ms.{}" = "<= {}"\n"messages.p50" = "<= +5%"\n'
-    for statistic, most, code, status in [
-        ("p99", 1000, 0, "ok"),
-        ("p99", 200, 3, "breached"),
-        ("p99.9", 430, 0, "undecided"),
-        ("max", 100, 3, "breached"),
-        ("mean", 200, 0, "ok"),
-    ]:
-        here.write(text.format(statistic, most))
-        done = here.check()
-        assert done.code == code, done
-        assert f"  {status:<9}  election_ms.{statistic} <= {most}" in done.out
-        assert "unchecked  messages.p50 <= +5%  there is no baseline" in done.out
-
-
 def test_without_a_relative_threshold_everything_is_compared_with_the_baseline(
     here: Folder,
 ) -> None:
@@ -179,18 +149,6 @@ def test_few_trials_do_not_show_that_something_never_occurs(here: Folder) -> Non
     assert "ok unavailable_ms.p99" in " ".join(here.check("-n", 368).out.split())
 
 
-def test_a_quantile_beyond_the_limit_breaches_a_lower_threshold(here: Folder) -> None:
-    lossy = LAN + "network.loss = 0.9\nstop.limit_ms = 1000\n[scenario.thresholds]\n"
-    here.write(lossy + '"election_ms.p99" = "<= 900"\n')
-    done = here.check()
-    assert done.code == 3
-    assert "breached   election_ms.p99 <= 900" in done.out
-    here.write(lossy + '"election_ms.p99" = "<= 2000"\n"election_ms.mean" = "<= 900"\n')
-    done = here.check()
-    assert done.code in (0, 3)
-    assert "undecided  election_ms.p99 <= 2000" in done.out
-
-
 def test_elections_that_no_longer_end_breach_a_mean_and_a_quantile(here: Folder) -> None:
     both = '[scenario.thresholds]\n"election_ms.mean" = "<= +5%"\n"election_ms.p99" = "<= +5%"\n'
     both = f"stop.limit_ms = 2000\n{both}"
@@ -210,14 +168,6 @@ def test_a_threshold_of_a_missing_metric_keeps_the_defaults(here: Folder) -> Non
     done = here.check("--against", "b.json", "--allow-changed")
     assert done.code == 3
     assert "scenario lan: breached: " in done.err
-
-
-def test_a_threshold_on_the_digest_fails_any_change(here: Folder) -> None:
-    text = LAN + 'thresholds = { digest = "equal", "*" = "off" }\n'
-    here.save(text)
-    assert here.check("--against", "b.json").code == 0
-    done = here.check("--against", "b.json", "--allow-changed", "-s", 2)
-    assert (done.code, done.err) == (3, "raftfast: scenario lan: breached: digest\n")
 
 
 def test_throughput_is_advice_unless_a_threshold_says_otherwise(here: Folder) -> None:

@@ -28,12 +28,6 @@ def test_polled_times_rarely_show_false_steps():
     assert false_steps("polled", (100,), 5, 60) <= 0.05
 
 
-def test_several_sides_are_corrected_for_their_number():
-    compared = raftfast.compare(BEFORE, *([x + i for x in BEFORE] for i in range(1, 5)))
-    row = compared.pairs[-1].rows[0]
-    assert (compared.correction, row.p_corrected) == ("holm", min(1, 4 * row.p))
-
-
 def test_a_slowdown_of_eight_per_cent_fails():
     assert breaches("exact", (300, 300), 1.08, 100)["any"] >= 0.95
 

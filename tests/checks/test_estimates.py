@@ -6,6 +6,7 @@ import math
 import re
 import signal
 import threading
+from dataclasses import astuple
 from types import SimpleNamespace
 
 import numpy as np
@@ -118,6 +119,18 @@ def test_throughput_is_measured_in_turns(monkeypatch: pytest.MonkeyPatch) -> Non
     assert meter.measure().trials == 64
     # As many as a turn would take seconds for are not taken over.
     assert Meter(Scenario.preset("paper"), 10**12).measure().trials < 10**7
+
+
+def test_throughput_is_the_median_turn_with_an_interval_of_order_statistics(monkeypatch):
+    monkeypatch.setattr("raftfast.checks.throughput._timed", lambda _: 0.5)
+    monkeypatch.setattr(Meter, "_run", lambda *_: 0.01)
+    meter = Meter(Scenario.preset("paper"), 2)
+    turns_s = iter(1 / np.arange(1, 34))
+    monkeypatch.setattr(Meter, "_run", lambda *_: next(turns_s))
+    # Ranks 2 and 9 of 11 values cover the median in 96 % of samples, as do ranks 6 and 16 of 22.
+    assert astuple(meter.measure()) == pytest.approx((6, 2, 9, 2))
+    assert astuple(meter.measure()) == pytest.approx((11.5, 6, 16, 2))
+    assert astuple(meter.measure(afresh=True)) == pytest.approx((28, 24, 31, 2))
 
 
 @pytest.mark.slow

@@ -8,11 +8,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import numpy as np
 import pytest
 
 from ..support.command import raftfast
-from ..support.known_elections import population_ms, steps_found
+from ..support.known_elections import steps_found
 
 CHECKS = """trials = 500
 [thresholds]
@@ -139,24 +138,6 @@ def test_history_reads_the_baselines_of_all_releases(tmp_path):
         assert document["trends"]
 
 
-def test_history_finds_steps_in_times_and_in_failures(tmp_path):
-    rng, names = np.random.default_rng(1), [f"{i:02}.csv" for i in range(20)]
-    for i, name in enumerate(names):
-        times_ms = rng.choice(population_ms("etcd-3.5"), 100) * (1.2 if i >= 7 else 1)
-        times_ms[: 10 * (i >= 13)] = np.inf
-        np.savetxt(tmp_path / name, times_ms)
-    steps = {
-        x["metric"]: [y["version"] for y in x["steps"]] for x in history(tmp_path, *names)["trends"]
-    }
-    assert steps == {
-        "election_ms.p50": ["07.csv"],
-        "election_ms.mean": ["07.csv", "13.csv"],
-        "rate.censored": ["13.csv"],
-        "election_ms.p95": ["07.csv", "13.csv"],
-    }
-    assert "is not a baseline" in raftfast("history", names[0], cwd=tmp_path).stderr
-
-
 @pytest.mark.slow
 def test_steps_are_found_and_noise_is_ignored():
     """validation/intervals.py has many more series."""
@@ -179,3 +160,14 @@ def test_a_reverted_regression_is_reported_in_json(tmp_path):
         (tmp_path / f"{i}.csv").write_text("\n".join(["election_ms", *times]))
     trend = history(tmp_path, *(f"{i}.csv" for i in range(9)))["trends"][0]
     assert ([step["index"] for step in trend["steps"]], trend["is_drift"]) == ([3, 6], False)
+
+
+def test_a_baseline_with_a_single_version_has_a_history(tmp_path):
+    git(tmp_path, "init")
+    raftfast("check", "paper", "-n20", "--save", "baseline.json", cwd=tmp_path)
+    commit(tmp_path, "Add a baseline")
+    document = history(tmp_path)
+    assert len(document["versions"]) == 1
+    assert [trend["change"] for trend in document["trends"]] == [0, 0, 0]
+    (tmp_path / "times.csv").write_text("200\n210\n")
+    assert "is not a baseline" in raftfast("history", "times.csv", cwd=tmp_path).stderr

@@ -7,7 +7,6 @@ import pytest
 
 import raftfast
 from raftfast.checks import runner
-from raftfast.checks.throughput import Throughput
 from raftfast.runs.batch import Batch
 from raftfast.runs.engine_config import engine_config
 from raftfast.scenarios.schema import Stop
@@ -25,20 +24,9 @@ BIN = 1e-3
 each_seed = pytest.mark.parametrize("seed", seeds(20))
 
 
-class NoMeter:
-    """Timing the engine would take longer than all the rest."""
-
-    def __init__(self, *_):
-        pass
-
-    def measure(self, **_):
-        return Throughput(1.0, 1.0, 1.0, 1)
-
-
 @pytest.fixture
-def rng(seed, tmp_path, monkeypatch):
+def rng(seed, tmp_path, monkeypatch, untimed_checks):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(runner, "Meter", NoMeter)
     return np.random.default_rng(seed)
 
 

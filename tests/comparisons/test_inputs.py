@@ -69,6 +69,15 @@ def test_strategies_can_be_positional_arguments_of_compare(capsys, words, names)
     assert any(side.result.strategy for side in compared.sides)
 
 
+def test_an_object_with_the_method_of_a_strategy_is_a_strategy():
+    class Late:
+        def timeout_ms(self, draw):
+            return 200 + draw.uniform_ms
+
+    assert is_strategy(Late())
+    assert not is_strategy([200, 300])
+
+
 def test_no_preset_file_or_key_is_taken_for_a_strategy():
     assert all(map(is_strategy, [*named(), "slot", "all", "uniform_ms/2"]))
     Path("slots").write_text("")

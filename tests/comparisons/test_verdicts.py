@@ -221,6 +221,10 @@ def test_the_suggested_trials_suffice_for_the_easier_of_difference_and_equality(
     assert more_trials(seen, 1000, 0.01, 0.01, alpha=0.01) == needed(2.576 / 1.5, 2.576)
     assert more_trials(replace(seen, p=0.0278), 1000, 0.01, 0.01) == needed(2.2, 2.576)
     assert more_trials(seen, 1000, 0.0079, 0.01) is None
+    # Two standard errors must fit into the band, and the estimate into half of the band.
+    for middle, half, is_sure in (0, 0.97, True), (0, 0.99, False), (0.51, 0.6, False):
+        seen = found(value=100 + middle, ci95=(middle - half, middle + half), p=1)
+        assert (more_trials(seen, 1000, 0.01, 0.01) is not None) == is_sure
     assert [rounded(x) for x in (99, 101, 1200, 1201)] == [99, 110, 1200, 1300]
 
 

@@ -16,6 +16,7 @@ from hypothesis import assume, given, settings, strategies as st
 
 import raftfast
 from raftfast import Scenario
+from raftfast.core.constants import EXACT_END
 from raftfast.runs.engine_config import engine_config
 from raftfast.runs.worker import Worker
 from raftfast.statistics import intervals
@@ -374,6 +375,14 @@ def check_censored(values, stop, outage_ms=None):
 def test_censored_histograms_and_samples_give_the_same_summary(values, rule, outage_ms):
     assume(values[CENSORED].any())
     check_censored(values, TimeLimit(values.max() / 1e6 + 601, rule, 600), outage_ms)
+
+
+def test_censored_values_around_the_last_exact_bin_stay_where_they_are():
+    near_the_end = np.repeat([EXACT_END - 3, EXACT_END - 2, EXACT_END - 1, 2 * EXACT_END], 3)
+    values = np.tile(near_the_end, (len(COLUMNS), 1))
+    values[CENSORED] = np.arange(12) == 11
+    values[COLUMNS.index("election_ms"), 11] = -1
+    check_censored(values, TimeLimit(601, "leader", 600))
 
 
 @pytest.mark.sampled

@@ -4,7 +4,8 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.statistics.paired_effects import Scores, remaining_variance
+from raftfast.statistics.metric import Metric
+from raftfast.statistics.paired_effects import Scores, remaining_variance, scored_column
 from raftfast.sweeps.analysis import point_scores
 from raftfast.sweeps.analysis.effect_grid import EffectGrid
 from validation.effects import CRASHES, TIMEOUTS
@@ -94,3 +95,16 @@ def test_a_few_large_differences_leave_the_variance_as_it_is():
     assert remaining(0.1 * noise) == pytest.approx(0.005, rel=0.1)
     assert remaining(0.1 * noise, jump=10) == pytest.approx(0.055, rel=0.1)
     assert remaining(0.1 * noise + 5 * (np.arange(1000) < 2)) == remaining(0) == 1
+
+
+def test_only_statistics_that_move_smoothly_are_paired():
+    paired = {
+        "election_ms.mean": "election_ms",
+        "election_ms.p90": "election_ms",
+        "election_ms.over_2s": "election_ms",
+        "messages.mean": "messages",
+        "rate.multi_term": "terms",
+        "rate.availability": "unavailable_ms",
+    }
+    for name in (*paired, "messages.p90", "election_ms.max", "election_ms.sd", "rate.won_by_0"):
+        assert scored_column(Metric.of(name)) == paired.get(name), name

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from raftfast.sweeps.analysis.bins import Bins, is_sampled
+from raftfast.sweeps.analysis.bins import Bins, is_logarithmic, is_sampled
 from raftfast.sweeps.analysis.regions import best_bins, safest
 
 
@@ -32,3 +32,18 @@ def test_a_safe_range_has_two_digits_unless_that_would_shrink_it(start, span):
     qualifies = (key >= start + 20) & (key < start + 60)
     found = safest({"key": Bins.of([*key])}, key, np.arange(90), qualifies)
     assert found == ({"key": span}, 40, 1) and found.is_reliable
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        # The limit for the median is the geometric mean of both middles, 10 and 50.5.
+        ([1, 22.4, 100], True),
+        ([1, 22.5, 100], False),
+        ([1, 1, 5.1], True),
+        ([1, 1, 5], False),
+        ([0, 1, 100], False),
+    ],
+)
+def test_a_wide_range_is_logarithmic_if_its_median_is_nearer_the_geometric_middle(values, expected):
+    assert is_logarithmic(np.array(values)) is expected

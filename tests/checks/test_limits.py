@@ -2,6 +2,7 @@
 
 import csv
 import io
+import re
 import shlex
 from decimal import Decimal
 from pathlib import Path
@@ -101,23 +102,23 @@ times         | alone          | 1.29   | 1.30  | election_ms.max <= 2500
 times         | alone          | 0.78   | 0.77  | election_ms.max >= 1500
 times         | alone          | 1.11   | 1.25  | election_ms.over_2s <= 10%
 times         | alone          | 0.87   | 0.78  | election_ms.over_1200ms >= 30%
-times         | against        | 1.05   | 1.22  | election_ms.over_1500ms <= +0.2 and mean off and p50 off
+times         | against        | 1.05   | 1.22  | election_ms.over_1500ms <= +0.2, mean off, p50 off
 times         | against        | 0.97   | 0.81  | election_ms.over_1200ms >= -0.2
-times         | against        | 1.05   | 1.25  | election_ms.over_1500ms <= +80% and mean off and p50 off
+times         | against        | 1.05   | 1.25  | election_ms.over_1500ms <= +80%, mean off, p50 off
 times         | default        | 0.95   | 1.06  | election_ms.mean <= +0%
 times         | default        | 0.92   | 1.09  | election_ms.p50 <= +0%
 tail          | default        | 0.94   | 1.07  | election_ms.p95 <= +0%
 five_times    | default        | 0.73   | 1.40  | election_ms.mean <= +0%
 five_times    | against        | 1.06   | 1.79  | election_ms.mean <= +500
 five_times    | alone          | 1.15   | 2.01  | election_ms.mean <= 2s
-five_times    | against        | 1.33   | 0.65  | election_ms.mean >= -5% and mean <= +200%
+five_times    | against        | 1.33   | 0.65  | election_ms.mean >= -5%, mean <= +200%
 failures      | default        | 10     | 36    | rate.censored <= +0
 failures      | alone          | 4      | 17    | rate.censored <= 10%
 failures      | alone          | 16     | 4     | rate.censored >= 10%
-failures      | against        | 18     | 43    | rate.censored <= +0.1 and mean off and p50 off
-failures      | against        | 20     | 47    | rate.censored <= +50% and mean off and p50 off
-failures      | against        | 27     | 5     | rate.censored >= -0.05 and mean off and p50 off
-failures      | against        | 29     | 34    | election_ms.mean <= +10% and rate.censored off
+failures      | against        | 18     | 43    | rate.censored <= +0.1, mean off, p50 off
+failures      | against        | 20     | 47    | rate.censored <= +50%, mean off, p50 off
+failures      | against        | 27     | 5     | rate.censored >= -0.05, mean off, p50 off
+failures      | against        | 29     | 34    | election_ms.mean <= +10%, rate.censored off
 failures      | alone open     | 0      | 1     | rate.censored <= 0
 stalls        | default        | 18     | 45    | rate.leader_changed <= +0
 stalls        | alone          | 30     | 50    | rate.leader_changed <= 40%
@@ -147,7 +148,7 @@ runs          | alone          | 0.91   | 0.85  | election_ms.mean >= 12
 runs          | alone          | 1.15   | 1.21  | election_ms.p90 <= 20
 runs          | alone          | 1.13   | 1.20  | election_ms.max <= 22
 runs          | alone          | 0.82   | 0.77  | election_ms.max >= 15
-runs          | against        | 1.13   | 1.20  | election_ms.max <= 22 and min off
+runs          | against        | 1.13   | 1.20  | election_ms.max <= 22, min off
 many_runs     | default        | 1.14   | 1.25  | election_ms.min <= +15%
 failed_rounds | default        | 10     | 21    | rate.censored <= +0
 failed_rounds | against        | 15     | 21    | rate.censored <= +0.05
@@ -215,7 +216,7 @@ class Gate:
         done = raftfast(*words, cwd=Path.cwd())
         results = csv.DictReader(io.StringIO(done.stdout))
         statuses = {f"{x['metric']} {x['threshold']}": x["status"] for x in results}
-        return done.returncode, statuses[self.row.thresholds.partition(" and ")[0]]
+        return done.returncode, statuses[re.split(", | and ", self.row.thresholds)[0]]
 
 
 @pytest.fixture

@@ -10,7 +10,8 @@ from bench.timing import Version, add_run
 from bench.workloads import Workload
 from raftfast._util.wording import counted
 from raftfast.output.reports.benchmark_table import BenchmarkRow
-from raftfast.statistics.benchmark_runs import RUNS, UNDECIDED, RunChange
+from raftfast.readers.run_summary import RunSummary
+from raftfast.statistics.benchmark_runs import RUNS, TOLERANCE, UNDECIDED, RunChange, change_of
 
 RUNS_MAX = 12
 SUSPICIOUS = 0.1
@@ -42,18 +43,23 @@ class Gate:
             if not chosen:
                 return
 
-    def _change(self, name: str) -> RunChange | None:
-        old, new = self.old.times_ms(name), self.new.times_ms(name)
-        return RunChange.of(old, new) if old and new else None
+    def _change(self, name: str, tolerance: float) -> RunChange | None:
+        old, new = _runs(self.old, name), _runs(self.new, name)
+        return change_of(old, new, "min", tolerance) if old and new else None
 
     def _is_suspect(self, name: str) -> bool:
-        change = self._change(name)
-        return change is not None and change.new.may_exceed(change.old.times(1 + SUSPICIOUS))
+        change = self._change(name, SUSPICIOUS)
+        return change is not None and change.slowdown.may_be_breached
 
     def row(self, name: str) -> BenchmarkRow:
         new_ms = self.new.times_ms(name)
-        if (change := self._change(name)) is None:
+        if (change := self._change(name, TOLERANCE)) is None:
             verdict = "new" if new_ms else "failed"
             return BenchmarkRow(name, None, min(new_ms, default=None), verdict)
-        verdict = change.verdict() if len(new_ms) >= RUNS else UNDECIDED
-        return BenchmarkRow(name, change.old.best, change.new.best, verdict, str(len(new_ms)))
+        verdict = change.verdict if len(new_ms) >= RUNS else UNDECIDED
+        old, new = change.slowdown.old, change.slowdown.new
+        return BenchmarkRow(name, old.best, new.best, verdict, str(len(new_ms)))
+
+
+def _runs(version: Version, name: str) -> list[RunSummary]:
+    return [RunSummary.of([time_ms]) for time_ms in version.times_ms(name)]

@@ -152,6 +152,25 @@ def time(ms: float) -> str:
     return duration(ms / 1000)
 
 
+_TIME_UNITS_MS = {"s": 1e3, "ms": 1.0, "us": 1e-3, "ns": 1e-6}
+
+
+def fitting_unit(time_ms: float) -> tuple[str, float]:
+    """Return the largest unit up to seconds in which a time is at least 1, and its length in ms."""
+    rounded_ms = float(f"{time_ms:.3g}")
+    unit = next((unit for unit, ms in _TIME_UNITS_MS.items() if rounded_ms >= ms), "ns")
+    return unit, _TIME_UNITS_MS[unit]
+
+
+def time_text(time_ms: float | None) -> str:
+    """Format a time with three digits in a unit that suits it, such as "45.0 ns"."""
+    if time_ms is None or time_ms == math.inf:
+        return ""
+    unit, unit_ms = fitting_unit(time_ms)
+    value = float(f"{time_ms:.3g}") / unit_ms
+    return f"{value:,.0f} {unit}" if value > 99.95 else f"{value:#.3g} {unit}"
+
+
 def time_range(low_ms: float, high_ms: float) -> str:
     """Format a range of times, with a shared unit if possible, such as "2.5 to 3.1 s"."""
     low, high = time(low_ms), time(high_ms)

@@ -8,9 +8,9 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 
 from .._util.array_types import Floats
-from ..comparisons.elections import Elections, election_estimate
+from ..comparisons.elections import Elections
+from ..statistics.means import SampleMoments
 from ..statistics.metric import Metric
-from ..statistics.quantiles import Sample
 from ..statistics.steps import find_steps, fits_a_drift, with_noise
 
 _ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
@@ -42,10 +42,10 @@ def steps_of_metric(metric: str, runs: Mapping[int, Elections], known: list[int]
     """Return the `known` steps, and those that show only in a rate, the failures or the tail."""
     if Metric.of(metric).is_time:  # A run without any leader has no time that could step.
         runs = {i: run for i, run in runs.items() if run.sample.seen}
-    versions, samples = [*runs], [run.sample for run in runs.values()]
-    if not any(shares := _telling_shares(metric, samples)):
+    versions = list(runs)
+    if not any(shares := _telling_shares(metric, list(runs.values()))):
         return known
-    sizes = np.array([sample.size for sample in samples])
+    sizes = np.array([run.size for run in runs.values()])
     # The arcsine transform makes the variance of a share independent of the share.
     values = np.arcsin(np.sqrt((sizes * shares + 3 / 8) / (sizes + 3 / 4)))
     variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
@@ -58,13 +58,14 @@ def _level(alpha: float, runs: int) -> float:
     return alpha * min(1.0, max(0.25, runs / 30))
 
 
-def _telling_shares(metric: str, samples: Sequence[Sample]) -> list[float]:
+def _telling_shares(metric: str, runs: Sequence[Elections]) -> list[float]:
     """Return the share of each run that can move a metric while the typical times stay the same."""
     named = Metric.of(metric)
+    samples = [run.sample for run in runs]
     if named.is_share:
-        return [election_estimate(metric, sample).value or 0.0 for sample in samples]
+        return [run.estimate(metric).value or 0.0 for run in runs]
     if named.quantile is None:
-        return [1 - sample.seen / sample.size for sample in samples]
+        return [run.failures / run.size for run in runs]
     if named.quantile <= _BODY:
         return []
     every = np.concatenate([sample.by_trial for sample in samples])
@@ -78,17 +79,23 @@ def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats,
     The times are first capped at the quantile `share` of all runs together. With polled times, a
     cap for each run would jump by a whole polling interval.
     """
-    times = [run.sample.ascending[: run.sample.seen] for run in runs]
-    cap_ms = float(np.quantile(np.concatenate(times), share)) + 1e-9
-    logarithms = [np.log(np.clip(x, 1e-3 * cap_ms, cap_ms)) for x in times]
     if any(run.method.is_summary for run in runs):
-        # Use the tangent at each mean (the delta method), which needs only the mean and variance.
-        means = [x.mean() + 1e-12 for x in times]
-        logarithms = [np.log(mean) + x / mean - 1 for x, mean in zip(times, means, strict=True)]
-    sizes = np.array([x.size for x in times])
-    squares = np.array([x.var() * x.size for x in logarithms])
+        moments = [_of_logarithms(run) for run in runs]
+    else:
+        times = [run.sample.ascending[: run.sample.seen] for run in runs]
+        cap_ms = float(np.quantile(np.concatenate(times), share)) + 1e-9
+        moments = [SampleMoments.of(np.log(np.clip(x, 1e-3 * cap_ms, cap_ms))) for x in times]
+    sizes = np.array([part.size for part in moments])
+    squares = np.array([part.squares for part in moments])
     degrees = int(sizes.sum()) - sizes.size
     pooled = squares.sum() / degrees if degrees else 1.0
     # A run that has not seen the rare times would seem more precise than it is.
     variances = np.maximum(squares / np.maximum(sizes - 1, 1), pooled) / sizes
-    return np.array([x.mean() for x in logarithms]), variances, degrees or math.inf
+    return np.array([part.mean for part in moments]), variances, degrees or math.inf
+
+
+def _of_logarithms(run: Elections) -> SampleMoments:
+    """Use the tangent at the mean (the delta method), which needs only the mean and variance."""
+    moments = run.moments or SampleMoments(1, float(run.sample.ascending[0]), 0.0)
+    mean_ms = moments.mean + 1e-12
+    return SampleMoments(moments.size, math.log(mean_ms), moments.squares / mean_ms**2)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from .._util.pickles import with_defaults
-from .._util.wording import at_least, number, number_text, signed
+from .._util.wording import at_least, fitting_unit, number, number_text, signed
+from ..comparisons.benchmark_runs import short_metric
 from ..comparisons.metrics import AGAINST, is_rate
 from ..comparisons.verdicts import detectable, rounded
 from ..statistics.differences import UNKNOWN, Ends
@@ -29,6 +30,9 @@ ADVICE = "advice"
 """The status of a throughput result that has no threshold and is purely informational."""
 
 NO_EVIDENCE = ThresholdEvidence(None, UNKNOWN, None, None, exact=True)
+
+RUNS = "runs"
+"""The value of `counted` if a result rests on the runs of a benchmark, and on no test."""
 
 _TRIALS_MAX = 10**10
 """The largest number of additional trials that a result may suggest."""
@@ -55,7 +59,7 @@ class CheckResult:
         more_trials: The number of additional trials that would settle an undecided result, or None.
         evidence: The estimate, interval and bounds from which `settled` derives the status.
         trials: The number of trials on which the evidence is based.
-        counted: What messages call the trials, either "trials" or "elections".
+        counted: What messages call the trials, such as "trials", "elections" or "runs".
         ratio_ends: The 95 % interval of value / reference, from which percentages are taken.
         rank_p: For a small sample, the p-value of the exact rank test against the upper bound.
         doubled_p: The value of `rank_p` if the metric had doubled.
@@ -63,6 +67,7 @@ class CheckResult:
         at_least: The lower bounds of `reference` and `value`, where censored trials leave them
             unknown. For a mean, these two fields and `ends` then describe the restricted mean.
         is_stand_in: Whether the check added this limit, because the user's limit shows too little.
+        benchmark: The name of the benchmark if a benchmark tool has measured it, or else None.
     """
 
     scenario: str
@@ -83,6 +88,7 @@ class CheckResult:
     is_far: bool = False
     at_least: Ends = UNKNOWN
     is_stand_in: bool = False
+    benchmark: str | None = None
 
     def settled(self, factor: float, level: float = 0.0) -> CheckResult:
         """Return the result with its status, given the `interval_factor` and the `rank_level`."""
@@ -145,6 +151,16 @@ class CheckResult:
         return f"these {self.counted} would probably have shown a {way} of {size}"
 
     @property
+    def title(self) -> str:
+        """What texts call the scenario or the benchmark."""
+        return self.scenario if self.benchmark is None else benchmark_title(self.benchmark)
+
+    @property
+    def label(self) -> str:
+        """What texts call the metric. The times of a benchmark need not be elections."""
+        return self.metric if self.benchmark is None else short_metric(self.metric)
+
+    @property
     def has_own_threshold(self) -> bool:
         """Whether the threshold names this metric, rather than covering it through "*"."""
         return self.threshold is not None and self.threshold.metric == self.metric
@@ -168,17 +184,29 @@ class CheckResult:
         """
         if self.value is self.reference is None and not any(self.at_least):
             return ""
-        unit, now = unit_of(self.metric), figure_text(self.metric, self.value, self.at_least[1])
+        unit, unit_ms = self._unit()
+
+        def text(value: float | None, least: float | None = None) -> str:
+            return figure_text(self.metric, value and value / unit_ms, least and least / unit_ms)
+
+        now = text(self.value, self.at_least[1])
         if self.reference is not None or self.at_least[0] is not None:
-            before = figure_text(self.metric, self.reference, self.at_least[0])
+            before = text(self.reference, self.at_least[0])
             if self.at_least == UNKNOWN:
                 return f"{before} -> {now}{unit}"
             return f"was {before}, now {now}{unit}"
-        if self.at_least[1] is not None:
-            return now + unit
         low, high = self.ends
-        interval = "" if low == high else f" ({number_text(low)} to {number_text(high)})"
-        return f"{number_text(self.value)}{unit}{interval}"
+        if self.at_least[1] is not None or low == high:
+            return now + unit
+        return f"{now}{unit} ({text(low)} to {text(high)})"
+
+    def _unit(self) -> tuple[str, float]:
+        """Return the unit of `values` with a leading space, and the factor that it stands for."""
+        figures = [x for x in (self.reference, self.value, *self.at_least) if x]
+        if self.benchmark is None or not figures or not Metric.of(self.metric).is_time:
+            return unit_of(self.metric), 1.0
+        unit, unit_ms = fitting_unit(min(figures))
+        return f" {unit}", unit_ms
 
     def __str__(self) -> str:
         """Return one line with the metric, its values and the status of its threshold."""
@@ -188,7 +216,12 @@ class CheckResult:
         verb = verbs.get(self.status, "was not checked against")
         standing = "has no threshold" if self.threshold is None else f"{verb} {self.threshold.text}"
         change, why = self.change and f"[{self.change}]", self.words and f"({self.words})"
-        return " ".join(filter(None, [f"{self.metric}:", self.values, change, standing, why]))
+        return " ".join(filter(None, [f"{self.label}:", self.values, change, standing, why]))
+
+
+def benchmark_title(name: str) -> str:
+    """Return what texts call a benchmark. A file of criterion does not name its benchmark."""
+    return name or "the benchmark"
 
 
 def figure_text(metric: str, value: float | None, least: float | None) -> str:

@@ -14,7 +14,7 @@ from .._util.array_types import Floats
 from .._util.error_messages import listed
 from ..errors import InputError
 from ..readers.benchmark_times import default_name
-from ..readers.benchmarks import NO_ROUNDS
+from ..readers.benchmarks import lack_of_rounds
 from ..readers.election_times import ElectionTimes
 from ..readers.method import RESTARTS, UNSTATED, Method
 from ..runs.result import Result
@@ -92,7 +92,7 @@ def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Fl
     if series[name].method.is_folder:
         raise InputError(f"{path}: is a directory; a scenario needs one of its files", key=key)
     if series[name].method.is_summary:
-        raise InputError(f"{path}: {NO_ROUNDS}", key=key)
+        raise InputError(f"{path}: {lack_of_rounds(series[name].method.tool)}", key=key)
     if series[name].are_means:
         problem = "has means of several iterations, which vary less than single elections"
         raise InputError(f"{path}: {problem}; measure one iteration in each run", key=key)

@@ -129,6 +129,7 @@ class Compared(Displayed):
         crashes_per_month: The rate of leader crashes used for `prices`.
         benchmarks: The comparison of each benchmark, if measured files have several.
         unmatched: The benchmarks of each of these files that could not be compared.
+        unmatched_times: The times of those benchmarks, by file and then by name.
         fits: If scenarios were compared with measured times, one item for each set of times. Its
             `results` has the run of each scenario, with the best fit first.
         main_time: The measurement that reports put first.
@@ -158,6 +159,7 @@ class Compared(Displayed):
     fits: tuple[Any, ...] = ()
     until: str | None = None
     main_time: str = "election_ms"
+    unmatched_times: Mapping[str, Mapping[str, Any]] | None = field(default=None, compare=False)
 
     def __repr__(self) -> str:
         """Return one line with the most important difference between the first two sides."""

@@ -13,6 +13,7 @@ import msgspec
 from .._util.displayed import Displayed
 from ..checks import runner
 from ..checks.baseline import Baseline
+from ..checks.check_run import CheckRun
 from ..checks.checklist import Checklist
 from ..checks.result import CheckResult
 from ..checks.thresholds import BREACHED, OK, UNCHECKED, UNDECIDED, ByMetric
@@ -43,7 +44,7 @@ class GateRules:
         elections = variant.elections
         return {name: own for name, own in self.thresholds.items() if applies_to(name, elections)}
 
-    def judged(self, first: Failovers, others: Sequence[Failovers]) -> runner.CheckRun:
+    def judged(self, first: Failovers, others: Sequence[Failovers]) -> CheckRun:
         """Return a check that has one measured part for each of the `others`."""
         elections = {other.name: other.elections for other in others}
         baseline = Baseline.of(dict.fromkeys(elections, first.elections), first.name)
@@ -91,7 +92,7 @@ class FaultResult:
         return isinstance(self.error, WorseVariantError)
 
     @cached_property
-    def _check(self) -> runner.CheckRun | None:
+    def _check(self) -> CheckRun | None:
         first, *others = self.variants
         if self.error or not others or not all(self.variants) or self._is_leaderless:
             return None

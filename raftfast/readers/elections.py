@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from .._util import moved
 from .._util.error_messages import Origin, listed
 from .._util.wording import counted
+from .benchmark_output import Output
 from .benchmark_times import benchmark_times
-from .benchmarks import Output
 from .cells import EMPTY, NEVER, truth_of
 from .election_times import ElectionTimes
 from .groups import POOLED, check_groups, group_rows, per_columns, pooling_notes

@@ -10,6 +10,7 @@ from typing import TypeVar
 from .._util.error_messages import Origin
 from ..errors import InputError
 from . import benchmarks
+from .benchmark_output import Output
 from .json_tables import decode, json_tables
 from .tables import TextTable, split_table
 from .text_files import TextFile, load, locate
@@ -37,14 +38,14 @@ _OWN_REPORTS = (
 def tables_in(path: object, at: Origin, folder: PurePath, *, spaces: bool) -> list[TextTable]:
     """Return the tables in a file, like `contents_of`. Raises InputError for benchmark output."""
     contents = contents_of(path, at, folder, spaces=spaces)
-    if isinstance(contents, benchmarks.Output):
+    if isinstance(contents, Output):
         raise contents.file.fail(f"is output of {contents.tool}; must be a table of latencies")
     return contents
 
 
 def contents_of(
     path: object, at: Origin, folder: PurePath, *, spaces: bool
-) -> list[TextTable] | benchmarks.Output:
+) -> list[TextTable] | Output:
     """Return the benchmark results in a file, or the tables in a workbook, JSON file or text file.
 
     The list of tables is never empty. The `spaces` argument is described in `split_table`. If the

@@ -11,6 +11,7 @@ from contextlib import suppress
 from .._util.arguments import reworded
 from .._util.error_messages import listed
 from ..errors import InputError, Notice
+from .cells import is_rate
 from .headings import (
     ELECTIONS,
     ChosenColumn,
@@ -68,7 +69,8 @@ def _choose_lists(
         problem = "has a list of times in each record"
         remedy = f"use --per {_separating(found[0][0])} to separate the lists"
         if tables[1:]:
-            remedy += f", or choose one with --column: {listed(x.name for x in tables)}"
+            offered = [table.name for table in tables if not is_rate(table.name)]
+            remedy += f", or choose one with --column: {listed(offered)}"
         raise file.fail(f"{problem}; {remedy}")
     return _only(found, wanted)
 

@@ -117,17 +117,26 @@ def rate_difference(
     interval.
     """
     hits = int(np.count_nonzero(reference)), int(np.count_nonzero(other))
-    if paired:
-        both = int(np.count_nonzero(reference & other))
-        interval = balance(hits[1] - both, hits[0] - both, reference.size, alpha)
-        ends, p, testable = interval.ci95, interval.p, interval.testable
-    else:
-        sizes = reference.size, other.size
-        ends, p = _unpaired_rates(hits, sizes, alpha)
-        testable = 0 < sum(hits) < sum(sizes)
-    shares = hits[0] / reference.size, hits[1] / other.size
-    ratio = quotient(shares[1], shares[0])
-    return Difference(*shares, shares[1] - shares[0], ends, p, ratio, testable=testable)
+    if not paired:
+        return count_difference(hits, (reference.size, other.size), alpha)
+    both = int(np.count_nonzero(reference & other))
+    test = balance(hits[1] - both, hits[0] - both, reference.size, alpha)
+    before, after = hits[0] / reference.size, hits[1] / other.size
+    ratio = quotient(after, before)
+    return Difference(
+        before, after, after - before, test.ci95, test.p, ratio, testable=test.testable
+    )
+
+
+@lru_cache(maxsize=4096)  # Many points of a sweep have the same counts.
+def count_difference(hits: tuple[int, int], sizes: tuple[int, int], alpha: float) -> Difference:
+    """Return the unpaired `rate_difference`, given the numbers of hits and of trials."""
+    before, after = hits[0] / sizes[0], hits[1] / sizes[1]
+    ends = newcombe(hits, sizes, z_of(alpha))
+    p = p_of_interval(lambda z: newcombe(hits, sizes, z))
+    testable = 0 < sum(hits) < sum(sizes)
+    ratio = quotient(after, before)
+    return Difference(before, after, after - before, ends, p, ratio, testable=testable)
 
 
 _LAGS_MAX, _CARRY_OVER_MAX = 8, 2 / 3
@@ -163,13 +172,6 @@ def burst_factor(reference: NDArray[np.bool_], other: NDArray[np.bool_]) -> floa
     r = min(_CARRY_OVER_MAX, covariance / (sum(x @ x for x in centred) or 1))
     # Independent rows show some correlation by chance.
     return 1.0 if r < Z / math.sqrt(size) else math.sqrt((1 + r) / (1 - r))
-
-
-@lru_cache(maxsize=4096)  # Many points of a sweep have the same counts.
-def _unpaired_rates(
-    hits: tuple[int, int], sizes: tuple[int, int], alpha: float
-) -> tuple[Ends, float]:
-    return newcombe(hits, sizes, z_of(alpha)), p_of_interval(lambda z: newcombe(hits, sizes, z))
 
 
 def balance(ups: int, downs: int, trials: int, alpha: float = ALPHA) -> Difference:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 import numpy as np
 
 from .._util.array_types import Floats
@@ -10,14 +12,20 @@ from .._util.array_types import Floats
 def chance_of_ranks(reference: Floats, other: Floats) -> float:
     """Return the one-sided p-value for `other` being larger. Ties count against that."""
     inversions = int(np.sort(other).searchsorted(reference, side="right").sum())
-    fewer, more = sorted((reference.size, other.size))
+    return _chance_of_inversions(inversions, *sorted((reference.size, other.size)))
+
+
+@lru_cache(maxsize=2**14)  # All benchmarks of a suite have the same numbers of runs.
+def _chance_of_inversions(most: int, fewer: int, more: int) -> float:
+    """Return the chance that two samples of these sizes have at most this many inversions."""
     # The chance of k inversions is the coefficient of q^k in the product of
     # (1 - q^(more + i)) / (1 - q^i) * i / (more + i), for i from 1 to `fewer`.
-    chances = np.zeros(inversions + 1)
+    size = most + 1
+    chances = np.zeros(size + fewer)
     chances[0] = 1.0
     for i in range(1, fewer + 1):
         chances[more + i :] -= chances[: -(more + i)].copy()
-        for start in range(i):
-            chances[start::i] = chances[start::i].cumsum()
+        rows = chances[: -(-size // i) * i].reshape(-1, i)
+        rows[:] = rows.cumsum(axis=0)
         chances *= i / (more + i)
-    return float(chances.sum())
+    return float(chances[:size].sum())

@@ -384,13 +384,27 @@ def test_the_workflow_uses_existing_commands_and_options(here: Folder) -> None:
         assert {word for word in words if word.startswith("-")} <= options
 
 
-def test_the_workflow_fails_clearly_if_raftfast_is_not_set() -> None:
-    (install,) = re.findall(r"run: (python -m pip install .+)", checklist.workflow())
+@pytest.mark.parametrize(
+    ("source", "said"),
+    [
+        ("", "RAFTFAST: is not set; set it under env in this workflow"),
+        ("tools", "-m pip install ./tools"),
+        ("git+https://example.org/x", "-m pip install git+https://example.org/x"),
+    ],
+)
+def test_the_workflow_installs_from_a_folder_or_a_url(tmp_path, source, said):
+    install, *_ = re.findall(r"run: \|\n((?: {10}.+\n)+)", checklist.workflow())
+    (tmp_path / "tools").mkdir()
     done = subprocess.run(
-        ["bash", "-c", install], env={"RAFTFAST": ""}, capture_output=True, text=True, check=False
+        ["bash", "-ec", f'python() {{ echo "$@" >&2; }}\n{install}'],
+        cwd=tmp_path,
+        env={"RAFTFAST": source},
+        capture_output=True,
+        text=True,
+        check=False,
     )
-    assert done.returncode != 0
-    assert "RAFTFAST: is not set; set it under env in this workflow" in done.stderr
+    assert (done.returncode == 0) == bool(source)
+    assert said in done.stderr
 
 
 def test_the_workflow_is_yaml_that_runs_the_check() -> None:

@@ -141,7 +141,7 @@ def test_the_example_has_the_default_thresholds(here: Folder) -> None:
             2,
             "is given twice",
         ),
-        (LAN, ["--measured", "after.csv", "--against", "lan.json"], 4, "has no measured elections"),
+        (LAN, ["--measured", "after.csv", "--against", "lan.json"], 4, "has no measured times"),
         ("[measured]\np50 = 1\n", ["--measured", "after.csv"], 2, "go into [measured.thresholds]"),
         (
             '[measured.thresholds]\n"messages.mean" = "<= +0%"\n',

@@ -9,6 +9,7 @@ import raftfast
 from raftfast.comparisons.prices import Price
 from raftfast.output.plots import best_points, checks, comparison, style, trade_off
 from raftfast.output.plots.cumulative import draw_run
+from raftfast.output.plots.drawn_runs import DrawnRuns
 from raftfast.output.plots.sweep_columns import PlottedColumn
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.sweeps.analysis.best_points import BestPoints, Group
@@ -42,11 +43,24 @@ def test_the_clearest_benchmarks_come_first_as_changes_in_per_cent():
     assert [x.get_color() for x in axes.lines[1::2]] == [style.COLOURS[1], style.COLOURS[0]]
 
 
+def test_runs_are_drawn_with_verdict_and_threshold_and_noise_does_not_set_the_scale():
+    noisy = DrawnRuns("a", "ok", False, [[10, 10.5], [10, 11, 65]], [12])
+    slower = DrawnRuns("b", "breached", True, [[2, 2], [3, 3]], [2.5])
+    (axes,) = checks.draw_runs([noisy, slower], "").axes
+    assert labels(axes) == ["b (breached)", "a (ok)"]
+    assert axes.get_xlim()[1] < 100
+    marks = {(x.get_marker(), x.get_ydata()[0]): list(x.get_xdata()) for x in axes.lines[1:]}
+    assert marks["|", 0] == [25]
+    assert marks["x", 0] == [50, 50]
+    assert marks["x", 1] == pytest.approx([0, 10])
+    assert marks[">", 1] == [axes.get_xlim()[1]]
+
+
 def test_a_check_is_drawn_relative_to_its_baseline():
     threshold = SimpleNamespace(is_relative=True, bounds=lambda reference: (None, reference / 20))
-    common = {"metric": "m", "reference": 200, "threshold": threshold, "has_own_threshold": True}
-    passed = SimpleNamespace(scenario="a", status="ok", value=196, ends=(-8, 2), **common)
-    failed = SimpleNamespace(scenario="b", status="breached", value=240, ends=(30, 60), **common)
+    common = {"label": "m", "reference": 200, "threshold": threshold, "has_own_threshold": True}
+    passed = SimpleNamespace(title="a", status="ok", value=196, ends=(-8, 2), **common)
+    failed = SimpleNamespace(title="b", status="breached", value=240, ends=(30, 60), **common)
     passed.ratio_ends, failed.ratio_ends = (None, None), (1.125, 1.375)
     (axes,) = checks.draw_check([passed, failed], "", "").axes
     assert labels(axes) == ["b: m (breached)", "a: m (ok)"]

@@ -97,7 +97,9 @@ def _end_ms(sample: Sample) -> float:
     return float(max(min(last, 2 * p99 - low), p99 + _TEXT_SHARE * (p99 - low)))
 
 
-def draw_curve(axes: Axes, sample: Sample, shade: float = 0.25, **style: Any) -> None:
+def draw_curve(
+    axes: Axes, sample: Sample, shade: float = 0.25, unit: str = "ms", **style: Any
+) -> None:
     """Draw the share of trials that had ended by each time. Call `set_axes` first.
 
     `shade` is the opacity of the confidence band.
@@ -115,7 +117,7 @@ def draw_curve(axes: Axes, sample: Sample, shade: float = 0.25, **style: Any) ->
     # Add a tooltip at each whole percentage, and a few more where the curve is flat.
     shown = np.union1d(np.searchsorted(share, range(1, 100)), range(0, _POSITIONS, 25))
     shown = shown[shown < _POSITIONS]
-    texts = [f"{name}{number(share[i])} % within {number(times[i], 4)} ms" for i in shown]
+    texts = [f"{name}{number(share[i])} % within {number(times[i], 4)} {unit}" for i in shown]
     explain(axes, times[shown], share[shown], texts)
 
 

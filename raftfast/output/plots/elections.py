@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from ..._util.wording import shorten_all
+from ...comparisons.benchmark_runs import MEAN, unit_of_times
 from ...comparisons.elections import (
     CHANGES,
     Elections,
     changes_by_length,
-    election_estimate,
+    elections,
     is_known,
 )
+from ...statistics.quantiles import Sample
 from ...statistics.summary import wilson
 from .cumulative import draw_curve, set_axes
 from .style import draw_interval, line_style, new_figure, style
@@ -46,8 +49,12 @@ def draw_measured(
     if lacks_lengths or (stalls and all(side.method.for_ms for side in stalls)):
         _draw_estimates(axes, [*sides], [*sides.values()], *_LOSSES)
         return figure
+    unit, unit_ms = "ms", 1.0
+    is_code = all(side.method.tool for side in sides.values())
+    if is_code:
+        unit, unit_ms = unit_of_times(sides.values())
     if any(side.method.is_summary for side in sides.values()):  # These have no distribution.
-        _draw_estimates(axes, [*sides], [*sides.values()], "election_ms.mean", "mean time (ms)")
+        _draw_estimates(axes, [*sides], [*sides.values()], MEAN, f"mean time ({unit})", unit_ms)
         return figure
     if stalls:
         _draw_stalls(axes, sides)
@@ -55,13 +62,17 @@ def draw_measured(
         column = "failover_ms" if is_known("failover_ms.p50", *sides.values()) else "election_ms"
         if is_known("committed_ms.p50", *sides.values()):
             column = time = "committed_ms"
-        samples = {name: side.sample_of(column) for name, side in sides.items()}
+        samples = {name: _in_unit(side.sample_of(column), unit_ms) for name, side in sides.items()}
         set_axes(axes, [*samples.values()], column=time)
+        if is_code:
+            scale = ", logarithmic" if axes.get_xscale() == "log" else ""
+            axes.set(xlabel=f"time ({unit}{scale})", ylabel="share of runs (%)")
         for i, (name, sample) in enumerate(samples.items()):
             draw_curve(
                 axes,
                 sample,
                 0.5 / (1 + len(sides)),
+                unit,
                 **line_style(i),
                 label=name,
             )
@@ -71,6 +82,10 @@ def draw_measured(
     elif len(sides) > 1:
         axes.legend(loc="lower right")
     return figure
+
+
+def _in_unit(sample: Sample, unit_ms: float) -> Sample:
+    return replace(elections(sample.by_trial / unit_ms), limit=sample.limit / unit_ms)
 
 
 @style()
@@ -103,12 +118,17 @@ def _draw_stalls(axes: Axes, sides: Mapping[str, Elections]) -> None:
 
 
 def _draw_estimates(
-    axes: Axes, names: Sequence[str], sides: Sequence[Elections], metric: str, label: str
+    axes: Axes,
+    names: Sequence[str],
+    sides: Sequence[Elections],
+    metric: str,
+    label: str,
+    unit_ms: float = 1.0,
 ) -> None:
     for i, side in enumerate(sides):
         if side.sample.size:
-            estimate = election_estimate(metric, side.sample_of(metric))
-            scale = 100 if metric == CHANGES else 1
+            estimate = side.estimate(metric)
+            scale = 100 if metric == CHANGES else 1 / unit_ms
             middle, least, most = scale * np.array(estimate, dtype=np.float64)
             axes.barh(-i, most - least, 0.3, least, color=line_style(i)["color"], alpha=0.2)
             axes.plot(middle, -i, marker="o", **line_style(i))

@@ -1,0 +1,257 @@
+"""The results of a whole check, what they leave open, and their exit code."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from .._util.outputs import is_same_file
+from .._util.pickles import with_defaults
+from .._util.wording import counted, joined
+from ..comparisons.benchmark_origins import mixture, origin_caveats
+from ..comparisons.benchmark_runs import noise_caveats
+from ..comparisons.elections import Elections
+from ..errors import BaselineError, InputError, Notice
+from ..scenarios.corrections import corrected_rules
+from ..statistics import benchmark_runs
+from . import power
+from .baseline import Baseline, save
+from .benchmark_runs import CALIBRATION, NO_BASELINE
+from .checklist import Checklist
+from .parts import CheckedElections, CheckedScenario
+from .result import RUNS, CheckResult
+from .thresholds import BREACHED, DEFAULTS, UNCHECKED
+
+
+@with_defaults
+@dataclass(frozen=True, slots=True)
+class CheckRun:
+    """The results of a check.
+
+    Attributes:
+        engine: The name of the backend that ran the scenarios.
+        missing: The benchmarks of the baseline that some or all measured runs lack.
+        may_miss: Whether the check passes without those benchmarks.
+        is_strict: Whether any of the `gaps` fails the check.
+        too_small: The parts whose samples could not have shown a doubling.
+        removed: The baseline's times of each benchmark that no measured run has.
+        may_change: Whether the measured runs may come from several commits or processors.
+    """
+
+    checklist: Checklist
+    baseline: Baseline | None
+    engine: str
+    checked: list[CheckedScenario]
+    measured: list[CheckedElections]
+    missing: Sequence[str] = ()
+    may_miss: bool = False
+    is_strict: bool = False
+    too_small: Sequence[str] = ()
+    removed: Sequence[tuple[str, Elections]] = ()
+    may_change: bool = False
+
+    @property
+    def parts(self) -> list[CheckedScenario | CheckedElections]:
+        return [*self.checked, *self.measured]
+
+    @property
+    def results(self) -> list[CheckResult]:
+        return [result for part in self.parts for result in part.results]
+
+    @property
+    def benchmarks(self) -> list[CheckedElections]:
+        return [part for part in self.measured if part.is_benchmark]
+
+    @property
+    def single_runs(self) -> list[str]:
+        """A clause if the verdict on a benchmark ignores the variation between runs."""
+        return noise_caveats(part.sides for part in self.benchmarks if part.before)
+
+    @property
+    def origins(self) -> list[str]:
+        """A clause for each sign that the runs come from unlike commits or machines."""
+        old = [part.before for part in self.benchmarks if part.before]
+        new = [part.elections for part in self.benchmarks]
+        return origin_caveats({"the baseline": old, "the measured files": new})
+
+    @property
+    def is_mixed(self) -> bool:
+        """Whether a stray run may have become the best new run, and so hide any regression."""
+        results = (result for part in self.benchmarks for result in part.results)
+        if self.may_change or all(result.status == UNCHECKED for result in results):
+            return False
+        return bool(mixture([part.elections for part in self.benchmarks]))
+
+    @property
+    def not_given(self) -> list[str]:
+        """The parts of the baseline that this check was not given, as in split CI jobs."""
+        if self.baseline is None:
+            return []
+        names = {checked.name for checked in self.checked}
+        others = [name for name in self.baseline.scenarios if name not in names]
+        if not self.measured and self.baseline.elections():
+            others.append(self.baseline.times_name)
+        return others
+
+    @property
+    def corrections(self) -> list[str]:
+        """The rules that were corrected since the baseline, and that can have caused a breach."""
+        rules: list[str] = []
+        for part in self.checked:
+            for breach in part.breaches:
+                if part.version and not part.same:
+                    rules += corrected_rules(part.entry.scenario, part.version, breach.metric)
+        return [*dict.fromkeys(rules)]
+
+    @property
+    def mostly_failed(self) -> list[str]:
+        """A clause for each part in which most trials had no leader, or most rounds failed."""
+        counts = [
+            (x.name, x.record.censored, x.record.trials, "had no leader") for x in self.checked
+        ]
+        for part in self.measured:
+            outcome = "failed" if part.is_benchmark else "had no leader"
+            counts.append((part.title, part.elections.failures, part.elections.size, outcome))
+        return [
+            f"{name}: {failures:,} of {size:,} {outcome}"
+            for name, failures, size, outcome in counts
+            if 2 * failures > size
+        ]
+
+    @property
+    def untested_limits(self) -> list[str]:
+        """The absolute limits that could be missed twofold without the sample showing it."""
+        hidden = (x for x in self.results if x.counted != RUNS and power.hides_twice_the_limit(x))
+        return [*dict.fromkeys(f"{x.label} {x.threshold.text}" for x in hidden if x.threshold)]
+
+    @property
+    def unknown_metrics(self) -> list[str]:
+        """The metrics with a limit that censored trials hide.
+
+        Relative limits on measured elections are left out, as their failures have their own limit.
+        """
+        results = [x for part in self.checked for x in part.results if not x.is_stand_in]
+        measured = (x for part in self.measured for x in part.results)
+        results += (x for x in measured if x.threshold and not x.threshold.is_relative)
+        return [*dict.fromkeys(x.label for x in results if power.is_censored(x))]
+
+    @property
+    def gaps(self) -> list[str]:
+        """A clause for each reason why a regression could have passed."""
+        gaps = []
+        if unchecked := self._unchecked():
+            reason = "" if self.baseline else " (there is no baseline)"
+            gaps.append(f"{counted(unchecked, 'threshold')} could not be checked{reason}")
+        if self.unknown_metrics and not self.breaches:
+            gaps.append(f"unfinished trials leave {joined(self.unknown_metrics)} unknown")
+        elif self.too_small and not self.breaches:
+            first, *others = self.too_small
+            more = f" (and {len(others)} more)" if others else ""
+            gaps.append(f"the sample of {first}{more} could not have shown a doubling")
+        has_folders = any(part.are_runs for part in self.measured)
+        few = sum(part.has_few_runs for part in self.measured)
+        if few and has_folders:
+            benchmarks = counted(few, "benchmark")
+            gaps.append(f"a side has fewer than {benchmark_runs.RUNS} runs of {benchmarks}")
+        elif few:
+            gaps += self.single_runs
+        if unlike := len(self.unlike_iterations):
+            gaps.append(f"the runs of {counted(unlike, 'benchmark')} differ in their iterations")
+        if has_folders and not self.may_change:
+            gaps += self.origins
+        if self.untested_limits and not self.breaches:
+            limits = joined(self.untested_limits)
+            gaps.append(f"the sample is too small to rule out a twofold breach of {limits}")
+        return gaps
+
+    def _unchecked(self) -> int:
+        """Return the number of unchecked thresholds that could hide a regression."""
+        if self.baseline is None:
+            # A user who sets absolute limits has not asked for the default "*".
+            limited = (x.thresholds for x in self.checklist.entries if x.thresholds[1:])
+            excused = sum(own[-1] is DEFAULTS[0] for own in limited)
+        else:
+            # A pull request may add a benchmark.
+            added = (part for part in self.measured if part.are_runs and not part.before)
+            excused = sum(x.words == NO_BASELINE for part in added for x in part.results)
+        return sum(result.status == UNCHECKED for result in self.results) - excused
+
+    @property
+    def unlike_iterations(self) -> list[str]:
+        """The benchmarks whose verdict depends on the time of the timer itself."""
+        return [
+            x.benchmark for x in self.measured if any(y.words == CALIBRATION for y in x.results)
+        ]
+
+    @property
+    def caveats(self) -> list[str]:
+        """A clause for each doubt about benchmarks that is not among the `gaps`."""
+        gaps = self.gaps
+        return [clause for clause in self.origins + self.single_runs if clause not in gaps]
+
+    @property
+    def newly_leaderless(self) -> list[str]:
+        """A clause for each part that lacked a leader or failed more often than its baseline."""
+        counts = []
+        for checked in self.checked:
+            if old := checked.reference:
+                what = f"trials of {checked.name} found no leader"
+                new = checked.record
+                counts.append((what, new.censored, new.trials, old.censored, old.trials))
+        for part in self.measured:
+            if part.before and not part.are_runs:
+                now, then = part.elections, part.before
+                counts.append((_failed(part), now.failures, now.size, then.failures, then.size))
+        return [
+            f"{failures:,} of {size:,} {what} ({before:,} of {total:,} in the baseline)"
+            for what, failures, size, before, total in counts
+            if failures * total > before * size
+        ]
+
+    @property
+    def violations(self) -> int:
+        """The total number of Raft safety violations across all scenarios."""
+        return sum(checked.record.violations for checked in self.checked)
+
+    @property
+    def breaches(self) -> list[CheckResult]:
+        return [result for result in self.results if result.status == BREACHED]
+
+    @property
+    def exit_code(self) -> int:
+        """The exit code: 1 for a safety violation, 3 for a breach, 4 for an incomplete check."""
+        if self.violations or self.breaches:
+            return 1 if self.violations else 3
+        lacks_benchmarks = self.missing and not self.may_miss
+        if lacks_benchmarks or self.is_mixed or (self.is_strict and self.gaps):
+            return BaselineError.exit_code
+        return 0
+
+    def check_not_empty(self) -> None:
+        """Raise InputError if nothing was checked, so that the check could not have failed."""
+        if not self.checked and all(result.status == UNCHECKED for result in self.results):
+            reasons = dict.fromkeys(result.words for result in self.results)
+            reason = "; ".join(reasons) or 'there are no times, or every threshold is "off"'
+            raise InputError(f"nothing can be checked: {reason}", key="check")
+
+    def save(self, path: str) -> bool:
+        """Save these results as a baseline. Raises InputError if the file cannot be written.
+
+        Returns False instead if the check failed against that very file, as a retry would pass.
+        """
+        if self.exit_code and self.baseline and is_same_file(path, self.baseline.source):
+            return False
+        for problem in self.mostly_failed:
+            warning = f"warning: {problem}, so this baseline can hardly show a regression"
+            warnings.warn(warning, Notice, 2)
+        records = {x.name: x.rerun() if x.rerun else x.record for x in self.checked}
+        save(path, records, self.engine, {x.benchmark: x.elections for x in self.measured})
+        return True
+
+
+def _failed(part: CheckedElections) -> str:
+    if part.is_benchmark:
+        return f"rounds of {part.title} failed"
+    name = f"elections of {part.benchmark}" if part.benchmark else part.name
+    return f"{name} found no leader"

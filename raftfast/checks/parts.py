@@ -1,0 +1,153 @@
+"""The results of a check for one scenario, or for one set of measured times."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+import msgspec
+
+from ..comparisons.benchmark_runs import are_runs, has_few_runs, is_benchmark
+from ..comparisons.elections import CENSORED, Elections
+from ..statistics.quantiles import Sample
+from ..sweeps.specs.identity import KeyChange
+from .baseline import Record
+from .checklist import ChecklistEntry
+from .result import RUNS, CheckResult, benchmark_title
+from .thresholds import BREACHED, THROUGHPUT, Threshold
+from .throughput import Meter, throughput_result
+
+SPEED_ATTEMPTS = 3
+"""The number of consecutive times a throughput threshold must be breached to fail the check."""
+
+
+@dataclass
+class CheckedPart:
+    """The results of a check for one scenario or one set of measured elections.
+
+    `results` has an entry for every threshold, and for every changed metric that has no threshold.
+    """
+
+    name: str
+    results: list[CheckResult]
+
+    @property
+    def title(self) -> str:
+        """What texts call this part. CSV and JSON use `name`."""
+        return self.name
+
+    @property
+    def breaches(self) -> list[CheckResult]:
+        return [result for result in self.results if result.status == BREACHED]
+
+
+@dataclass
+class CheckedScenario(CheckedPart):
+    """A scenario that has been run and evaluated.
+
+    Attributes:
+        entry: The scenario and its thresholds.
+        record: The results of this run.
+        reference: The baseline's record of the scenario, if any.
+        changes: The differences from the baseline's version of the scenario. If the digest changed,
+            the list also includes other possible reasons for that change.
+        broken: The names of the Raft invariants that were violated, for messages.
+        meter: The meter that measures the scenario's throughput.
+        version: The version that saved the baseline, if it differs from this version.
+        rerun: Returns the results with the current preset, if `record` used that version's preset.
+    """
+
+    entry: ChecklistEntry
+    record: Record
+    reference: Record | None
+    changes: list[KeyChange | str]
+    broken: str
+    meter: Meter
+    version: str | None = None
+    rerun: Callable[[], Record] | None = None
+
+    @property
+    def same(self) -> bool:
+        return self.reference is not None and self.record.repeats(self.reference)
+
+    @property
+    def limits(self) -> list[Threshold]:
+        """The scenario's throughput thresholds."""
+        return [threshold for threshold in self.entry.thresholds if threshold.metric == THROUGHPUT]
+
+    @property
+    def advice(self) -> list[CheckResult]:
+        """An informational throughput result, or an empty list if throughput has a threshold."""
+        return [] if self.limits else [self._throughput(None)]
+
+    def measure(self, *, afresh: bool = False) -> None:
+        """Measure the throughput again."""
+        speed = self.meter.measure(afresh=afresh)
+        self.record = msgspec.structs.replace(self.record, throughput=speed)
+
+    def check_throughput(self, factor: float) -> None:
+        """Add the results for throughput thresholds. `factor` comes from `interval_factor`."""
+        for attempt in range(SPEED_ATTEMPTS):
+            if attempt:
+                self.measure(afresh=True)
+            speeds = [self._throughput(threshold).settled(factor) for threshold in self.limits]
+            if all(result.status != BREACHED for result in speeds):
+                break
+        self.results += speeds
+
+    def _throughput(self, threshold: Threshold | None) -> CheckResult:
+        """Evaluate the latest throughput measurement against a threshold."""
+        before = None if self.reference is None else self.reference.throughput
+        return throughput_result(self.name, threshold, self.record.throughput, before)
+
+
+@dataclass
+class CheckedElections(CheckedPart):
+    """Measured elections and their results. `before` holds the baseline's elections, if any."""
+
+    benchmark: str
+    elections: Elections
+    before: Elections | None
+
+    @property
+    def sides(self) -> list[Elections]:
+        return [self.before, self.elections] if self.before else [self.elections]
+
+    @property
+    def are_runs(self) -> bool:
+        return are_runs(self.sides)
+
+    @property
+    def is_benchmark(self) -> bool:
+        return is_benchmark(self.sides)
+
+    @property
+    def title(self) -> str:
+        return benchmark_title(self.benchmark) if self.is_benchmark else self.name
+
+    @property
+    def has_few_runs(self) -> bool:
+        """Whether a side has too few runs for a time that was compared run by run."""
+        if self.are_runs and has_few_runs(self.sides):
+            return True
+        compared = [x for x in self.results if x.counted == RUNS and x.reference is not None]
+        return any(has_few_runs(self.sides, x.metric) for x in compared if x.metric != CENSORED)
+
+    @property
+    def absences(self) -> int:
+        """The number of new runs that lack this benchmark, although others of its suite have it."""
+        return sum(not run.rounds for run in self.elections.method.runs)
+
+    @property
+    def reference(self) -> Sample | None:
+        return self.before and self.before.sample
+
+    @property
+    def other_column(self) -> str:
+        """The column from which the baseline was read, if these times come from another one."""
+        earlier = self.before.method.column if self.before and self.sample.seen else ""
+        return "" if earlier == self.elections.method.column else earlier
+
+    @property
+    def sample(self) -> Sample:
+        return self.elections.sample

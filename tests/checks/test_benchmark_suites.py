@@ -256,3 +256,35 @@ def test_a_rate_is_not_offered_beside_times(heading):
     with pytest.raises(InputError, match="first_ms") as caught:
         check(measured=file("a.csv", "\n".join(lines)), save="base.json")
     assert heading not in str(caught.value)
+
+
+@pytest.mark.parametrize(("names", "advice"), [("B", "--allow-changed"), ("CD", "--column")])
+def test_the_advice_for_unmatched_names_depends_on_the_number_of_benchmarks(names, advice):
+    file("old", go(rounds(A=1))), file("new", go(rounds(**dict.fromkeys(names, 1))))
+    code, text = said("check --measured new --against old")
+    assert code == 4
+    assert advice in text
+
+
+@pytest.mark.parametrize("tool", [hyperfine, autosave])
+@pytest.mark.parametrize(
+    ("new_ms", "verdict"),
+    [(13, "slower"), (7, "faster"), (10, "same"), ((5, 15), "undecided")],
+)
+def test_history_judges_single_files_by_their_interval(tool, new_ms, verdict):
+    steady = [1, 1.01, 0.99, 1.005] * 10
+    levels = new_ms * 20 if isinstance(new_ms, tuple) else [new_ms] * 40
+    file("old", tool({"a": [10 * x for x in steady]}))
+    file("new", tool({"a": [ms * x for ms, x in zip(levels, steady, strict=True)]}))
+    (trend,) = history("old", "new", metrics="mean").trends
+    assert (trend.verdict, trend.title, trend.label) == (verdict, "a", "mean")
+
+
+def test_history_names_more_and_fewer_failures():
+    file("good", go({"BenchmarkA": [1, 2] * 10}))
+    file("bad", go({"BenchmarkA": [1, 2, float("inf")] * 7}))
+    for versions, verdict in (
+        (("good", "bad"), "more failures"),
+        (("bad", "good"), "fewer failures"),
+    ):
+        assert history(*versions, metrics="rate.censored").trends[0].verdict == verdict

@@ -17,7 +17,7 @@ import pytest
 from click import Context
 
 from raftfast import Scenario, run
-from raftfast.checks import checklist
+from raftfast.checks import checklist, key_lines
 from raftfast.checks.baseline import Record, changes
 from raftfast.checks.checklist import Checklist
 from raftfast.checks.throughput import Throughput
@@ -421,3 +421,9 @@ def test_the_json_has_the_share_of_measured_elections_without_a_leader(tmp_path)
     done = run_command("check", "t.csv", "--save", "b.json", "--json", cwd=tmp_path)
     values = {row["name"]: row["value"] for row in json.loads(done.stdout)}
     assert values["measured elections: rate.censored"] == 0.25
+
+
+def test_an_error_without_any_file_is_annotated_without_a_place(tmp_path):
+    error = InputError("is wrong", key="--threshold")
+    assert key_lines.of_error(error, str(tmp_path / "absent.toml")) is None
+    assert key_lines.of_error(InputError("is wrong", line=3), str(tmp_path / "absent.toml")) is None

@@ -6,6 +6,7 @@ import math
 import re
 import signal
 import threading
+import zlib
 from dataclasses import astuple
 from types import SimpleNamespace
 
@@ -14,11 +15,13 @@ import pytest
 
 from raftfast import Scenario, run
 from raftfast.checks.evaluate import Evaluation
-from raftfast.checks.throughput import Meter, Throughput, throughput_result
+from raftfast.checks.result import change_text
+from raftfast.checks.throughput import Meter, Throughput, _reference_work, throughput_result
 from raftfast.comparisons.metrics import ON_REQUEST
 from raftfast.comparisons.sides import COUNTS, Trials, TwoSides
 from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import TIMES
+from raftfast.statistics.differences import UNKNOWN
 from raftfast.statistics.intervals import PERCENTILES
 
 from ..support.command import in_own_process, raftfast as command
@@ -176,3 +179,23 @@ def test_check_and_compare_print_the_same_interval(tmp_path):
     checked = command("check", "--measured", "2.txt", "--against", "b.json", cwd=tmp_path).stdout
     intervals = re.findall(r"% \((\S+ to \S+ %)\)", checked)
     assert len(intervals) == 3 and all(interval in compared for interval in intervals)
+
+
+def test_the_yardstick_of_stored_throughputs_stays_the_same(monkeypatch):
+    calls = []
+    monkeypatch.setattr(zlib, "compress", lambda text, level: calls.append((text, level)))
+    _reference_work()()
+    ((text, level),) = calls
+    assert (len(text), zlib.crc32(text), level) == (2**16, 1501156874, 6)
+
+
+@pytest.mark.parametrize(
+    ("value", "ends", "text"),
+    [
+        (100.004, UNKNOWN, "+0.004 %"),
+        (150, UNKNOWN, "+50.0 %"),
+        (150, (49.99, 50.02), "+50.00 % (+49.99 to +50.02 %)"),
+    ],
+)
+def test_a_change_has_enough_decimals_for_its_interval_or_itself(value, ends, text):
+    assert change_text("election_ms.mean", 100, value, ends) == text

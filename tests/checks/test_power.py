@@ -10,7 +10,10 @@ import numpy as np
 import pytest
 
 import raftfast
+from raftfast.checks import power
 from raftfast.checks.checklist import template
+from raftfast.checks.result import CheckResult
+from raftfast.checks.thresholds import Threshold, ThresholdEvidence
 from raftfast.cli import main
 from raftfast.statistics.ranks import chance_of_ranks
 
@@ -149,3 +152,50 @@ def test_a_plain_function_is_checked_as_a_strategy():
     options = {"trials": 50, "against": "b.json", "allow_changed": True}
     assert raftfast.check("paper", strategy=lambda draw: 1 * draw.uniform_ms, **options)
     assert not raftfast.check("paper", strategy=lambda draw: 2 * draw.uniform_ms, **options)
+
+
+def test_the_budget_counts_each_kind_of_test_once():
+    wildcard = Threshold("*", "+-1%", "ratio", -0.01, 0.01)
+    limit = Threshold("election_ms.mean", "<= +5%", "ratio", None, 0.05)
+    tested = ThresholdEvidence(1.0, (0.0, 2.0), None, 5.0)
+    results = [
+        CheckResult("a", "election_ms.mean", limit, evidence=tested, rank_p=0.2),
+        CheckResult("b", "election_ms.mean", limit, evidence=tested, rank_p=0.2),
+        CheckResult("a", "terms.mean", wildcard, evidence=tested),
+        CheckResult("a", "terms.p50", None, "changed"),
+    ]
+    assert power.AlarmBudget.of(results[:3], 1, 1) == (3, 1, 2, 1)
+    assert power.AlarmBudget.of(results, 0, 4) == (2, 1, 2, 4)
+
+
+@pytest.mark.parametrize(
+    ("low", "high", "ends", "is_hidden"),
+    [
+        (None, 100, (90, 200), False),
+        (None, 100, (90, 200.1), True),
+        (100, None, (50, 110), False),
+        (100, None, (49.9, 110), True),
+    ],
+)
+def test_an_interval_may_reach_twice_an_absolute_limit(low, high, ends, is_hidden):
+    limit = Threshold("election_ms.mean", "", "value", low, high)
+    result = CheckResult("a", limit.metric, limit, "undecided", value=100, ends=ends)
+    assert power.hides_twice_the_limit(result) == is_hidden
+
+
+@pytest.mark.parametrize(("failures", "warns"), [(5, False), (6, True)])
+def test_a_baseline_in_which_most_elections_failed_gets_a_warning(recwarn, here, failures, warns):
+    raftfast.check(measured=[200] * (10 - failures) + [math.inf] * failures, save="base.json")
+    assert any("hardly show a regression" in str(x.message) for x in recwarn) == warns
+
+
+@pytest.mark.parametrize(("last_ms", "is_capped"), [(330, False), (10**6, True)])
+def test_capped_outliers_are_mentioned_only_if_they_hide_the_breach(last_ms, is_capped):
+    checked = raftfast.check(measured=[*range(300, 330), last_ms], thresholds="mean<=250")
+    (breach,) = checked.breaches
+    assert ("outliers are capped" in str(breach)) == is_capped
+
+
+@pytest.mark.parametrize("times", [["200", "210.5"], [200, "210.5"], (200, 210.5)])
+def test_numbers_in_text_are_times_and_not_files(times):
+    assert raftfast.check(measured=times, thresholds="max<=210").exit_code == 3

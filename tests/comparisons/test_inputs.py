@@ -160,3 +160,15 @@ def test_the_only_group_of_a_file_keeps_the_name_of_the_file():
     assert compare("one.csv", "paper", per="host", trials=20).fits[0].path == "one.csv"
     with pytest.raises(InputError, match="has only one group"):
         compare("one.csv", per="host")
+
+
+def test_a_metric_needs_only_one_side_with_which_it_can_be_compared():
+    sides = "paper", "etcd", {"preset": "paper", "stop.limit_ms": 160}
+    compared = compare(*sides, trials=40, metrics="terms.mean")
+    assert [bool(pair.rows) for pair in compared.pairs] == [True, False]
+
+
+@pytest.mark.parametrize(("band", "warns"), [(0.99, False), (1, True)])
+def test_a_band_that_looks_like_a_percentage_gets_a_warning(recwarn, band, warns):
+    compare([200, 210], [205, 220], band=band)
+    assert any("% of the reference" in str(x.message) for x in recwarn) == warns

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import shlex
 
 import numpy as np
@@ -10,7 +11,7 @@ import pytest
 
 import raftfast
 from raftfast.comparisons.fit import compare_measured
-from raftfast.comparisons.misfit import explain
+from raftfast.comparisons.misfit import _Candidate, _Changes, _minimum, explain
 
 from ..support.command import raftfast as command
 from ..support.examples import examples
@@ -93,3 +94,36 @@ def test_a_delay_that_the_user_gave_stays_in_the_changed_scenario(tmp_path):
     times_ms = times_of("paper", 300, 5, **{"cluster.nodes": 3}) + 120
     found = verdict(tmp_path, times_ms, "paper", "-p", "measured.delay_ms=120", "-n", "2000")
     assert found["explanation"]["kind"] == "size"
+
+
+@pytest.mark.parametrize("best", [1, 3.5, 6.25, 4.875, 7.9375, 10.4375])
+def test_the_search_finds_a_minimum_to_a_sixteenth_of_a_step(best):
+    assert _minimum(lambda x: abs(x - best), range(1, 11)) == best
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "penalty"),
+    [
+        *(("size", size, 0) for size in (3, 5, 7)),
+        ("size", 4, 4),
+        ("delay", 0, 2),
+        ("delay", -0.5, 6),
+        ("disk", 0.5, 2),
+    ],
+)
+def test_fitted_and_unusual_changes_must_fit_better(kind, value, penalty):
+    assert _Candidate(kind, value, "", 10).score == 10 + penalty
+
+
+def test_disks_are_tried_from_half_the_timeout_with_constant_and_varying_times(monkeypatch):
+    tried = []
+
+    def simulated(self, kind, value, override):
+        tried.append(override)
+        return _Candidate(kind, value, override, math.inf)
+
+    monkeypatch.setattr(_Changes, "_simulated", simulated)
+    result = raftfast.run("paper", 50)
+    explain(result.samples["election_ms"] + 40, result)
+    assert {"node.persist_ms=75", "node.persist_ms={uniform=[37.5,112.5]}"} <= set(tried)
+    assert "node.persist_ms=0.15" in tried

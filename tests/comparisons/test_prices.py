@@ -191,3 +191,12 @@ def test_prices_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch):
     monkeypatch.setattr("raftfast.comparisons.prices.LongTrials", trials)
     found = prices(FAST, SLOW, stalls=(1, 5), seed=7, crashes_per_month=3, jobs=1, metrics="terms")
     assert [x.expectation for x in found.values()] == [raftfast.Expectation(7, 0, 0, 3)] * 2
+
+
+def test_every_unbeaten_side_can_beat_others():
+    costs = {"quick": (100, 9), "calm": (500, 1), "slow": (200, 9), "slowest": (900, 2)}
+    expected = {
+        side: SimpleNamespace(failover_ms=ms, needless_per_month=rate, leaderless=0)
+        for side, (ms, rate) in costs.items()
+    }
+    assert _winners(expected) == {"slow": "quick", "slowest": "calm"}

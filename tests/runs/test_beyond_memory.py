@@ -122,3 +122,13 @@ def test_the_worst_trial_of_a_result_can_be_traced():
     worst = raftfast.trace(result.scenario, result.worst_trial)
     assert worst.outcome["election_ms"] == pytest.approx(result["election_ms.max"])
     assert len(worst.to_pandas()) == len(worst.events)
+
+
+def test_histograms_remember_the_first_unsafe_trial(monkeypatch):
+    scenario = {"preset": "paper", "cluster.quorum": 2}
+    kept = raftfast.run(scenario, 300)
+    monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: 600)
+    counted = raftfast.run(scenario, 300)
+    assert not counted.has_samples
+    assert kept.first_violation is not None
+    assert counted.first_violation == kept.first_violation

@@ -1,0 +1,66 @@
+"""Statistics at the smallest sizes and at the edges of their ranges, against exact values."""
+
+import math
+import zlib
+
+import numpy as np
+import pytest
+from scipy import stats
+
+from raftfast.statistics import breaches, means
+from raftfast.statistics.breaches import Limit
+from raftfast.statistics.differences import UNKNOWN
+from raftfast.statistics.histograms import format_2, packing
+from raftfast.statistics.histograms.bins import LargeValues
+from raftfast.statistics.means import SampleMoments
+from raftfast.statistics.metric import Metric
+from raftfast.statistics.quantiles import Sample
+from raftfast.statistics.summary import histogram
+
+
+def test_a_restricted_mean_has_an_interval_from_two_trials_on():
+    metric = Metric.of("election_ms.restricted_mean")
+    one, two = (Sample.of(np.array(x), 99.0).observed for x in ([math.nan], [10.0, math.nan]))
+    assert one.estimate(metric).ends == UNKNOWN
+    censored = stats.binomtest(1, 2).proportion_ci(0.95, "wilson")
+    assert two.estimate(metric).high == pytest.approx(10 + (99 - 10) * censored.high)
+
+
+@pytest.mark.parametrize(("size", "old_size"), [(2, 2), (3, 2), (3, 4), (5, 5)])
+def test_two_constants_are_as_far_apart_as_their_ranks(size, old_size):
+    new, old = SampleMoments(size, 20.0, 0.0), SampleMoments(old_size, 10.0, 0.0)
+    p = breaches.of_stated_mean(new, old, Limit(0.0, 1.0), 20.0)
+    assert p == pytest.approx(1 / math.comb(size + old_size, size))
+
+
+def test_superiority_has_the_p_value_of_brunner_and_munzel():
+    old, new = np.random.default_rng(3).normal([[0], [0.4]], [[1], [2]], (2, 40))
+    found = means.superiority(old, new, paired=False)
+    assert found.value == pytest.approx(np.mean(new[:, None] < old))
+    assert found.p == pytest.approx(stats.brunnermunzel(old, new).pvalue)
+
+
+def test_three_pairs_without_any_variance_give_a_hazard_ratio_no_interval():
+    ended = np.ones(3, bool)
+    found = means.log_rank(np.array([2.0, 1, 1]), ended, np.array([3.0, 2, 2]), ended, paired=True)
+    assert (found.value, found.p) == pytest.approx((1 / 3, 2 / 2**3))
+    assert found.ci95 == UNKNOWN
+
+
+def test_the_last_finite_bin_of_a_histogram_includes_its_upper_edge():
+    values = np.array([*np.repeat([0.0, 1, 2, 3, 4], 400), 1000])
+    edges, counts = histogram(values, 5)
+    assert edges.tolist() == [0, 1, 2, 3, 4, math.inf]
+    assert counts.tolist() == [400, 400, 400, 800, 1]
+
+
+def test_the_centre_of_a_bin_is_clamped_to_the_values():
+    large = LargeValues(10, 20, 30, 500)
+    assert [large.clip(x) for x in (5, 15, 25)] == [10, 15, 20]
+
+
+@pytest.mark.parametrize("trials", [1, 2])
+def test_a_block_of_format_2_may_hold_a_single_trial(trials):
+    columns = [b"i1" + bytes([number] * trials) for number in range(17)]
+    packed = format_2.samples_to_format_3(zlib.compress(b"".join(columns)), trials)
+    assert packing.unpack_samples(packed, trials)[:17, -1].tolist() == list(range(17))

@@ -10,7 +10,7 @@ from .._util.outputs import is_same_file
 from .._util.pickles import with_defaults
 from .._util.wording import counted, joined
 from ..comparisons.benchmark_origins import mixture, origin_caveats
-from ..comparisons.benchmark_runs import noise_caveats
+from ..comparisons.benchmark_runs import failure_rate, noise_caveats
 from ..comparisons.elections import Elections
 from ..errors import BaselineError, InputError, Notice
 from ..scenarios.corrections import corrected_rules
@@ -200,14 +200,21 @@ class CheckRun:
                 new = checked.record
                 counts.append((what, new.censored, new.trials, old.censored, old.trials))
         for part in self.measured:
-            if part.before and not part.are_runs:
-                now, then = part.elections, part.before
-                counts.append((_failed(part), now.failures, now.size, then.failures, then.size))
-        return [
+            if part.before and not part.is_benchmark:
+                name = f"elections of {part.benchmark}" if part.benchmark else part.name
+                what, now, then = f"{name} found no leader", part.elections, part.before
+                counts.append((what, now.failures, now.size, then.failures, then.size))
+        clauses = [
             f"{failures:,} of {size:,} {what} ({before:,} of {total:,} in the baseline)"
             for what, failures, size, before, total in counts
             if failures * total > before * size
         ]
+        compared = (part.sides for part in self.benchmarks if part.before and not part.are_runs)
+        if failing := sum(failure_rate(new) > failure_rate(old) for old, new in compared):
+            clauses.append(
+                f"{counted(failing, 'benchmark')} failed more often than in the baseline"
+            )
+        return clauses
 
     @property
     def violations(self) -> int:
@@ -248,10 +255,3 @@ class CheckRun:
         records = {x.name: x.rerun() if x.rerun else x.record for x in self.checked}
         save(path, records, self.engine, {x.benchmark: x.elections for x in self.measured})
         return True
-
-
-def _failed(part: CheckedElections) -> str:
-    if part.is_benchmark:
-        return f"rounds of {part.title} failed"
-    name = f"elections of {part.benchmark}" if part.benchmark else part.name
-    return f"{name} found no leader"

@@ -24,7 +24,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from bench.calls import command, program, time_of_model, trials
 from bench.gate import Gate
 from bench.processes import BENCH
-from bench.suite import MIXED_SWEEP, full_sizes
+from bench.suite import ETCD, MIXED_SWEEP, full_sizes
 from bench.workloads import Workload
 from raftfast import engine
 from raftfast._util.wording import amount
@@ -39,6 +39,7 @@ HEADLINE = re.compile(r"(?:^\| Speed .*\n)+", re.MULTILINE)
 
 COMMAND = "the same, whole command `raftfast run -n 1e7`"
 IN_C, IN_SIMPY, INTERPRETED = "the same in C", "the same with SimPy", "the same, interpreted"
+FAULT, INTERPRETED_FAULT = "etcd under bridge", "etcd under bridge, interpreted"
 
 
 def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
@@ -59,7 +60,12 @@ def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
         IN_SIMPY: model(1000, sys.executable, BENCH / "election.py"),
         INTERPRETED: trials(20_000, {}, engine="python"),
     }
-    return dict([first, *alike.items(), *others])
+    workloads = dict([first, *alike.items()])
+    for name, workload in others:
+        workloads[name] = workload
+        if name == FAULT:
+            workloads[INTERPRETED_FAULT] = trials(20, ETCD | {"under": "bridge"}, engine="python")
+    return workloads
 
 
 def table(workloads: Mapping[str, Workload], gate: Gate, is_compared: bool) -> list[str]:
@@ -97,7 +103,9 @@ def headline(seconds: Mapping[str, float]) -> str:
         f"| Speed relative to other programs | {seconds[IN_C] / first:.1f} times a hand-tuned "
         f"event loop in C, and {rounded(seconds[IN_SIMPY] / first)} times a SimPy model |\n"
         "| Speed without a C compiler | The same source runs as plain Python with the same "
-        f"results, and takes {rounded(seconds[INTERPRETED] / first)} times as long. |\n"
+        f"results. It takes {rounded(seconds[INTERPRETED] / first)} times as long for those "
+        f"elections, and {rounded(seconds[INTERPRETED_FAULT] / seconds[FAULT])} times as long for "
+        "etcd under a fault. |\n"
     )
 
 

@@ -84,6 +84,8 @@ DEFAULT: dict[str, Workload] = {
     "a strategy function": trials(2000, {"code": calls.slots}, rounds=5),
     **{name: trials(50_000, x, rounds=5) for name, x in _VARIANTS.items()},
     "etcd with 17 servers": trials(10_000, ETCD | {"cluster.nodes": 17}, rounds=5),
+    "etcd under bridge": trials(300, ETCD | {"under": "bridge"}, rounds=5),
+    "pysyncobj under member-down": trials(1, {"preset": "pysyncobj", "under": "member-down"}, 5),
     "a mixed sweep": mixed_sweep(2, 5000),
     "statistics of a comparison": Workload("call", 1, prepare=calls.comparison, rounds=3),
     "storing a sweep": Workload("point", 1000, prepare=partial(calls.storing, _GRID)),

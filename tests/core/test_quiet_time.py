@@ -110,6 +110,31 @@ def test_random_clusters_whose_timeouts_follow_the_gaps(seed):
         shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
 
 
+@pytest.mark.sampled
+@pytest.mark.parametrize("seed", seeds(3))
+@pytest.mark.parametrize("generator", ["troubled_cluster", "cluster_with_idle_timeout"])
+def test_random_clusters_with_a_server_in_trouble(generator, seed):
+    cases = shortcuts.scenarios(getattr(shortcut_scenarios, generator), seed)
+    for scenario, first in islice(cases, 40):
+        shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
+
+
+@pytest.mark.parametrize(
+    ("name", "fault", "share"),
+    [
+        ("etcd-3.5", "bridge", 0.8),
+        ("etcd-3.5", "deaf", 0.8),
+        ("etcd-3.5", "flaky-link", 0.5),
+        ("pysyncobj", "member-down", 0.99),
+        ("pysyncobj", "slow-member", 0.9),
+    ],
+)
+def test_most_events_beside_a_server_in_trouble_are_skipped(name, fault, share):
+    worker = Worker(engine_config(Scenario.preset(name).under(fault)), "python")
+    events = worker.run(1, 0, 1)[1]
+    assert worker.ensemble.quiet_time.events > share * events
+
+
 def test_both_backends_skip_the_same(both):
     cases = shortcuts.scenarios(shortcut_scenarios.any_cluster, SEED)
     short = (case for case in cases if shortcuts.trials_for(case[0], 20_000) > 10)

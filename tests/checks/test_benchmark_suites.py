@@ -288,3 +288,20 @@ def test_history_names_more_and_fewer_failures():
         (("bad", "good"), "fewer failures"),
     ):
         assert history(*versions, metrics="rate.censored").trends[0].verdict == verdict
+
+
+def test_strict_needs_three_runs_with_the_limited_statistic():
+    folder("old", hyperfine(rounds(A=1))), folder("new", hyperfine(rounds(A=1)))
+    limited = {"measured": "new", "against": "old", "thresholds": "p95<=+15%", "strict": True}
+    assert check(**limited).exit_code == 0
+    document = hyperfine(rounds(A=1))
+    document["results"][0]["exit_codes"] = [0, 0, 0, 0, 0, 1]
+    file("old/0.out", document)
+    assert check(**limited).exit_code == 4
+
+
+def test_strict_does_not_accept_a_single_value():
+    file("old", "BenchmarkA-8 \t1000\t1000 ns/op\n")
+    file("new", "BenchmarkA-8 \t1000\t1010 ns/op\n")
+    assert check(measured="new", against="old").exit_code == 0
+    assert check(measured="new", against="old", strict=True).exit_code == 4

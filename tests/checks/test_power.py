@@ -199,3 +199,37 @@ def test_capped_outliers_are_mentioned_only_if_they_hide_the_breach(last_ms, is_
 @pytest.mark.parametrize("times", [["200", "210.5"], [200, "210.5"], (200, 210.5)])
 def test_numbers_in_text_are_times_and_not_files(times):
     assert raftfast.check(measured=times, thresholds="max<=210").exit_code == 3
+
+
+def test_one_sharp_limit_on_a_time_suffices_to_show_a_doubling():
+    limit = Threshold("election_ms.mean", "<= +0%", "ratio", None, 0.0)
+
+    def limited(reach):
+        evidence = ThresholdEvidence(0.0, (-reach, reach), None, 0.0)
+        figures = {"reference": 100, "value": 100, "evidence": evidence, "trials": 9}
+        return CheckResult("a", limit.metric, limit, "undecided", **figures)
+
+    budget = power.AlarmBudget(1, 0, 0, 1)
+    assert power.is_too_small([limited(90)], budget)
+    assert not power.is_too_small([limited(90), limited(10)], budget)
+    assert [power.is_blind(limited(reach)) for reach in (20, 20.1)] == [False, True]
+
+
+@pytest.mark.parametrize(("size", "is_far"), [(4, False), (5, True)])
+def test_a_slowdown_by_half_is_tested_at_a_level_of_one_in_200(here, size, is_far):
+    """The exact p-values are 1/126 and 1/252."""
+    old, new = [100, 101, 102, 103, 104], [200, 201, 202, 203, 204][:size]
+    raftfast.check(measured=old, save="old.json")
+    results = raftfast.check(measured=new, against="old.json", thresholds="mean<=+0%").results
+    assert any(result.is_far for result in results) == is_far
+
+
+def test_a_single_failure_breaches_a_limit_on_the_maximum():
+    checked = raftfast.check(measured=[100, 100, math.inf], thresholds="max<=210")
+    assert [breach.metric for breach in checked.breaches] == ["election_ms.max"]
+
+
+@pytest.mark.parametrize("text", ['name = "lan"', 'preset = "paper"', "[cluster]\nnodes = 3"])
+def test_every_scenario_file_can_be_checked(here, text):
+    Path("lan.toml").write_text(text)
+    assert raftfast.check("lan.toml", trials=20, thresholds="p50<=1").exit_code == 3

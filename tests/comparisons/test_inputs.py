@@ -172,3 +172,16 @@ def test_a_metric_needs_only_one_side_with_which_it_can_be_compared():
 def test_a_band_that_looks_like_a_percentage_gets_a_warning(recwarn, band, warns):
     compare([200, 210], [205, 220], band=band)
     assert any("% of the reference" in str(x.message) for x in recwarn) == warns
+
+
+@pytest.mark.parametrize(
+    ("keys", "is_own"),
+    [
+        ({}, False),
+        ({"scenario.kind": "leader-crash", "stop.on": "duration", "stop.duration_ms": 900}, False),
+        ({"scenario.kind": "steady", "stop.duration_ms": 900}, True),
+    ],
+)
+def test_the_time_without_a_leader_is_compared_unless_it_repeats_the_election(keys, is_own):
+    compared = compare({**keys, "cluster.nodes": 3}, {**keys, "cluster.nodes": 5}, trials=20)
+    assert any(row.metric.startswith("unavailable_ms") for row in compared.pairs[0].rows) == is_own

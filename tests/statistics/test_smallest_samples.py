@@ -9,12 +9,13 @@ from scipy import stats
 
 from raftfast.statistics import breaches, means
 from raftfast.statistics.breaches import Limit
-from raftfast.statistics.differences import UNKNOWN
+from raftfast.statistics.differences import UNKNOWN, balance
 from raftfast.statistics.histograms import format_2, packing
 from raftfast.statistics.histograms.bins import LargeValues
+from raftfast.statistics.intervals import quantile_ranks
 from raftfast.statistics.means import SampleMoments
 from raftfast.statistics.metric import Metric
-from raftfast.statistics.quantiles import Sample
+from raftfast.statistics.quantiles import Sample, _confidence_bounds
 from raftfast.statistics.summary import histogram
 
 
@@ -54,6 +55,12 @@ def test_the_last_finite_bin_of_a_histogram_includes_its_upper_edge():
     assert counts.tolist() == [400, 400, 400, 800, 1]
 
 
+@pytest.mark.parametrize(("bins", "last_edge"), [(1, 1000), (2, math.inf)])
+def test_a_histogram_needs_two_bins_to_set_its_tail_apart(bins, last_edge):
+    edges, _ = histogram(np.array([*np.repeat([0.0, 1, 2, 3, 4], 400), 1000]), bins)
+    assert edges[-1] == last_edge
+
+
 def test_the_centre_of_a_bin_is_clamped_to_the_values():
     large = LargeValues(10, 20, 30, 500)
     assert [large.clip(x) for x in (5, 15, 25)] == [10, 15, 20]
@@ -64,3 +71,53 @@ def test_a_block_of_format_2_may_hold_a_single_trial(trials):
     columns = [b"i1" + bytes([number] * trials) for number in range(17)]
     packed = format_2.samples_to_format_3(zlib.compress(b"".join(columns)), trials)
     assert packing.unpack_samples(packed, trials)[:17, -1].tolist() == list(range(17))
+
+
+@pytest.mark.parametrize("size", [100, 10**4, 10**7])
+@pytest.mark.parametrize("share", [0.001, 0.5, 0.9])
+def test_the_ranks_of_a_quantile_are_those_of_the_binomial_distribution(size, share):
+    low, high = quantile_ranks(size, share)
+    expected = stats.binom.ppf([0.025, 0.975], size, share)
+    assert [low or 0, high - 1] == pytest.approx(expected, abs=1)
+
+
+def test_a_quantile_far_beyond_the_sample_has_only_a_lower_end():
+    low, high = quantile_ranks(100, 1 - 1e-9)
+    assert low >= 99
+    assert high is None
+
+
+@pytest.mark.parametrize(("ups", "downs"), [(9, 2), (2, 9), (4, 4), (0, 0)])
+def test_a_balance_has_the_p_value_of_mcnemar(ups, downs):
+    chi_squared = (ups - downs) ** 2 / (ups + downs or 1)
+    assert balance(ups, downs, 50).p == pytest.approx(stats.chi2.sf(chi_squared, 1))
+
+
+def test_samples_that_do_not_overlap_are_as_sure_as_tosses_of_a_coin():
+    found = means.superiority(np.arange(10.0) + 99, np.arange(10.0), paired=False)
+    assert found.ci95 == pytest.approx((0.025 ** (1 / 10) - 0.5, 0.5))
+
+
+def test_a_constant_sample_equals_only_the_same_constant():
+    found = means.mean_difference(np.full(3, 5.0), np.array([5.0, 8, 11]), paired=False)
+    assert found.difference == pytest.approx(3)
+
+
+def test_the_correlation_of_unpaired_parts_is_that_of_their_means():
+    rng = np.random.default_rng(1)
+    kept = [rng.normal(size=size) for size in (5, 50)]
+    cut = [x + rng.normal(size=x.size) > 0 for x in kept]
+    (a, c), (_, b) = sum(np.cov(x, y, ddof=0) / x.size for x, y in zip(kept, cut, strict=True))
+    assert means._correlation(kept, cut, paired=False) == pytest.approx(c / math.sqrt(a * b))
+
+
+def test_the_bounds_of_a_median_are_symmetric_in_their_ranks():
+    sample = Sample.of(np.arange(1.0, 102), 999.0).observed
+    least, _ = _confidence_bounds(sample, 0.5, np.array([-1.0, 0, 1]))
+    assert least == pytest.approx([46, 51, 56], abs=0.1)
+
+
+def test_the_bounds_of_a_quantile_reach_the_largest_value():
+    sample = Sample.of(np.arange(1.0, 6), 999.0).observed
+    _, most = _confidence_bounds(sample, 0.5, stats.norm.ppf([31 / 32 - 1e-9, 31 / 32 + 1e-9]))
+    assert most == pytest.approx([5, math.inf])

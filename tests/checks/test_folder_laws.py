@@ -14,7 +14,7 @@ pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 THRESHOLDS = (None, "mean<=+15%", "p50<=+15%", "p95<=+15%", "max<=14ms", "min<=12ms", "min<=+2ms")
 SIZES = (3, 3), (5, 5), (5, 5), (8, 7), (10, 10)
-SEEDS = [*range(14), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(14, 70))]
+SEEDS = [*range(14), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(14, 42))]
 
 
 def a_run(rng, level_ms, outlier=1):

@@ -85,6 +85,12 @@ DEFAULT: dict[str, Workload] = {
     **{name: trials(50_000, x, rounds=5) for name, x in _VARIANTS.items()},
     "etcd with 17 servers": trials(10_000, ETCD | {"cluster.nodes": 17}, rounds=5),
     "etcd under bridge": trials(300, ETCD | {"under": "bridge"}, rounds=5),
+    "consul under flaky-link": trials(4, {"preset": "consul", "under": "flaky-link"}, rounds=5),
+    "braft under member-down": trials(2, {"preset": "braft", "under": "member-down"}, rounds=5),
+    "ratis under member-down": trials(4, {"preset": "ratis", "under": "member-down"}, rounds=5),
+    "rabbitmq-ra under partition-heal": trials(
+        20, {"preset": "rabbitmq-ra", "under": "partition-heal"}, rounds=5
+    ),
     "pysyncobj under member-down": trials(1, {"preset": "pysyncobj", "under": "member-down"}, 5),
     "a mixed sweep": mixed_sweep(2, 5000),
     "statistics of a comparison": Workload("call", 1, prepare=calls.comparison, rounds=3),

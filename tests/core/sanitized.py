@@ -64,9 +64,11 @@ def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
             builder.clear()
 
 
-@pytest.mark.parametrize("seed", range(4))
-def test_clusters_that_run_for_long(seed: int) -> None:
-    cases = shortcuts.scenarios(shortcut_scenarios.any_cluster, seed)
+@pytest.mark.parametrize(
+    "generator", [shortcut_scenarios.any_cluster, *shortcut_scenarios.SPECIAL_CLUSTERS]
+)
+def test_clusters_that_run_for_long(generator) -> None:
+    cases = shortcuts.scenarios(generator, 0)
     for scenario, first in islice(cases, EXAMPLES // 10):
         shortcuts.compare(scenario, first, 2, 0)
 

@@ -112,9 +112,9 @@ def test_random_clusters_whose_timeouts_follow_the_gaps(seed):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("seed", seeds(3))
-@pytest.mark.parametrize("generator", ["troubled_cluster", "cluster_with_idle_timeout"])
+@pytest.mark.parametrize("generator", shortcut_scenarios.SPECIAL_CLUSTERS)
 def test_random_clusters_with_a_server_in_trouble(generator, seed):
-    cases = shortcuts.scenarios(getattr(shortcut_scenarios, generator), seed)
+    cases = shortcuts.scenarios(generator, seed)
     for scenario, first in islice(cases, 40):
         shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
 
@@ -125,6 +125,8 @@ def test_random_clusters_with_a_server_in_trouble(generator, seed):
         ("etcd-3.5", "bridge", 0.8),
         ("etcd-3.5", "deaf", 0.8),
         ("etcd-3.5", "flaky-link", 0.5),
+        ("consul", "flaky-link", 0.5),
+        ("braft", "member-down", 0.95),
         ("pysyncobj", "member-down", 0.99),
         ("pysyncobj", "slow-member", 0.9),
     ],

@@ -49,7 +49,7 @@ def test_no_cause_and_no_count_is_wrong(tmp_path, name):
             assert found.keys() <= {"right", "unknown", "unseen"}, (layout, view)
 
 
-@pytest.mark.parametrize(("family", "share"), [("etcd", 0.85), ("Nomad, Consul", 0.5)])
+@pytest.mark.parametrize(("family", "share"), [("etcd", 0.85), ("hashicorp/raft", 0.5)])
 def test_all_logs_of_a_month_name_most_causes(tmp_path, family, share):
     names = [name for name in NAMES if recorded(name).family == family]
     found = sum((verdicts(name, logs(tmp_path, name)) for name in names), Counter())

@@ -1,4 +1,4 @@
-"""A real cluster of etcd, Nomad or Consul, and the faults that it can be put through."""
+"""A real cluster of etcd, Nomad, Consul or Vault, and the faults that it can be put through."""
 
 import http.client
 import json
@@ -6,7 +6,10 @@ import os
 import random
 import signal
 import subprocess
+import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +23,13 @@ SYSTEMS = {  # The program, its extra flags, and its default election timeout in
     "etcd34": ("etcd-3.4", ["--pre-vote=false"], 1),
     "nomad": ("nomad", [], 1),
     "consul": ("consul", [], 5),
+    "vault": ("vault", [], 5),
+}
+FAILURES = (OSError, ValueError, KeyError, http.client.HTTPException)
+SIGNALS = {"kill": signal.SIGKILL, "leave": signal.SIGINT}
+WRITES = {
+    "nomad": ("/v1/var/counter", '{"Items": {"value": "1"}}'),
+    "consul": ("/v1/kv/counter", "1"),
 }
 
 
@@ -31,6 +41,8 @@ class Cluster:
         self.network = SwitchedNetwork(len(MEMBERS))
         self.processes, self.paused, self.ids = {}, set(), {}
         self.terms = {}  # Each term in which a member said that it led.
+        self.secrets = {}  # Vault's key and token.
+        self.activations = []  # Vault shows no term, so each activation of a member counts as one.
 
     def address(self, member: int, name: str) -> str:
         return f"127.0.0.1:{self.network.port(member, name)}"
@@ -50,6 +62,8 @@ class Cluster:
                 f"--advertise-client-urls={client}",
                 *self.flags,
             ]
+        if self.system == "vault":
+            return self.vault_arguments(member)
         raft, web, serf = (self.network.port(member, x) for x in ("raft", "http", "serf"))
         others = [self.address(x, "serf") for x in MEMBERS if x != member]
         join = {"retry_join": others, "retry_interval": "1s"}
@@ -62,6 +76,7 @@ class Cluster:
         if self.system == "nomad":
             config |= {
                 "name": name,
+                "leave_on_interrupt": True,
                 "ports": {"http": web, "rpc": raft, "serf": serf},
                 "advertise": dict.fromkeys(("http", "rpc", "serf"), "127.0.0.1"),
                 "server": {"enabled": True, "bootstrap_expect": 3, "server_join": join},
@@ -73,12 +88,57 @@ class Cluster:
             config |= {
                 "node_name": name,
                 "server": True,
+                "skip_leave_on_interrupt": False,
                 "bootstrap_expect": 3,
                 **join,
                 "ports": {"http": web, "server": raft, "serf_lan": serf, "serf_wan": -1, "dns": -1},
             }
         (self.folder / f"{name}.json").write_text(json.dumps(config))
         return ["agent", "-config" if self.system == "nomad" else "-config-file", f"{name}.json"]
+
+    def vault_arguments(self, member: int) -> list[str]:
+        name = f"m{member}"
+        web, raft = self.address(member, "http"), self.address(member, "raft")
+        (self.folder / name).mkdir(exist_ok=True)
+        config = {
+            "storage": {"raft": {"path": str(self.folder / name), "node_id": name}},
+            "listener": {"tcp": {"address": web, "cluster_address": raft, "tls_disable": True}},
+            "api_addr": f"http://{web}",
+            "cluster_addr": f"https://{raft}",
+            "disable_mlock": True,
+        }
+        (self.folder / f"{name}.json").write_text(json.dumps(config))
+        return ["server", "-config", f"{name}.json"]
+
+    def unseal(self) -> None:
+        """Unseal all members of Vault. The first call also initialises the cluster."""
+        is_new = not self.secrets
+        if is_new:
+            shares = json.dumps({"secret_shares": 1, "secret_threshold": 1})
+            self.secrets = self.ask(MEMBERS[0], "PUT", "/v1/sys/init", shares, 60)
+        key = json.dumps({"key": self.secrets["keys"][0]})
+        first = json.dumps({"leader_api_addr": f"http://{self.address(MEMBERS[0], 'http')}"})
+        for member in MEMBERS:
+            if is_new and member != MEMBERS[0]:
+                self.watch(15)
+                self.ask(member, "POST", "/v1/sys/storage/raft/join", first, 60)
+            self.ask(member, "PUT", "/v1/sys/unseal", key, 60)
+
+    def boot(self) -> int:
+        """Start all members, and return the leader once it is stable."""
+        self.start(*MEMBERS)
+        if self.system == "vault":
+            self.watch(5)
+            self.unseal()
+        self.watch(15)
+        return self.settle()
+
+    def shut_down(self) -> None:
+        """Stop all members and discard their logs, as a power cycle does to `journalctl -b`."""
+        self.stop(signal.SIGKILL, *MEMBERS)
+        self.terms.clear()
+        for log in self.folder.glob("*.log"):
+            log.unlink()
 
     def start(self, *members: int) -> None:
         for member in members:
@@ -112,8 +172,37 @@ class Cluster:
         address = "127.0.0.1", self.network.port(member, "http")
         link = http.client.HTTPConnection(*address)
         with self.network.connect(member, address, limit_s) as link.sock:
-            link.request(method, path, body)
-            return json.load(link.getresponse())
+            token = {"X-Vault-Token": self.secrets["root_token"]} if self.secrets else {}
+            link.request(method, path, body, token)
+            return json.loads(link.getresponse().read() or "null")
+
+    @contextmanager
+    def writing(self) -> Iterator[None]:
+        """Let a client write to each member ten times a second. It gives up on slow requests."""
+        done = threading.Event()
+
+        def write(member: int) -> None:
+            while not done.wait(0.1):
+                with suppress(*FAILURES):
+                    self.ask(member, "PUT", *WRITES[self.system])
+
+        clients = [threading.Thread(target=write, args=[member]) for member in MEMBERS]
+        for client in clients:
+            client.start()
+        try:
+            yield
+        finally:
+            done.set()
+            for client in clients:
+                client.join()
+
+    def vault_status(self, member: int) -> tuple[int, bool]:
+        reply = self.ask(member, "GET", "/v1/sys/leader")
+        leader = reply["leader_address"]
+        if reply["is_self"] and (leader, reply["active_time"]) not in self.activations:
+            self.activations.append((leader, reply["active_time"]))
+        knows_latest = bool(self.activations) and self.activations[-1][0] == leader
+        return len(self.activations) if knows_latest else 0, reply["is_self"]
 
     def status(self, member: int) -> tuple[int, bool]:
         """Return the member's term, and whether it leads."""
@@ -121,6 +210,8 @@ class Cluster:
             reply = self.ask(member, "POST", "/v3/maintenance/status", "{}")
             self.ids[member] = reply["header"]["member_id"]
             return int(reply["raftTerm"]), reply.get("leader") == self.ids[member]
+        if self.system == "vault":
+            return self.vault_status(member)
         reply = self.ask(member, "GET", "/v1/agent/self")
         raft = (reply.get("stats") or reply["Stats"])["raft"]
         return int(raft["term"]), raft["state"] == "Leader"
@@ -131,7 +222,7 @@ class Cluster:
         for member in self.processes.keys() - self.paused:
             try:
                 term, leads = self.status(member)
-            except (OSError, ValueError, KeyError, http.client.HTTPException):
+            except FAILURES:
                 continue
             terms.append(term)
             if leads:
@@ -155,10 +246,21 @@ class Cluster:
                 return before[0]
         raise RuntimeError(f"{self.system} has no stable leader")
 
+    def move(self, leader: int, successor: int) -> None:
+        """Ask the leader to hand over. Vault's `operator step-down` chooses the successor."""
+        if self.is_etcd:
+            body = json.dumps({"targetID": self.ids[successor]})
+            self.ask(leader, "POST", "/v3/maintenance/transfer-leadership", body, 20)
+        elif self.system == "vault":
+            self.ask(leader, "PUT", "/v1/sys/step-down", None, 20)
+        else:
+            query = f"?address={self.address(successor, 'raft')}"
+            self.ask(leader, "PUT", "/v1/operator/raft/transfer-leadership" + query, None, 20)
+
     def inject(self, fault: str, leader: int, rng: random.Random) -> dict[str, Any]:
         """Apply a fault, undo it, and return what was done."""
         followers = rng.sample([x for x in MEMBERS if x != leader], 2)
-        action, target = fault.removesuffix("+restart").split()
+        action, target = fault.partition("+")[0].split()
         who = {
             "leader": [leader],
             "follower": followers[:1],
@@ -178,7 +280,12 @@ class Cluster:
                 if self.poll():
                     break
             episode["paused_s"] = time.time()
-        if action == "pause":
+        if fault.endswith("+writes"):
+            with self.writing():
+                self.watch(2)
+                self.pause(who[0], seconds)
+                self.watch(5)
+        elif action == "pause":
             self.pause(who[0], seconds)
         elif action == "cut":
             self.network.cut((who[0], x) for x in MEMBERS if x != who[0])
@@ -191,14 +298,10 @@ class Cluster:
             self.start(*who)
             self.watch(rng.uniform(1.5, 3) * self.timeout_s)
             self.network.cut([])
-        elif action == "move" and self.is_etcd:
-            body = json.dumps({"targetID": self.ids[followers[0]]})
-            self.ask(leader, "POST", "/v3/maintenance/transfer-leadership", body, 20)
         elif action == "move":
-            query = f"?address={self.address(followers[0], 'raft')}"
-            self.ask(leader, "PUT", "/v1/operator/raft/transfer-leadership" + query, None, 20)
+            self.move(leader, followers[0])
         else:
-            self.stop(signal.SIGKILL if action == "kill" else signal.SIGTERM, *who)
+            self.stop(SIGNALS.get(action, signal.SIGTERM), *who)
             self.watch(seconds)
             self.start(*who)
         return episode | {"undone_s": time.time()}

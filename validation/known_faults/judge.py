@@ -24,16 +24,18 @@ from .recording import MEMBERS, RECORDINGS, Change, Recording, Shifts
 RIGHT = {
     "kill leader": {"restart"},
     "stop leader": {"restart", "transfer"},
+    "leave leader": {"restart", "transfer"},
     "move leader": {"transfer"},
     "pause leader": {"stall"},
     "pause leader+restart": {"stall"},
+    "pause leader+writes": {"stall"},
     "cut leader": {"quorum"},
     "member returns": {"rejoin"},
     "kill followers": {"quorum"},
     "kill all": {"restart"},
 }
 """The true causes, and the names that are right for each."""
-NEEDLESS = {"pause leader", "pause leader+restart", "member returns"}
+NEEDLESS = {"pause leader", "pause leader+restart", "pause leader+writes", "member returns"}
 """The causes that a shorter timeout makes more frequent."""
 VERDICTS = ("right", "unknown", "unseen", "wrong cause", "wrong count")
 VIEWS = (MEMBERS, *((member,) for member in MEMBERS))
@@ -85,6 +87,10 @@ def judged(
     numbers = [number for number in shifts if number]
     starts_s = [recording.starts_s[number - 1] + shifts[number] for number in numbers]
     named = named_changes(files)
+    # Only the logs of all members can show that the cluster had no leader before its start.
+    if 0 in shifts and set(view) == set(MEMBERS) and recording.has_plain_start:
+        at_start = [change for change in named if change.at_s < starts_s[0]]
+        yield from paired(0, [], at_start, view)
     for place, number in enumerate(numbers, 1):
         true, episode = recording.changes[number], recording.episodes[number]
         if true is None:

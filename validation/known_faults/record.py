@@ -21,7 +21,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from .cluster import SYSTEMS, Cluster
-from .recording import MEMBERS
 
 FAULTS = [
     "kill leader",
@@ -43,7 +42,12 @@ SCHEDULES = {
     "followers": ["cut follower"] * 3 + ["pause follower", "restart follower"],
     "deploys": ["pause leader+restart"] * 4,
     "reboots": ["reboot follower"] * 5,
+    "leaves": ["leave leader"] * 3,
+    "moves": ["move leader"] * 3,
+    "writes": ["pause leader+writes"] * 5,
 }
+RESTARTED = ("leaves", "moves", "writes")
+"""The schedules whose logs begin with the start of a cluster that has run before."""
 PLAN = [
     "etcd35-prevote:mixed",
     "etcd35:mixed",
@@ -56,6 +60,11 @@ PLAN = [
     "etcd35:followers",
     "etcd35-prevote:deploys",
     "etcd34:reboots",
+    "nomad:leaves",
+    "nomad:writes",
+    "consul:leaves",
+    "consul:writes",
+    "vault:moves",
 ]
 
 
@@ -74,12 +83,14 @@ def record(job: str, seed: int, out: Path) -> None:
     with tempfile.TemporaryDirectory() as scratch:
         cluster, episodes = Cluster(system, Path(scratch)), []
         try:
-            cluster.start(*MEMBERS)
-            cluster.watch(15)
-            leader = cluster.settle()
+            leader = cluster.boot()
+            if schedule in RESTARTED:
+                cluster.shut_down()
+                leader = cluster.boot()
             for fault in faults:
                 episodes.append(cluster.inject(fault, leader, rng))
-                cluster.watch(rng.uniform(10, 15))
+                # A member that has left becomes a voter again only after a probation.
+                cluster.watch(rng.uniform(10, 15) + (30 if schedule == "leaves" else 0))
                 leader = cluster.settle()
             logs = {x.name: x.read_text() for x in cluster.folder.glob("*.log")}
             end_s = time.time()

@@ -33,12 +33,13 @@ class Recording:
 
     def __init__(self, folder: Path) -> None:
         self.name = folder.name
-        self.family = "etcd" if self.name.startswith("etcd") else "Nomad, Consul"
+        self.family = "etcd" if self.name.startswith("etcd") else "hashicorp/raft"
         self.truth = json.loads(gzip.decompress((folder / "truth.json.gz").read_bytes()))
         self.episodes = dict(enumerate(self.truth["episodes"], 1))
         self.starts_s = [int(x["start_s"]) for x in self.episodes.values()]
         self.lines = {x: [*self.read(folder / f"m{x}.log.gz")][::-1] for x in MEMBERS}
         self.changes = {x: self.true_changes(x) for x in self.episodes}
+        self.has_plain_start = len(self.winners(0)) == 1
 
     def read(self, path: Path) -> Iterator[tuple[int, str]]:
         """Yield each line with its episode, last first. An undated line goes with the next one."""
@@ -61,10 +62,16 @@ class Recording:
                     return None  # The fault may not be the cause, as on a busy machine.
                 cause = "member returns"
             changes.append(Change(cause, term["seen_s"], term["leader"]))
-        won = [
-            m for m, lines in self.lines.items() for n, x in lines if n == number and WON.search(x)
+        return changes if self.winners(number) == sorted(x.winner for x in changes) else None
+
+    def winners(self, number: int) -> list[int]:
+        """Return a member for each election that it has logged as won in an episode."""
+        return [
+            member
+            for member, lines in self.lines.items()
+            for episode, line in lines
+            if episode == number and WON.search(line)
         ]
-        return changes if won == sorted(x.winner for x in changes) else None
 
     def layouts(self) -> dict[str, Shifts]:
         last = len(self.episodes)

@@ -13,7 +13,7 @@ Cause = Literal["first", "transfer", "restart", "stall", "rejoin", "quorum", "er
 FIRST_TERM = 2
 """The term of a new cluster's first election. The members of a new cluster begin in term 1."""
 OPENING_S = 120.0
-"""If logs begin with the start of the members, an election this soon replaces no known leader."""
+"""A log begins with the start of its member if the start is within this many seconds."""
 HEARTBEAT_MS = 100.0
 _PERCENTILE_COUNT = 10_000
 

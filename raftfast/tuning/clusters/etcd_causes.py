@@ -43,7 +43,12 @@ class EtcdCauses:
         self._history, self._size, self._heartbeat_ms = history, size, heartbeat_ms
         self._stalls = stalls
         self._longest_s = max((stall.length_ms for stall in stalls), default=0.0) / 1000
-        self._began_s = min((log.span[0] for log in logs if log.span), default=0.0)
+        self._began_s: defaultdict[str, float] = defaultdict(lambda: math.inf)
+        """The Unix time at which each member's logs begin."""
+        for log in logs:
+            if log.span:
+                for member in log.own_ids:
+                    self._began_s[member] = min(self._began_s[member], log.span[0])
         self._campaigns = sorted({x for log in logs for x in log.campaigns}, key=_term)
         self._step_downs = sorted({x for log in logs for x in log.step_downs})
         self._downtimes: defaultdict[str | None, list[Downtime]] = defaultdict(list)
@@ -116,7 +121,8 @@ class EtcdCauses:
         if change.term <= FIRST_TERM or any(x.term == 0 for x in starts):
             return True
         has_exit = any(own[0].start_s < change.at_s for own in self._downtimes.values())
-        return bool(starts) and not has_exit and change.at_s < self._began_s + OPENING_S
+        are_opening = all(x.at_s < self._began_s[x.member] + OPENING_S for x in starts)
+        return bool(starts) and are_opening and not has_exit
 
     def _was_transferred(self, change: Succession, timeout_ms: float) -> bool:
         for events in change.events.values():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -26,6 +27,9 @@ _MARKS = (
     b" message with higher term",
     b"] ignored Msg",
     b"newRaft ",
+    b"restarting local member",
+    b"restarting member ",
+    b" became follower at term ",
     b"received MsgTimeoutNow",
     b"to transfer leadership to",
     b"failed to send out",
@@ -88,6 +92,10 @@ _RAFT = re.compile(
     rb"|newRaft %(id)s \[.*term: (\d{1,19}), commit"
     rb"|\b%(id)s \[term (\d{1,19})\] (?:received MsgTimeoutNow|starts to transfer)" % {b"id": _HEX}
 )
+_RESTARTING = re.compile(rb"restarting (?:local member|member \w+ in cluster)")
+_RESTART_S = 10.0
+"""A member that restarts becomes a follower within this many seconds."""
+_FOLLOWS = re.compile(rb"\b" + _HEX + rb" became follower at term (\d{1,19})")
 _CAMPAIGN = re.compile(rb"\b" + _HEX + rb" became (pre-)?candidate at term (\d{1,19})")
 _HIGHER_TERM = re.compile(
     rb"\b%(id)s \[term: (\d{1,19})\] received a (\w+) message with higher term "
@@ -251,6 +259,7 @@ class EtcdLog:
     read: int = 0
     example: str = ""
     _writers: dict[bytes, str] = field(default_factory=dict)
+    _restarting_s: dict[bytes, float] = field(default_factory=dict)
     _previous_s: float = 0.0
     _samples: list[Time] = field(default_factory=list)
     _postponed: list[LogEntry] = field(default_factory=list)
@@ -369,7 +378,9 @@ class EtcdLog:
     def _add_line(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
         if b"heartbeat on time" in line:
             return self._add_late_heartbeat(entry, line, at_s)
-        if event := _raft_event(line, at_s) or _higher_term(line, at_s):
+        event = _raft_event(line, at_s) or _higher_term(line, at_s)
+        event = event or self._restart(entry, line, at_s)
+        if event:
             self.own_ids.add(event.member)
             self.other_ids |= {id_ for id_ in (event.leader, event.old_leader) if id_}
             self._writers[entry.writer] = event.member
@@ -397,6 +408,16 @@ class EtcdLog:
             self._add_settings(entry, line, at_s)
             return False
         return True
+
+    def _restart(self, entry: LogEntry, line: bytes, at_s: float) -> RaftEvent | None:
+        """Return the start that two lines show together. An excerpt may lack the line "newRaft"."""
+        if _RESTARTING.search(line):
+            self._restarting_s[entry.writer] = at_s
+        elif match := _FOLLOWS.search(line):
+            since_s = at_s - self._restarting_s.pop(entry.writer, math.inf)
+            if 0 <= since_s <= _RESTART_S:
+                return RaftEvent("started", at_s, match[1].decode(), int(match[2]))
+        return None
 
     def _add_late_heartbeat(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
         heartbeat_ms, exceeded_ms = _duration(_INTERVAL, line), _duration(_EXCEEDED, line)

@@ -5,6 +5,7 @@ Only the winner logs an election, and only a leader's own log shows how its term
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -17,11 +18,14 @@ from .outages import GAP_S
 
 _STEP_DOWN_S = 1.0
 """The lines about one step-down lie within this many seconds of each other."""
+_RESIGNING_S = 120.0
+"""Vault can take this many seconds to finish its requests after it has announced a step-down."""
 _JITTER_MS = 100.0
 """A busy machine can delay a lease check by this much, so such a delay proves no stall."""
 _LEASE_STEP_MS, _ON_TIME_MS = 500.0, 10.0
 """Every lease is a multiple of the step, and a check on an idle machine is at most this late."""
 _ROLES = ("leader", "follower", "campaign", "lost", "start", "exit")
+_SEARCHING = ("campaign", "lost")
 _ONLY_OF_LEADERS = ("quorum", "newer", "transferred", "failed commit")
 """The events that end a term, and prove that their writer led even if its election is missing."""
 
@@ -35,6 +39,8 @@ class _Leadership:
     end: ServerEvent | None
     ended_on: ServerHistory | None = None
     """The log with the end, if that is another file which does not name its server."""
+    replaced_s: float = math.inf
+    """The Unix time at which the next leader was elected."""
 
     def last_lines(self) -> list[ServerEvent]:
         """Return the events that the leader logged as its term ended."""
@@ -46,17 +52,32 @@ class _Leadership:
         index = lines.index(self.end)
         before = takewhile(lambda event: event.kind != "leader", reversed(lines[:index]))
         after = takewhile(lambda event: event.kind != "leader", lines[index:])
-        return [*reversed([*before]), *after]
+        lines = [*reversed(list(before)), *after]
+        if self.replaced_s < end_s - _STEP_DOWN_S:
+            # The errors of a leader that had already been replaced are consequences.
+            return [event for event in lines if not event.error]
+        return lines
+
+    def has_resigned(self) -> bool:
+        """Return whether the leader announced a step-down or a leave before its term ended."""
+        if self.end is None:
+            return False
+        server, end_s = self.ended_on or self.server, self.end.at_s
+        earlier = reversed(server.between(end_s - _RESIGNING_S, end_s))
+        in_term = takewhile(lambda event: event.kind != "leader", earlier)
+        announced_s = [x.at_s for x in in_term if x.kind in ("resigning", "leaving")]
+        return any(at_s < self.replaced_s for at_s in announced_s)
 
 
 def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
     won: ServerEvent | None = None
     end: ServerEvent | None = None
     term = 0
+    is_leading = False
     for event in server.events:
-        if won and event.kind in (*_ROLES, *_ONLY_OF_LEADERS):
+        if is_leading and event.kind in (*_ROLES, *_ONLY_OF_LEADERS):
             yield _Leadership(server, won, None if event.kind == "leader" else event)
-            won, end = None, event
+            won, end, is_leading = None, event, False
         elif event.kind in _ONLY_OF_LEADERS:
             # Responses to a deposed leader's requests can arrive long after its step-down.
             echo_s = _STEP_DOWN_S if event.kind == "quorum" else GAP_S
@@ -67,6 +88,8 @@ def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
             term = event.term
         elif event.kind == "leader":
             won, term = event._replace(term=term), 0
+        if event.kind in ("leader", "resigning"):
+            is_leading = True
     if won:
         yield _Leadership(server, won, None)
 
@@ -94,7 +117,11 @@ def _in_order(servers: Sequence[ServerHistory]) -> list[_Leadership]:
             group[-1] = replace(group[-1], end=ended.end, ended_on=ended.server)
         else:
             group.append(ended)
-    return [x for group in groups for x in group]
+    terms = [x for group in groups for x in group]
+    for index, (old, new) in enumerate(pairwise(tuple(terms))):
+        if new.won:
+            terms[index] = replace(old, replaced_s=new.won.at_s)
+    return terms
 
 
 class HashicorpCauses:
@@ -197,6 +224,8 @@ class HashicorpCauses:
     ) -> Election:
         """Explain an election although no log has a line about the previous leader's term."""
         lost = _lost_leader(self._search(winner, won.at_s))
+        if lost in winner.addresses:
+            lost = None  # A server cannot have followed itself.
         old = next((x for x in self._servers if lost in x.addresses), None)
         election = self._unexplained(won.at_s, old.name if old else lost)
         if not is_earliest:
@@ -205,8 +234,8 @@ class HashicorpCauses:
             return self._ending(_Leadership(old, None, _first_role(old)))
         logged = [x for x in self._servers if x.first_s <= won.at_s + OPENING_S]
         kinds = {role.kind if (role := _first_role(x)) else None for x in logged}
-        is_opening = won.at_s < min(x.first_s for x in logged) + OPENING_S and len(logged) > 1
-        if 0 < won.term <= FIRST_TERM or (is_opening and kinds == {"start"} and not lost):
+        is_opening = len(logged) > 1 and all(_opens_with_start(x) for x in logged)
+        if 0 < won.term <= FIRST_TERM or (is_opening and not lost):
             return replace(election, cause="first")
         if kinds <= {"start", "exit"} and len(logged) >= self._size:
             return replace(election, cause="restart")  # Whichever server led, it has stopped.
@@ -226,12 +255,13 @@ class HashicorpCauses:
         cause: Cause | None = None
         if "quorum" in kinds and end.kind != "exit":
             cause = self._why_lease_expired(lines)
-        elif kinds & {"transferring", "transferred"}:
+        elif kinds & {"transferring", "transferred"} or term.has_resigned():
             cause = "transfer"
         elif end.kind in ("start", "exit"):
             cause = "restart"
         elif "newer" in kinds:
-            if returned := self._returned(server, [x for x in lines if x.kind == "newer"]):
+            newer = [x for x in lines if x.kind == "newer"]
+            if returned := self._returned(server, newer) or self._campaigned_alone(term, newer[0]):
                 return replace(election, cause="rejoin", returned=returned)
         elif kinds & {"error", "failed commit"}:
             cause = "error"
@@ -277,6 +307,30 @@ class HashicorpCauses:
         missed = (x.peer for x in meanwhile if x.kind in ("contact", "unreachable"))
         return first.peer if names.intersection(missed) else None
 
+    def _campaigned_alone(self, term: _Leadership, newer: ServerEvent) -> str | None:
+        """Return the follower that campaigned in vain while a majority kept following the leader.
+
+        The campaigns must last so long that a silent leader would have been missed by all.
+        """
+        if term.replaced_s < newer.at_s or not self._shows_all_winners(newer.at_s):
+            return None
+        names = {newer.peer, newer.peer_address}
+        follower = next((x for x in self._servers if names & x.addresses), None)
+        if follower is None:
+            return None
+        roles = (x for x in follower.before(newer.at_s) if x.kind in _ROLES)
+        attempts = list(takewhile(lambda event: event.kind in _SEARCHING, roles))
+        if not attempts or attempts[-1].at_s > newer.at_s - self._patience_s:
+            return None
+        since_s = attempts[-1].at_s
+        troubled = [
+            server
+            for server in self._servers
+            if server is not term.server
+            and any(x.kind in _ROLES for x in server.between(since_s, newer.at_s))
+        ]
+        return newer.peer if len(troubled) <= self._size // 2 else None
+
 
 def _won_by(election: Election, winner: ServerHistory, won: ServerEvent) -> Election:
     return replace(election, at_s=won.at_s, term=won.term, new_leader=winner.name)
@@ -291,6 +345,11 @@ def _found_no_leader(server: ServerHistory, end: ServerEvent, won: ServerEvent) 
 
 def _lost_leader(search: Sequence[ServerEvent]) -> str | None:
     return next((x.peer for x in search if x.kind == "lost" and x.peer), None)
+
+
+def _opens_with_start(server: ServerHistory) -> bool:
+    role = _first_role(server)
+    return role is not None and role.kind == "start" and role.at_s < server.first_s + OPENING_S
 
 
 def _first_role(server: ServerHistory) -> ServerEvent | None:

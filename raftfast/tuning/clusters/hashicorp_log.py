@@ -40,9 +40,13 @@ _EVENT = re.compile(
     rb"|(?P<campaign>entering candidate state|election timeout reached)"
     rb"|(?P<lost>heartbeat timeout (?:from \S+ )?reached)|(?P<unreachable>failed to heartbeat to)"
     rb"|(?P<transferred>transferred leadership)"
-    rb"|(?P<transferring>transferring leadership|starting leadership transfer)",
+    rb"|(?P<transferring>transferring leadership|starting leadership transfer)"
+    rb"|(?P<resigning>stepping down from active operation|removed ourself)"
+    rb"|(?P<leaving>server starting leave)",
     re.IGNORECASE,
 )
+_MARKS = re.compile(rb"raft|transferr|from active operation|starting leave")
+"""Every line of `_EVENT` has one of these marks, which are much faster to search for."""
 _CONTACT = re.compile(
     rb"server-id=(\S+) time=\W?([\d.]+[^\s\"\\]+)|ailed to contact (\S+) in ([\d.]+[^\s\"\\]+)"
 )
@@ -58,8 +62,16 @@ _OWN_ADDRESS = re.compile(rb"Node at " + _ADDRESS)
 _PRE_VOTE = re.compile(rb"pre-vote (?:successful|campaign|request)")
 _TERM = re.compile(rb'\bterm[\\":= ]+(\d{1,19})')
 _ERROR = re.compile(rb"\[ERR(?:OR)?\] +(?:[\w.]+: )*|@level\W+error")
-_ABOUT_PEER = re.compile(rb"heartbeat to|appendentries|requestvote|pipeline|decode incoming", re.I)
-"""Matches errors that a leader repeats while a follower is down, and that do not depose it."""
+_ABOUT_PEER = re.compile(
+    rb"heartbeat to|appendentries|request(?:pre)?vote|pipeline|decode incoming|flush response"
+    rb"|accept connection|(?:send|install) snapshot",
+    re.IGNORECASE,
+)
+"""Matches errors of a connection to a peer. A leader never steps down because of them."""
+_BUILD_DATE = re.compile(rb"Version: .*\bbuilt |Build Date: ")
+"""Matches the line of a server's banner whose date is not the time of the line."""
+_ENDS_LINES = 50
+"""This many lines at each end of a block are searched for a timestamp. A banner has fewer."""
 _ERROR_S = 1.0
 """An error is quoted if the leader steps down within this many seconds."""
 FOLLOWER_TIMEOUTS = 4
@@ -121,11 +133,12 @@ class HashicorpLog:
         self.has_info = self.has_info or b"INFO" in block or b'"info' in block
         self.has_pre_vote = self.has_pre_vote or bool(_PRE_VOTE.search(block))
         lines = block.strip().splitlines()
-        for ends in (lines[:20], lines[:-20:-1]):
-            if time := next(filter(None, map(self._clock.read, ends)), None):
+        for ends in (lines[:_ENDS_LINES], lines[:-_ENDS_LINES:-1]):
+            dated = (line for line in ends if not _BUILD_DATE.search(line))
+            if time := next(filter(None, map(self._clock.read, dated)), None):
                 self._samples.append(time)
         for line in lines:
-            if (b"raft" in line or b"transferr" in line) and (match := _EVENT.search(line)):
+            if _MARKS.search(line) and (match := _EVENT.search(line)):
                 self._add_event(match.lastgroup or "", line)
             elif _is_own_error(line):
                 self._error_line = line

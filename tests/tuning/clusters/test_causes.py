@@ -6,7 +6,8 @@ import pytest
 
 from raftfast.tuning.clusters.cluster_data import Stall
 from raftfast.tuning.clusters.cluster_files import read_cluster
-from raftfast.tuning.clusters.etcd_log import RaftEvent
+from raftfast.tuning.clusters.etcd_log import EtcdLog, RaftEvent
+from raftfast.tuning.clusters.log_times import LogClock
 from raftfast.tuning.clusters.term_history import TermHistory
 from raftfast.tuning.findings import findings
 from raftfast.tuning.inputs import evidence_of
@@ -14,7 +15,10 @@ from raftfast.tuning.inputs import evidence_of
 
 def etcd(folder, lines):
     """Read lines of the members a, b and c, after a has won term 2 at time 0."""
-    lines = sorted([*wins(0, "a", 2), *lines], key=lambda line: line[0])
+    return etcd_logs(folder, sorted([*wins(0, "a", 2), *lines], key=lambda line: line[0]))
+
+
+def etcd_logs(folder, lines):
     for at_s, member, text in lines:
         at = datetime.fromtimestamp(1.7e9 + at_s, UTC)
         with open(folder / member, "a", encoding="utf-8") as log:
@@ -189,3 +193,115 @@ def test_a_longer_timeout_than_the_default_invents_neither_a_stall_nor_a_change(
         (25, "entering leader state"),
     ]
     assert [x.cause for x in vault(tmp_path, lines).elections] == ["unknown"]
+
+
+def restarts(at_s, member, term):
+    return [
+        (at_s, member, f"restarting member {member} in cluster f00 at commit index 9"),
+        (at_s + 0.1, member, f"{member} became follower at term {term}"),
+    ]
+
+
+@pytest.mark.parametrize("start", [starts, restarts])
+@pytest.mark.parametrize("apart_s", [0, 600])
+def test_the_first_election_after_all_members_of_etcd_have_started_is_no_change(
+    tmp_path, start, apart_s
+):
+    lines = start(0, "a", 7) + start(apart_s, "b", 7) + start(apart_s, "c", 7)
+    lines += [(apart_s + 2, "b", "b became leader at term 8"), *wins(apart_s + 2, "b", 8)]
+    assert [x.cause for x in etcd_logs(tmp_path, lines).elections] == ["first"]
+
+
+def test_a_log_with_the_latest_line_first_gains_no_start(tmp_path):
+    lines = [(5, "a", "a became follower at term 7"), *wins(5, "b", 7, "a"), *restarts(9, "a", 7)]
+    etcd_logs(tmp_path, reversed(lines))
+    log = EtcdLog("a", LogClock(1.8e9))
+    log.add((tmp_path / "a").read_bytes())
+    log.finish()
+    assert [x.kind for x in log.raft] == ["elected"]
+
+
+def role(at_s, server, state, term=None):
+    text = f'entering {state} state: node="Node at {server}:8201"'
+    return at_s, text if term is None else f"{text} term={term}"
+
+
+def boots(at_s, server):
+    return [(at_s, "initial configuration: index=9"), role(at_s, server, "follower")]
+
+
+def leads(at_s, server, term):
+    return [role(at_s, server, "candidate", term), role(at_s, server, "leader")]
+
+
+def causes(folder, a, b, c):
+    """Return the causes of the changes after a has won term 8 in a cluster that has restarted."""
+    logs = boots(0, "a") + leads(9, "a", 8) + a, boots(0, "b") + b, boots(0, "c") + c
+    first, *later = vault(folder, *logs).elections
+    assert first.cause == "first"
+    return [x.cause for x in later]
+
+
+def test_the_first_election_after_a_slow_start_of_all_servers_is_no_change(tmp_path):
+    lost = 609, "heartbeat timeout reached, starting election: last-leader-addr=a:8201"
+    logs = [*boots(0, "a"), lost, *leads(609, "a", 8)], boots(600, "b"), boots(600, "c")
+    assert [x.cause for x in vault(tmp_path, *logs).elections] == ["first"]
+
+
+NEWER = [(900, "peer has newer term: {Voter c c:8201}"), role(900, "a", "follower")]
+
+
+@pytest.mark.parametrize(
+    ("since_s", "other", "cause"),
+    [(870, [], "rejoin"), (890, [], "unknown"), (870, [role(899, "b", "candidate", 9)], "unknown")],
+)
+def test_a_follower_that_campaigned_alone_for_long_has_deposed_the_leader(
+    tmp_path, since_s, other, cause
+):
+    campaign = [role(since_s, "c", "candidate", 9)]
+    assert causes(tmp_path, NEWER + leads(907, "a", 11), other, campaign) == [cause]
+
+
+@pytest.mark.parametrize(
+    ("error", "successor_s", "cause"),
+    [
+        ("failed to commit logs", 907, "error"),
+        ("failed to commit logs", 890, "unknown"),
+        ("failed to flush response: broken pipe", 907, "unknown"),
+    ],
+)
+def test_an_error_is_no_cause_after_a_replacement_or_on_a_connection(
+    tmp_path, error, successor_s, cause
+):
+    old = [(900, f"[ERROR] {error}"), role(900, "a", "follower")]
+    assert causes(tmp_path, old, leads(successor_s, "b", 9), []) == [cause]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "stepping down from active operation to standby",
+        "server starting leave",
+        "removed ourself, transitioning to follower",
+    ],
+)
+@pytest.mark.parametrize(
+    ("before_s", "successor_s", "cause"),
+    [(0, 901, "transfer"), (30, 901, "transfer"), (600, 901, "unknown"), (0, 890, "unknown")],
+)
+def test_a_leader_that_announces_its_step_down_makes_a_planned_change(
+    tmp_path, line, before_s, successor_s, cause
+):
+    old = [(900 - before_s, line), role(900, "a", "follower")]
+    assert causes(tmp_path, old, leads(successor_s, "b", 9), []) == [cause]
+
+
+@pytest.mark.parametrize(
+    "banner",
+    ["Version: Vault v1.15.2, built 2023-01-06T11:33:28Z", "Build Date: '2023-01-06 11:33:28'"],
+)
+def test_the_build_date_in_a_banner_does_not_lengthen_the_logs(tmp_path, banner):
+    vault(tmp_path, [*boots(0, "a"), (43_200, "snapshot")])
+    log = tmp_path / "0"
+    log.write_text(f"{banner}\n{log.read_text()}")
+    assert read_cluster([tmp_path]).days == 0.5

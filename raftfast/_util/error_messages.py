@@ -147,5 +147,5 @@ def mismatch(value: object, expected: str, choices: Sequence[str] = ()) -> str:
     understood = got in expected or (got == "string" and '"' in expected)
     wrong = "" if understood else f", not {article}{got}"
     near = suggestion(value, choices) if isinstance(value, str) else ""
-    meant = f'; did you mean "{near}"?' if near else ""
+    meant = f'; did you mean "{near}"?' if near and near != value else ""
     return f"value {show(value)}: must be {expected}{wrong}{meant}"

@@ -118,12 +118,15 @@ def between(interval: Interval, places: int, unit: str = "") -> str:
 
 def percent(rate: dict[str, Any], least: int = 2) -> tuple[str, str]:
     """Format a rate and its interval as percentages, to a precision that suits the interval."""
-    if rate["value"] is None:
+    if rate["ci95"] is None:
         return "-", ""
     ends = [100 * end for end in rate["ci95"]]
     most = 10 if ends[1] < 1e-5 else 6  # Billions of trials must not give "0 to 0".
     places = max(least, decimals([ends], least=least, most=most))
-    return f"{100 * rate['value']:.{places}f} %", between(ends, places, " %")
+    interval = between(ends, places, " %")
+    if rate["value"] is None:
+        return at_least(f"{100 * rate['at_least']:.{places}f} %", is_time=False), interval
+    return f"{100 * rate['value']:.{places}f} %", interval
 
 
 def amount(value: float) -> str:

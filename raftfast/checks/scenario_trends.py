@@ -70,7 +70,8 @@ def _estimate(metric: Metric, record: Record, whole: Callable[[], Record]) -> Es
     """Return a metric from the summary, or from the histograms if the summary has no interval."""
     stored = record.stored(metric)
     is_whole = stored.value is not None and (stored.ends != UNKNOWN or metric.statistic in ALONE)
-    if is_whole or metric.name in AGAINST or not (metric.column in COLUMNS or metric.is_computable):
+    is_in_histograms = metric.column in COLUMNS or metric.can_be_open
+    if is_whole or metric.name in AGAINST or not is_in_histograms:
         return stored
     mean = record.stored(Metric.of(plain(metric.name)))
     if metric.statistic == "restricted_mean" and mean.value is not None:

@@ -115,7 +115,7 @@ def command(
         text = system.template()
         lines.append(f"  raftfast measure {quoted} -n 3")
     elif start:
-        text = _scenario_file(start)
+        text = _scenario_file(start, path)
         lines.append(f"  raftfast run {quoted}")
     else:
         text = spec.template()
@@ -143,15 +143,15 @@ def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | No
     return word if out is None else out
 
 
-def _scenario_file(start: ScenarioSource) -> str:
+def _scenario_file(start: ScenarioSource, path: str) -> str:
     """Return a scenario file, with the values of the usual keys as comments."""
     scenario = start.load()
     if start.path is not None and not is_preset_name(start.path):
-        return scenario.to_short_toml()
+        return scenario._short_toml(path)
     values = {key: scenario.value(key) for key in _USUAL_KEYS if not scenario.is_given(key)}
     lines = [f"# {key} = {inline(value)}" for key, value in values.items() if value is not None]
     advice = "# Uncomment a key to change it. `raftfast presets default` lists all keys."
-    return file_text([_keys(start, ""), [advice, *lines]])
+    return file_text([_keys(start, path), [advice, *lines]])
 
 
 def _check_file(start: ScenarioSource, path: str) -> str:
@@ -163,7 +163,7 @@ def _check_file(start: ScenarioSource, path: str) -> str:
 def _keys(start: ScenarioSource, path: str) -> list[str]:
     """Return the lines that describe a scenario in the file `path`."""
     from ..scenarios.layers import from_overrides
-    from ..scenarios.rules import with_absolute_paths
+    from ..scenarios.rules import with_absolute_paths, with_relative_paths
 
     keys: dict[str, object] = {}
     if is_preset_name(start.path):
@@ -172,4 +172,5 @@ def _keys(start: ScenarioSource, path: str) -> list[str]:
         keys["file"] = os.path.relpath(start.path, os.path.dirname(os.path.abspath(path)))
     for layer in from_overrides(start.overrides):
         keys |= {key: with_absolute_paths(key, x, layer.folder) for key, x in layer.values.items()}
+    keys = with_relative_paths(keys, os.path.dirname(path))
     return [f"{key} = {inline(value)}" for key, value in keys.items()]

@@ -253,5 +253,5 @@ def _write(
                 problem += "; to save a strategy that fails the checks, add --no-verify"
             raise InputError(problem, key="--save")
         with whole_file(save, "--save") as file:
-            file.write(board.scenario().to_toml().encode())
+            file.write(board.scenario()._toml(save).encode())
         advise(f"saved {board.standings[0].strategy} as {save}")

@@ -34,6 +34,8 @@ from .result import Compared, PairwiseResult, Side
 from .verdicts import SIGNIFICANT
 
 _SIMULATION = "the simulation"
+_WRITE_INTERVALS = 2
+"""A write is seen up to one interval late, and the client may need as long again."""
 _LATENCIES = ("network.latency_ms", "network.matrix_ms", "network.matrix_rtt_ms")
 
 
@@ -49,6 +51,8 @@ class Fit:
             that cost the leadership.
         overrides: The keys that were added to each scenario to repeat the experiment.
         times: The measured times and the times of each scenario, by their names in a plot.
+        write_ms: The interval between the measured attempts to write, if it can explain why the
+            best scenario does not fit. Otherwise 0.
     """
 
     path: str
@@ -58,6 +62,7 @@ class Fit:
     shares: Sequence[tuple[str, Result, Difference]] = ()
     overrides: Mapping[str, Sequence[str]] = field(default_factory=dict)
     times: Mapping[str, Elections] = field(default_factory=dict, repr=False)
+    write_ms: float = 0.0
 
     @property
     def column(self) -> str:
@@ -131,6 +136,8 @@ class Fitter:
         medians = best.quantiles[1].measured, best.quantiles[1].simulated
         if best.p >= SIGNIFICANT or None in medians or result.scenario.stop.on == "duration":
             return fit
+        if fit.column == "committed_ms" and _is_later_by_polling(best, method.write_ms):
+            return replace(fit, write_ms=method.write_ms)
         explanation = explain(
             times,
             result,
@@ -154,6 +161,18 @@ class Fitter:
                 scenario, jobs=self.jobs, progress=lambda more, _: self.progress(done + more, total)
             )
         return self._results[scenario]
+
+
+def _is_later_by_polling(fit: MeasuredComparison, write_ms: float) -> bool:
+    """Return whether all quantiles may be late by no more than the attempts to write explain."""
+    if not write_ms:
+        return False
+    most_ms = _WRITE_INTERVALS * write_ms
+    for quantile in fit.quantiles:
+        low_ms, high_ms = quantile.difference_ci95
+        if (low_ms or 0.0) > most_ms or (high_ms or 0.0) < 0:
+            return False
+    return 0 < (fit.quantiles[1].difference or 0.0) <= most_ms + write_ms
 
 
 def _renamed(pair: PairwiseResult, column: str) -> PairwiseResult:

@@ -12,14 +12,21 @@ from numpy.typing import NDArray
 
 from .._util.array_types import Bools, Floats
 from ..scenarios.schema import Stop
-from ..statistics.censoring import censoring, is_event, limit_ms
+from ..statistics.censoring import censoring, could_go_on, is_event, limit_ms
 from ..statistics.columns import COLUMNS, TIMES, Columns, smallest
-from ..statistics.differences import ALPHA, Difference, rate_difference, without_interval
+from ..statistics.differences import (
+    ALPHA,
+    Difference,
+    between_extremes,
+    rate_difference,
+    without_interval,
+)
 from ..statistics.histograms.histograms import Histograms
 from ..statistics.means import log_rank, mean_difference, restricted_mean_difference, superiority
 from ..statistics.metric import Metric
 from ..statistics.observed import Observed
 from ..statistics.quantiles import Sample, quantile_difference
+from ..statistics.rates import Tally, tally
 from ..statistics.summary import RATES, ascending, order
 from .metrics import COUNTS, OF_LEASES, ON_REQUEST, Chosen, Named, names, plain
 
@@ -306,9 +313,9 @@ class TwoSides:
             first, second = (self._wins(i, named.winner) for i in range(2))
             if first is None or second is None:
                 return None
-            return rate_difference(first, second, **self._how)
+            return self._rate_difference(named, first, second)
         if named.column == "rate":
-            return self._rate(named.statistic)
+            return self._rate(named)
         both = self._columns(named.column)
         return self._statistic(named, both) if both else None
 
@@ -341,10 +348,41 @@ class TwoSides:
             return without_interval(*(x.observed.estimate(named) for x in both))
         return _of_all_values(named.statistic, *self._restricted(named.column), **how)
 
-    def _rate(self, name: str) -> Difference | None:
+    def _rate_difference(self, named: Metric, reference: Bools, other: Bools) -> Difference:
+        """Return the difference in a rate, given the hits of both sides."""
+        seen = rate_difference(reference, other, **self._how)
+        old = self._tally(0, named, reference)
+        new = self._tally(1, named, other)
+        if old.least == old.most and new.least == new.most:
+            return seen
+
+        def difference_with(old_hits: int, new_hits: int) -> Difference:
+            before = _with_hits(reference, self._censored[0], old_hits)
+            after = _with_hits(other, self._censored[1], new_hits)
+            return rate_difference(before, after, **self._how)
+
+        lowest = difference_with(old.most, new.least)
+        highest = difference_with(old.least, new.most)
+        return between_extremes(seen, lowest, highest, (old.estimate(), new.estimate()))
+
+    def _tally(self, i: int, named: Metric, hits: Bools) -> Tally:
+        seen = int(np.count_nonzero(hits))
+        censored = self._censored[i]
+        if not censored.any() or not could_go_on(self.both[i].stop):
+            return Tally(seen, seen, seen, hits.size)
+        if named.winner is not None:
+            return Tally(seen, seen, seen + int(np.count_nonzero(censored)), hits.size)
+
+        def censored_above(column: str, most: int) -> int:
+            return int(np.count_nonzero(self._values(i, column)[censored] > most))
+
+        return tally(named.statistic, hits.size, lambda *_: seen, censored_above)
+
+    def _rate(self, named: Metric) -> Difference | None:
+        name = named.statistic
         if name in RATES and not self._outlasted:
             column, most = RATES[name]
-            return rate_difference(*(self._values(i, column) > most for i in range(2)), **self._how)
+            return self._rate_difference(named, *(self._values(i, column) > most for i in range(2)))
         if name == "censored":
             return rate_difference(self._goes_on(0), self._goes_on(1), **self._how)
         first, second = (side.stop.lasting_ms for side in self.both)
@@ -355,6 +393,16 @@ class TwoSides:
             for i, duration_ms in enumerate((first, second))
         ]
         return mean_difference(*shares, **self._how)
+
+
+def _with_hits(hits: Bools, censored: Bools, count: int) -> Bools:
+    """Return the hits with the outcomes of some censored trials reversed, so that `count` hit."""
+    missing = count - int(np.count_nonzero(hits))
+    becomes_hit = missing > 0
+    reversible = np.flatnonzero(censored & (hits != becomes_hit))
+    changed = hits.copy()
+    changed[reversible[: abs(missing)]] = becomes_hit
+    return changed
 
 
 def _of_all_values(

@@ -181,9 +181,9 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
         return "undecided: a maximum has no interval"
     if statistic == "hazard_ratio" and not difference.testable:
         return "undecided: no trial ends before the limit"
-    if None in difference.ci95:
+    is_cut = difference.at_least != UNKNOWN
+    if None in difference.ci95 or (is_rate(metric) and is_cut):
         which = " for this quantile" if Metric.of(metric).quantile else ""
-        is_cut = difference.at_least != UNKNOWN
         return f"undecided: too {'many censored' if is_cut else 'few'} trials{which}"
     return "undecided"
 
@@ -198,6 +198,8 @@ def _size(metric: str, difference: Difference) -> str:
             return f"{number(100 * abs(difference.difference), 2)} points"
         return f"{number(abs(difference.difference), 2)}{unit}"
     nearest = min(abs(end) for end in difference.ci95 if end is not None)
+    if is_rate(metric):
+        return f"at least {number(100 * nearest, 2)} points"
     return f"at least {number(nearest, 2)}{unit}"
 
 

@@ -25,8 +25,10 @@ from ..runs.long_run.stalls import Lengths, as_pair, is_stall, with_stalls
 from ..runs.long_run.trials import check_crashes
 from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
+from ..scenarios.caveats import failover_notes
 from ..scenarios.keywords import keyword_keys
 from ..scenarios.named_strategies import named
+from ..scenarios.round_trips import warn_of_round_trips
 from ..scenarios.scenario import Scenario
 from .entrants import entrants, searched_key
 from .result import Leaderboard, Standing, placed, standing
@@ -233,9 +235,11 @@ def environments_of(
     events = (event for scenario in found.values() for event in scenario.scenario.event)
     if stalls != "own" and any(map(is_stall, events)):
         notices.append("the scenario's stalls are ignored; to use them, add --stalls own")
+    notices += failover_notes(found.values())
     for notice in dict.fromkeys(notices):
         warnings.warn(reworded(notice), Notice, stacklevel=4)
     found = _with_suite(found) if has_suite else found
+    warn_of_round_trips(found)
     return {name: _stalling(scenario, stalls) for name, scenario in found.items()}
 
 

@@ -404,6 +404,18 @@ def _per_server(timeouts: Timeouts, nodes: int, make: Callable[[Server], T]) -> 
     return values
 
 
+def drawn_range_ms(timeouts: Timeouts) -> tuple[float, float]:
+    """Return the ends of timeouts.election_ms, or with ticks the extremes that can be drawn."""
+    if not timeouts.tick_ms:
+        return timeouts.election_ms
+    low, high = _ticks(timeouts.election_ms, timeouts.tick_ms)
+    if high > low and timeouts.timer == "redraw-each-tick":
+        low += 1  # A timer that draws at each tick cannot expire at the lower end.
+    elif high > low:
+        high -= 1
+    return low * timeouts.tick_ms, high * timeouts.tick_ms
+
+
 def _timeout_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
     if not timeouts.server and protocol.priority != "escape":
         return [*_server_ranges(timeouts, Server(id=0))] * nodes

@@ -31,6 +31,7 @@ from ..statistics.histograms.exact import ExactSummary
 from ..statistics.histograms.on_request import estimate
 from ..statistics.histograms.rows import statistics
 from ..statistics.metric import RATE, Metric, full_metric, single_metric
+from ..statistics.rates import entry_of
 from ..version import VERSION
 from . import sample_files
 from .batch import Batch, run_batch
@@ -156,7 +157,7 @@ class Result(Displayed):
         """
         (metric,) = checked_metrics([metric], self.scenario.stop.main_time, "metric")
         named, stop = Metric.of(metric), self.scenario.stop
-        if named.winner is not None:
+        if named.can_be_open:
             return estimate(named, self.histograms(), stop)
         if named.column == RATE:
             rate = self.summary()["rates"].get(named.statistic, {})
@@ -347,7 +348,7 @@ class Result(Displayed):
         for metric in (x for x in named if x.is_computable):
             value, *ends = estimated = self.estimate(metric.name)
             if metric.winner is not None:
-                rates[metric.statistic] = {"value": value, "ci95": ends}
+                rates[metric.statistic] = entry_of(estimated)
                 continue
             entries[metric.column][metric.statistic] = value
             if estimated.at_least is not None:

@@ -16,6 +16,7 @@ from .._util.arguments import is_command
 from .._util.error_messages import Origin, suggestions
 from .._util.units import DAY_MS, MS_MAX
 from .._util.wording import joined
+from . import sites
 
 if TYPE_CHECKING:
     from .schema import Cluster  # `raftfast --help` imports this module, and must start quickly.
@@ -34,13 +35,17 @@ def names() -> list[str]:
     return sorted(_BUILTIN)
 
 
-def describe(name: str, unit_ms: float | None = None) -> str:
-    """Return the description of a built-in scenario, in seconds if the unit is known."""
+def describe(name: str, unit_ms: float | None = None, place: str = "") -> str:
+    """Return the description of a built-in scenario, in seconds if the unit is known.
+
+    `place` is the place that site-loss takes down, if the servers have places.
+    """
 
     def time(units: re.Match[str]) -> str:
         return f"{float(units[1]) * unit_ms / 1000:g} s" if unit_ms else f"{units[1]} units"
 
-    return _UNITS.sub(time, " ".join((_BUILTIN[name].__doc__ or "").split()))
+    template = (_place_loss if place else _BUILTIN[name]).__doc__ or ""
+    return _UNITS.sub(time, " ".join(template.split())).replace("one place", place)
 
 
 def has_times(name: str | None) -> bool:
@@ -64,8 +69,8 @@ def check_name(name: str) -> None:
         raise at.wrong(name, f"unknown scenario; {meant}scenarios: {', '.join(names())}")
 
 
-def tables(name: str, cluster: Cluster, unit_ms: float) -> Tables:
-    """Return the TOML tables that apply a built-in scenario to a cluster.
+def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = ()) -> Tables:
+    """Return the TOML tables that apply a built-in scenario to a cluster in the given `places`.
 
     Raises InputError if the name is unknown or the cluster has too few servers.
     """
@@ -74,7 +79,11 @@ def tables(name: str, cluster: Cluster, unit_ms: float) -> Tables:
         raise Origin("scenario").wrong(
             name, f"needs cluster.nodes of 3 or more, not {cluster.nodes}"
         )
-    return _BUILTIN[name](cluster, min(unit_ms, MS_MAX / 1000.0))
+    unit_ms = min(unit_ms, MS_MAX / 1000.0)
+    # Validation rejects a wrong number of places later.
+    if name == sites.SITE_LOSS and len(places) == cluster.nodes:
+        return _place_loss(cluster, places, unit_ms)
+    return _BUILTIN[name](cluster, unit_ms)
 
 
 def unit_behind(name: str, values: Tables, likely_ms: float) -> float:
@@ -202,8 +211,21 @@ def _site_loss(cluster: Cluster, unit_ms: float) -> Tables:
     """The largest possible minority, including the leader, is down for {10}."""
     leader = _leader(cluster, min)
     site = [(leader + i) % cluster.nodes for i in range((cluster.nodes - 1) // 2)]
+    return {**_outage_of(site, unit_ms), "cluster": {"leader": leader}}
+
+
+def _place_loss(cluster: Cluster, places: Sequence[str], unit_ms: float) -> Tables:
+    """All servers in one place are down for {10}."""
+    site = sites.servers_in(sites.lost_place(cluster, places), cluster, places)
+    leaders = [server for server in cluster.possible_leaders if server in site]
+    if cluster.leader is not None or not leaders:
+        return _outage_of(site, unit_ms)
+    return {**_outage_of(site, unit_ms), "cluster": {"leader": leaders[0]}}
+
+
+def _outage_of(site: list[int], unit_ms: float) -> Tables:
     loss = {"do": "crash", "who": site, "at_ms": 10 * unit_ms, "for_ms": 10 * unit_ms}
-    return {**_steady(40 * unit_ms, loss), "cluster": {"leader": leader}}
+    return _steady(40 * unit_ms, loss)
 
 
 def _member_down(cluster: Cluster, unit_ms: float) -> Tables:

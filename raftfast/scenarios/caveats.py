@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from .._util.limits import ns
+from .._util.wording import joined, time
+from .sites import vital_places
 
 if TYPE_CHECKING:
     from .schema import Event, Start, Stop, Timeouts  # `raftfast --help` imports this module.
@@ -15,6 +17,7 @@ if TYPE_CHECKING:
 _CUTS = ("isolate", "partition", "block")
 _STALLS = ("pause", "disk-stall")
 _LONG_CUTS_MIN = 0.01  # Rarer cuts hardly show in the percentiles of a run.
+_FEW_TIMEOUTS = 5
 _NARROW_MS = 2.0
 """A timeout range narrower than this many ms is barely wider than timer and disk jitter."""
 
@@ -33,6 +36,12 @@ def _has_narrow_timeouts(scenario: Simulated) -> bool:
     return high_ms - low_ms < _NARROW_MS
 
 
+def _commit_waits_for_disks(scenario: Simulated) -> bool:
+    node = scenario.node
+    write = node.persist.vote if node.persist else node.persist_ms
+    return scenario.stop.on == "committed" and write is not None and not write.is_nothing
+
+
 CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "logs differ": _has_unequal_logs,
     "all servers start": lambda scenario: (
@@ -46,6 +55,8 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "clients are left out": lambda scenario: scenario.clients.lease == "none",
     "the leader crashes": lambda scenario: scenario.scenario.kind == "leader-crash",
     "a failover is timed": lambda scenario: scenario.stop.on != "duration",
+    "a commit is timed": lambda scenario: scenario.stop.on == "committed",
+    "a commit waits for disks": _commit_waits_for_disks,
     "nobody writes": lambda scenario: not scenario.scenario.writes_per_s,
     "the cluster keeps running": lambda scenario: scenario.stop.on == "duration",
     "servers restart without state": lambda scenario: (
@@ -68,6 +79,40 @@ def spared_favourite(scenario: Simulated) -> Iterator[str]:
             f"The leader that crashes is {which}, although the priorities prefer server {best}. "
             f"To crash that server, which can take far longer, add -p cluster.leader={best}."
         )
+
+
+def quorum_without_place(scenario: Simulated, lost_place: str) -> Iterator[str]:
+    """If site-loss takes down a place, yield a note on the places that a quorum needs."""
+    if not lost_place:
+        return
+    vital = vital_places(scenario.cluster, scenario.network.places or ())
+    if lost_place in vital:
+        yield f"Without {lost_place}, the cluster has no quorum."
+    if others := [place for place in vital if place != lost_place]:
+        yield (
+            f"Losing {joined(others, 'or')} would lose the quorum, but this scenario takes down "
+            f"only {lost_place}."
+        )
+
+
+def short_limit(scenario: Simulated) -> str | None:
+    """Return a note for censored trials if the time limit allows only a few election timeouts."""
+    longest_ms, limit_ms = scenario.timeouts.scaled_ms[1], scenario.stop.limit_ms
+    if scenario.stop.on == "duration" or limit_ms > _FEW_TIMEOUTS * longest_ms:
+        return None
+    return (
+        f"The time limit of {time(limit_ms)} is short beside election timeouts of up to "
+        f"{time(longest_ms)}; raise stop.limit_ms."
+    )
+
+
+def failover_notes(scenarios: Iterable[Simulated]) -> list[str]:
+    """Return a note for outputs that show a failover although trials go on after the election."""
+    rules = sorted({scenario.stop.on for scenario in scenarios} - {"leader", "duration"})
+    if not rules:
+        return []
+    quoted = joined([f'"{rule}"' for rule in rules], "or")
+    return [f"A failover ends with the election of a leader, although stop.on is {quoted}."]
 
 
 def rounded_heartbeat(timeouts: Timeouts, declared: Mapping[str, Setting]) -> Iterator[str]:

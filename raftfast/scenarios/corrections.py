@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from .preset import is_before
+from .round_trips import round_trip_ms
 from .simulated import Simulated
 
 _OF_OUTAGES = ("unavailable_ms", "longest_outage_ms", "rate.availability", "lost_leases", "lease")
@@ -16,6 +17,8 @@ _OF_OUTAGES = ("unavailable_ms", "longest_outage_ms", "rate.availability", "lost
 def corrected_rules(scenario: Simulated, version: str, metric: str = "digest") -> Iterator[str]:
     """Yield the name of each rule that was corrected after `version`, and can change the metric."""
     counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
+    if is_before(version, "0.8.0") and _may_check_before_response(scenario):
+        yield "the start of a running cluster, whose leader now awaits the responses in flight"
     if is_before(version, "0.7.0") and counts_messages and _delays_ignored_requests(scenario):
         yield "the count of messages, which now includes responses that waited for a write"
     if is_before(version, "0.6.0") and scenario.protocol.pre_vote == "on":
@@ -32,6 +35,15 @@ def corrected_rules(scenario: Simulated, version: str, metric: str = "digest") -
     can_fail = has_faults or outlasts_election or scenario.clients.lease != "none"
     if can_fail and metric.startswith(("digest", *_OF_OUTAGES)):
         yield "availability, which now needs a quorum that still supports the leader"
+
+
+def _may_check_before_response(scenario: Simulated) -> bool:
+    """Whether the first quorum check of a steady trial can precede the first response."""
+    if scenario.scenario.kind != "steady" or scenario.protocol.check_quorum is not True:
+        return False
+    # Allow for round trips of up to twice the median.
+    latest_ms = scenario.timeouts.heartbeat_ms + 2 * round_trip_ms(scenario)
+    return latest_ms >= scenario.quorum_window_ms
 
 
 def _delays_ignored_requests(scenario: Simulated) -> bool:

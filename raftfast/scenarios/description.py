@@ -39,6 +39,7 @@ from .layers import (
     with_derived_keys,
 )
 from .schema import FORMULA, STRATEGY, TIME_UNIT, Cluster, Timeouts, checked
+from .sites import PLACES
 
 if TYPE_CHECKING:
     from .strategy_code import Code
@@ -65,6 +66,7 @@ class Description:
             scenario's own longest timeout.
         keys_win: False if a strategy overrides the keys in lower layers, as it did in the sweeps of
             releases before 0.6.0.
+        site_is_place: False if site-loss ignores network.places, as it did before 0.8.0.
     """
 
     base: Layers = ()
@@ -73,6 +75,7 @@ class Description:
     codes: Mapping[str, Code] = field(default_factory=dict)
     time_unit_ms: float | None = None
     keys_win: bool = True
+    site_is_place: bool = True
 
     @classmethod
     def of_file(cls, path: str | os.PathLike[str], preset: str | None = None) -> Description:
@@ -164,7 +167,9 @@ class Description:
         unit_ms: Any = stated_unit(others) or self.time_unit_ms
         if unit_ms in (None, OWN_UNIT):
             unit_ms = Timeouts(**_fields(merged, TIMEOUT_KEYS)).scaled_ms[1]
-        tables = builtin.tables(fault, Cluster(**_fields(merged, builtin.CLUSTER_KEYS)), unit_ms)
+        cluster = Cluster(**_fields(merged, builtin.CLUSTER_KEYS))
+        places = _places(merged) if self.site_is_place else ()
+        tables = builtin.tables(fault, cluster, unit_ms, places)
         source = f"scenario {fault}"
         values = flatten(tables, source)
         if not builtin.has_times(fault):
@@ -180,6 +185,13 @@ def _fields(merged: Given, keys: Iterable[str]) -> dict[str, Any]:
         for key in keys
         if key in merged
     }
+
+
+def _places(merged: Given) -> Sequence[str]:
+    """Return the place of each server, unless a higher layer has replaced the latency table."""
+    if "network.matrix_ms" not in merged and "network.matrix_rtt_ms" not in merged:
+        return ()
+    return _fields(merged, [PLACES]).get("places") or ()
 
 
 def stated_unit(layers: Sequence[Layer]) -> float | str | None:

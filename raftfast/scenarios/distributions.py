@@ -6,6 +6,7 @@ import math
 import numbers
 import re
 from collections.abc import Mapping
+from functools import lru_cache
 from pathlib import PurePath
 
 from msgspec import Struct
@@ -366,6 +367,26 @@ def share_above(d: Distribution, ms: float) -> float:
         else:
             share = _normal_above(math.log(scaled) / second) if second > 0.0 else float(first > ms)
     return min(1.0, max(0.0, share))
+
+
+def median_ms(distribution: Distribution) -> float:
+    """Return the median, rounded to a tenth of a microsecond."""
+    if distribution.kind in ("constant", "uniform"):
+        middle_ms = sum(distribution.parameters) / len(distribution.parameters)
+        return round(distribution.plus_ms + middle_ms, 4)
+    return _searched_median_ms(distribution)
+
+
+@lru_cache(maxsize=64)
+def _searched_median_ms(distribution: Distribution) -> float:
+    low_ms, high_ms = 0.0, 1e9
+    for _ in range(50):
+        middle_ms = (low_ms + high_ms) / 2
+        if share_above(distribution, middle_ms) > 0.5:
+            low_ms = middle_ms
+        else:
+            high_ms = middle_ms
+    return round(high_ms, 4)
 
 
 def _normal_above(x: float) -> float:

@@ -19,12 +19,14 @@ class TimedFault(NamedTuple):
     Attributes:
         is_stated: Whether the user chose the unit.
         overridden: The keys of the built-in scenario that explicit keys have changed.
+        place: The place whose servers site-loss takes down, or "".
     """
 
     name: str
     unit_ms: float
     is_stated: bool
     overridden: tuple[str, ...]
+    place: str = ""
 
 
 def fault_of(scenario: Scenario) -> TimedFault | None:
@@ -33,7 +35,8 @@ def fault_of(scenario: Scenario) -> TimedFault | None:
         if layer.fault and layer.unit_ms:
             own = (key for key in layer.values if key not in (TIME_UNIT, DURATION))
             changed = tuple(key for key in own if given.values.get(key) != layer.values[key])
-            return TimedFault(layer.fault, layer.unit_ms, bool(stated_unit(given.layers)), changed)
+            is_stated = bool(stated_unit(given.layers))
+            return TimedFault(layer.fault, layer.unit_ms, is_stated, changed, scenario._lost_place)
     return None
 
 

@@ -149,6 +149,15 @@ def load(name: str) -> dict[str, Any]:
     return base
 
 
+@cache
+def base_of(name: str) -> str | None:
+    """Return the name of the preset on which a preset is based, or None."""
+    import tomllib
+
+    base: str | None = tomllib.loads(text(name)).get("preset")
+    return base
+
+
 def is_before(version: str, release: str) -> bool:
     """Return whether a version of raftfast is earlier than a release."""
     first, second = ([*map(int, re.findall("[0-9]{1,9}", x))] for x in (version, release))
@@ -183,11 +192,8 @@ def describe(name: str) -> About:
 
     An empty comment line begins a new paragraph, and so does each label, such as "Source:".
     """
-    import tomllib
-
-    whole = text(name)
     paragraphs: list[str] = [""]
-    for line in whole.splitlines():
+    for line in text(name).splitlines():
         if not line.startswith("#"):
             break
         words = line.lstrip("#").strip()
@@ -206,7 +212,7 @@ def describe(name: str) -> About:
         for label, text in texts.items()
         if label.startswith(_CONDITIONAL)
     }
-    if base_name := tomllib.loads(whole).get("preset"):
+    if base_name := base_of(name):
         base = describe(base_name)
         group, caveats = group or base.group, {**base.caveats, **caveats}
         if source is None:

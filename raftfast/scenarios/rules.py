@@ -406,5 +406,21 @@ def with_absolute_paths(key: str, value: object, folder: PurePath) -> object:
     return _tidy(value, folder)
 
 
+def with_relative_paths(value: Any, folder: str, name: str = "") -> Any:
+    """Return tables or a value with absolute file names made relative to a saved file's folder."""
+    if isinstance(value, Mapping):
+        return {key: with_relative_paths(part, folder, key) for key, part in value.items()}
+    if isinstance(value, list):
+        return [with_relative_paths(part, folder) for part in value]
+    is_file = name in FILES or name in _MATRICES or f"network.{name}" in _MATRICES
+    if not (is_file and isinstance(value, str)):
+        return value
+    folder = os.path.abspath(folder)
+    # A file on another drive, or in another tree below the root, will not move with the folder.
+    if PurePath(value).parts[:2] != PurePath(folder).parts[:2]:
+        return value
+    return PurePath(os.path.relpath(value, folder)).as_posix()
+
+
 def _absolute(name: str, folder: PurePath) -> str:
     return os.path.abspath(folder / os.path.expanduser(name))

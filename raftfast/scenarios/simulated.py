@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 
 from . import schema
@@ -36,6 +37,15 @@ class Simulated:
     scenario: schema.Start
     stop: schema.Stop
     clients: Clients
+
+    @property
+    def quorum_window_ms(self) -> float:
+        """The time for which a leader may go without a quorum's responses, or inf."""
+        protocol = self.protocol
+        if not protocol.check_quorum:
+            return math.inf
+        shortest_ms = self.timeouts.election_ms[0]
+        return protocol.check_quorum_ms or protocol.check_quorum_factor * shortest_ms
 
     @property
     def outage_ms(self) -> float | None:

@@ -175,7 +175,11 @@ def convert(shape: Key, value: object, at: Origin) -> Any:
     try:
         converted = msgspec.convert((_prepared(str(at.key), shape, value),), shape.box).value
     except msgspec.ValidationError:
-        raise at.mismatch(value, shape.expected, _choices(shape.kind)) from None
+        choices = _choices(shape.kind)
+        if isinstance(value, str) and value in choices and str(at.key).endswith(".groups"):
+            remedy = f'[["{value}"]] cuts that one server off from the others'
+            raise at.wrong(value, f"must be {shape.expected}; {remedy}") from None
+        raise at.mismatch(value, shape.expected, choices) from None
     # Check the rules that msgspec cannot express.
     if at.key == "seed" and converted > SEED_MAX:
         raise at.mismatch(value, shape.expected)

@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
-from typing import NamedTuple, Protocol
+from collections.abc import Callable, Hashable
+from typing import Any, NamedTuple, Protocol
+
+import numpy as np
+
+from .summary import RATES
 
 _SERVER_IDS = ("leader", "last_winner")
 _FINAL = ("censored", "split_first_term", "violations")
 """The columns that record what was seen, rather than estimate what a longer trial would show."""
+
+OPEN_RATES = ("split_first_term", "contested_first_term", "multi_term")
+"""The rates of `summary.RATES` whose outcome can still be open in a censored trial."""
+
+_FIRST_TERM_OPEN_MAX = 7
+"""A late vote can decide the first term after later terms have begun. After campaigns in more terms
+than this, the first term counts as lost, so that endless split votes remain split votes."""
 
 
 class StopRule(Hashable, Protocol):
@@ -56,7 +67,29 @@ def censoring(column: str, stop: StopRule) -> Censoring:
     if is_event(column, stop):
         return Censoring(column, True, stop.horizon_ms)
     # Counts and outages would have grown further, unless trials have a fixed duration.
-    return Censoring(column, stop.on == "duration" or column in (*_SERVER_IDS, *_FINAL))
+    return Censoring(column, not could_go_on(stop) or column in (*_SERVER_IDS, *_FINAL))
+
+
+def could_go_on(stop: StopRule) -> bool:
+    """Return whether a censored trial would have gone on without the time limit."""
+    return stop.on != "duration"
+
+
+def open_outcomes(rate: str, above: Callable[[str, int], Any]) -> tuple[Any, Any]:
+    """Return how many censored hits of a rate could become misses, and how many misses hits.
+
+    `above` counts the censored trials in which a column exceeds a number. Histograms do not show
+    which values belong to one trial, so the results allow for the worst combination.
+    """
+    censored = above("censored", 0)
+    hits = above(*RATES[rate])
+    misses = censored - hits
+    if rate != "split_first_term":
+        return 0, misses  # Counts can only grow.
+    in_early_terms = censored - above("terms", _FIRST_TERM_OPEN_MAX)
+    # A trial that begins with a leader has no first term until a server campaigns.
+    without_campaign = censored - above("terms", 0)
+    return np.minimum(hits, in_early_terms), np.minimum(misses, without_campaign)
 
 
 def is_event(column: str, stop: StopRule) -> bool:

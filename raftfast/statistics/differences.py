@@ -128,6 +128,22 @@ def rate_difference(
     )
 
 
+def between_extremes(
+    seen: Difference, lowest: Difference, highest: Difference, sides: tuple[Estimate, Estimate]
+) -> Difference:
+    """Return a difference that holds however the open trials end.
+
+    `lowest` and `highest` are the differences for the two most extreme endings.
+    """
+    p = 1.0
+    if (lowest.difference or 0) > 0:
+        p = lowest.p
+    elif (highest.difference or 0) < 0:
+        p = highest.p
+    ends = lowest.ci95[0], highest.ci95[1]
+    return replace(without_interval(*sides), ci95=ends, p=p, testable=seen.testable)
+
+
 @lru_cache(maxsize=4096)  # Many points of a sweep have the same counts.
 def count_difference(hits: tuple[int, int], sizes: tuple[int, int], alpha: float) -> Difference:
     """Return the unpaired `rate_difference`, given the numbers of hits and of trials."""

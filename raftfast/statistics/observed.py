@@ -133,7 +133,7 @@ class Observed:
         half = t_quantile(size - 1) * math.sqrt(squares / size / (size - 1))
         censored, *ends = wilson(self.bounds.size, size)
         down, up = sorted((end - censored) * (parts[-1][1] - parts[0][1]) for end in ends)
-        return mean, mean - math.hypot(half, down), mean + math.hypot(half, up)
+        return mean, max(0.0, mean - math.hypot(half, down)), mean + math.hypot(half, up)
 
     def entry(self, percentiles: Mapping[str, float] = PERCENTILES) -> dict[str, Any]:
         """Return one metric's entry in "metrics", as a dict that can be written as strict JSON.

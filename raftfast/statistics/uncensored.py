@@ -73,6 +73,7 @@ def statistics(
     t = np.array([t_quantile(n - 1) if n > 1 else math.nan for n in distinct.tolist()])[which]
     half = t * sds / np.sqrt(sizes)
     lows, highs = means - half, means + half
+    lows = np.where(least < 0, lows, np.maximum(lows, 0.0))  # No count or time is negative.
     adds_up = ~np.isnan(events)
     if adds_up.any():
         lows[adds_up], highs[adds_up] = _event_interval(

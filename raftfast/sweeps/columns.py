@@ -19,7 +19,7 @@ from ..scenarios.range_parts import PART_KEYS, RANGES
 from ..scenarios.schema import KEYS
 from ..scenarios.short_keys import key_among
 from ..statistics.histograms.rows import COUNTS, METRICS, statistics
-from ..statistics.metric import Metric, full_metric, single_metric
+from ..statistics.metric import RATE, Metric, full_metric, single_metric
 from .conditions import Condition, order, parse_conditions
 from .specs.spec import Spec
 from .storage.meta_table import FIGURES
@@ -161,8 +161,9 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
 
         Returns:
             The numbers of the points. A value that censored trials leave unknown counts as
-                larger than all known values, unless its interval has an upper end. Points without
-                any value, such as those without an election, come last.
+                larger than all known values, unless its interval has an upper end. A rate counts
+                with the worse of its bounds. Points without any value, such as those without an
+                election, come last. Points at which all trials are censored count as the worst.
 
         Raises:
             InputError: The column is unknown, or a condition is malformed or does not suit its
@@ -178,14 +179,35 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
                 places = np.array(sorted(in_order, key=lambda i: values[i] is None), dtype=np.intp)
             else:
                 numbers = np.where(self._lacks_election(by), np.nan, numbers)
-                columns = self._sort_keys(by, numbers)
+                columns = self._sort_keys(by, numbers, largest=largest)
                 places = np.lexsort([-x if largest else x for x in reversed(columns)])
+            places = self._with_leaderless_as_worst(places, by, largest=largest)
         ranked: list[int] = points[places[meets[places]]].tolist()
         return ranked
 
-    def _sort_keys(self, by: str, values: NDArray[Any]) -> list[NDArray[Any]]:
+    def _with_leaderless_as_worst(
+        self, places: NDArray[np.intp], by: str, *, largest: bool
+    ) -> NDArray[np.intp]:
+        """Move the points that never elect a leader to the end, unless the worst come first."""
+        metric = Metric.of(by)
+        is_result = metric.column in (*METRICS, RATE, *COUNTS, *FIGURES)
+        is_cost = is_result and metric.winner is None and not metric.is_better_if_larger
+        is_worst_first = largest if is_cost else metric.is_better_if_larger and not largest
+        if by == "point" or is_worst_first:
+            return places
+        return places[self.is_leaderless()[places].argsort(kind="stable")]
+
+    def is_leaderless(self) -> NDArray[np.bool_]:
+        """Return, for each finished point, whether all its trials were censored."""
+        return np.asarray(self["censored"] == self["trials"])
+
+    def _sort_keys(self, by: str, values: NDArray[Any], *, largest: bool) -> list[NDArray[Any]]:
         """Return the columns to sort by. Unknown values are ordered by what is known of them."""
         metric = Metric.of(by)
+        if metric.can_be_open:
+            least, most = self.table.rate_bounds(by)
+            are_wins_good = metric.winner is not None and largest
+            return [least, most] if are_wins_good else [most, least]
         is_unknown = np.isnan(values) & (self["censored"] > 0)
         if metric.column not in METRICS or not is_unknown.any():
             return [values]
@@ -194,8 +216,10 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
         is_unknown &= ~np.isnan(least)
         if metric.statistic != "mean" and (ends := self.interval_of(by)):
             least, most = self[ends[0]], np.fmin(self[ends[1]], most)
-        ties = (np.where(is_unknown, x, 0) for x in (least, self["rate.censored"]))
-        return [np.where(is_unknown, most, values), *ties]
+        ties = [least, self["rate.censored"]]
+        if not metric.is_time:
+            ties.reverse()  # The bound of a count is smallest where the least has happened.
+        return [np.where(is_unknown, most, values), *(np.where(is_unknown, x, 0) for x in ties)]
 
     def interval_of(self, column: str) -> list[str]:
         """Return the names of the columns with the ends of a statistic's interval, if it has

@@ -43,9 +43,13 @@ class Condition:
     sign: str
     operand: Any
 
+    @property
+    def is_order(self) -> bool:
+        return self.sign in _ORDERS
+
     def holds(self, values: Sequence[Any]) -> list[bool]:
         """Return whether each value meets the condition. None never does."""
-        if self.sign not in _ORDERS:
+        if not self.is_order:
             wanted = self.sign != "!="
             return [x is not None and (comparable(x) in self.operand) == wanted for x in values]
         compare = _ORDERS[self.sign]

@@ -55,7 +55,7 @@ def rows_of(
     durations_ms = np.array([scenario.stop.lasting_ms for scenario in scenarios], dtype=np.float64)
     mean_ms, low_ms, high_ms = metrics[:, _MEAN][numbers[:, _OUTAGE]].T
     available = availabilities(mean_ms, low_ms, high_ms, durations_ms)
-    rates = np.column_stack([summary.rates().reshape(block.size, -1), *available])
+    rates = np.column_stack([summary.rates.reshape(block.size, -1), *available])
     trials = summary.trials.tolist()
     names = (digest_of(count, [joined]) for count, joined in zip(trials, digests, strict=True))
     censored, violations = summary.censored.tolist(), summary.totals("violations")

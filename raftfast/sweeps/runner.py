@@ -23,6 +23,7 @@ from .executors import make
 from .heartbeats import rounding_notes
 from .reproducer import with_stored_code
 from .results import SweepResult
+from .round_trips import round_trip_warning
 from .session import OnProgress, SweepProgress, SweepSession
 from .specs.arguments import left_out, sorted_keywords, spec_of
 from .specs.spec import Spec
@@ -130,6 +131,8 @@ def sweep(
     _warn_of_idle_words(spec)
     for text in rounding_notes(spec) if vary or keys else ():
         warnings.warn(text, Notice, stacklevel=3)
+    if warning := round_trip_warning(spec):
+        warnings.warn(warning, Notice, stacklevel=3)
     spec = with_stored_code(spec, path)
     check_code(spec, path)
     for point in spec.strategy_points():

@@ -155,7 +155,7 @@ def tune(
         objective = replace(objective, crashes_per_month=observed, crashes_source="observed")
     if save is not None:
         with whole_file(os.fspath(save), "save") as file:
-            file.write(cluster.scenario.to_short_toml().encode())
+            file.write(cluster.scenario._short_toml(os.fspath(save)).encode())
     return recommend(cluster, objective, progress, jobs)
 
 

@@ -276,3 +276,103 @@ def test_measured_times_have_the_same_figures_in_every_command(rng):
 
     files = "a.txt", "b.txt"
     assert_agree(figures_of_commands(files, files, metrics, measured="a.txt"), metrics, allowed)
+
+
+RATES = ("rate.split_first_term", "rate.contested_first_term", "rate.multi_term", "rate.won_by_0")
+OPEN_RULES = [rule for rule in RULES if rule != "duration"]
+
+
+def draw_contested_keys(rng, seed):
+    """Return keys with which many trials need several terms."""
+    keys = pick(rng, {}, {"loss": 0.2}, {"kind": "leader-crash"}, {"persist_ms": 20})
+    rule = OPEN_RULES[seed % len(OPEN_RULES)]
+    keys |= {"stable_ms": STABLE_MS} if rule == "stable" else {}
+    return {**keys, "latency": pick(rng, 20, "30..90ms"), "stop.on": rule, "seed": seed + 1}
+
+
+@each_seed
+def test_the_bounds_of_a_rate_contain_the_rate_without_a_limit(rng, seed):
+    keys = draw_contested_keys(rng, seed)
+    limits_ms = [int(rng.integers(140, 900)) + keys.get("stable_ms", 0), 60_000]
+    short, long = (raftfast.run("default", 400, limit_ms=ms, **keys) for ms in limits_ms)
+    with raftfast.sweep("default", vary={"limit_ms": limits_ms}, trials=400, **keys) as points:
+        for metric in RATES:
+            found, right = short.estimate(metric), long.estimate(metric)
+            assert found.low <= right.low <= right.high <= found.high, metric
+            assert found.value is not None or found.at_least <= right.value, metric
+            row = next(points.rows([metric, *points.interval_of(metric)]))
+            assert tuple(row.values()) == pytest.approx(found), metric
+            # The truth meets neither condition, so the bounds must not prove one.
+            for condition in f"{metric}<{right.value}", f"{metric}>{right.value}":
+                assert not points.ranked(metric, where=condition), condition
+
+
+@each_seed
+def test_censored_trials_show_no_difference_in_a_rate_that_is_not_there(rng, seed):
+    keys = draw_contested_keys(rng, seed)
+    limit_ms = int(rng.integers(200, 500)) + keys.get("stable_ms", 0)
+
+    def rows(limit_ms):
+        scaled = ({"scale": scale, "limit_ms": limit_ms} for scale in (1, 1.5))
+        sides = [raftfast.run("default", 400, **keys, **own) for own in scaled]
+        return {row["metric"]: row for row in raftfast.compare(*sides, metrics=RATES).rows()}
+
+    right = rows(60_000)
+    for metric, row in rows(limit_ms).items():
+        assert row["ci95_low"] <= right[metric]["difference"] <= row["ci95_high"], metric
+
+
+def test_a_few_censored_trials_hide_no_rate():
+    whole = raftfast.run("paper", 10_000, latency=30)
+    cut = raftfast.run("paper", 10_000, latency=30, limit_ms=np.sort(whole.election_ms)[-6])
+    assert cut.censored == 6
+    for metric in RATES:
+        assert cut.estimate(metric).value == pytest.approx(whole.estimate(metric).value, abs=6e-4)
+
+
+@pytest.mark.parametrize("metric", RATES)
+def test_a_limit_on_a_rate_does_not_hold_without_any_leader(tmp_path, untimed_checks, metric):
+    keys = {"trials": 200, "limit_ms": 1500}
+    raftfast.check("paper", save=tmp_path / "b.json", **keys)
+    options = {"against": tmp_path / "b.json", "allow_changed": True, "latency": 2000}
+    for limit in "<= +0.02", "<= 50%":
+        verdict = raftfast.check("paper", thresholds={metric: limit}, **options, **keys)
+        assert [x.status for x in verdict.results if x.metric == metric] == ["undecided"]
+
+
+def test_endless_split_votes_breach_a_limit_on_split_votes(untimed_checks):
+    keys = {"election_ms": [150, 150], "latency": 5, "trials": 50, "limit_ms": 5000}
+    verdict = raftfast.check("default", thresholds={"split_votes": "<= 50%"}, **keys)
+    assert [x.metric for x in verdict.breaches] == ["rate.split_first_term"]
+
+
+@pytest.mark.parametrize("rule", RULES)
+def test_a_point_that_never_elects_a_leader_comes_last(rule):
+    keys = {"stop.on": rule, "latency": 30, "trials": 200}
+    keys |= {"stable_ms": STABLE_MS} if rule == "stable" else {}
+    keys = limited(keys, 700)
+    with raftfast.sweep("default", vary={"scale": [20, 1, 2]}, jobs=1, **keys) as points:
+        counts = ["terms", "messages", "campaigns", "split_terms", "leader_changes", "lost"]
+        for metric in (*counts, *RATES, "mean", "p50", "p99", "over_500ms", "terms.max"):
+            assert points.ranked(metric)[-1] == 0, metric
+        assert points.ranked("rate.won_by_0", largest=True)[-1] == 0
+        assert points.ranked("scale", largest=True)[-1] == 0
+        assert points.ranked("rate.censored", largest=True)[0] == 0
+
+
+@pytest.mark.parametrize("leader", [None, "west", "north"])
+def test_renumbering_the_servers_changes_no_loss_of_a_site(tmp_path, leader):
+    table = tmp_path / "regions.csv"
+    table.write_text(",east,west,north\neast,1,60,80\nwest,60,1,130\nnorth,80,130,1\n")
+    outages = []
+    for numbering in "east east west west north", "north west east west east":
+        places = numbering.split()
+        keys = {"matrix_rtt_ms": str(table), "places": places}
+        keys |= {"leader": places.index(leader)} if leader else {}
+        scenario = raftfast.Scenario.of("etcd", "site-loss", **keys)
+        (loss,) = scenario.scenario.event
+        lost = [server for server, place in enumerate(places) if place == (leader or "east")]
+        assert list(loss.who) == lost
+        assert scenario.cluster.leader in lost
+        outages.append(raftfast.run(scenario, 1000).estimate("unavailable_ms.mean"))
+    assert outages[0].value == pytest.approx(outages[1].value, rel=0.05)

@@ -5,7 +5,9 @@ import random
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from typing import get_args, get_type_hints
 
+import numpy as np
 import pytest
 
 import raftfast
@@ -14,6 +16,7 @@ from raftfast._util.toml import inline
 from raftfast.checks.baseline import identity
 from raftfast.scenarios import builtin, preset
 from raftfast.scenarios.named_strategies import named
+from raftfast.scenarios.schema import Stop
 
 from ..support.command import raftfast as command
 from ..support.examples import seeds
@@ -207,3 +210,84 @@ def test_all_entry_points_simulate_the_same_experiment(seed, tmp_path, monkeypat
             for part, value in answer.items():
                 assert value == agreed.setdefault(part, value), (name, question)
     assert len(refusals) in (0, len(every)), (question, refusals)
+
+
+def answer(*words):
+    done = command(*words, cwd=Path.cwd())
+    return done.returncode, " ".join(done.stdout.split())
+
+
+@pytest.mark.parametrize("rule", get_args(get_type_hints(Stop)["on"]))
+def test_every_command_reports_a_tripled_main_time(rule, tmp_path, monkeypatch, untimed_checks):
+    monkeypatch.chdir(tmp_path)
+    key, values = "timeouts.scale", (1, 3)
+    keys = ["paper", "-n", "400", "-p", f"stop.on={rule}"]
+    if rule == "duration":
+        keys += ["--scenario", "site-loss"]
+    fast, slow = ([*keys, "-p", f"{key}={value}"] for value in values)
+    main_time = Scenario.of("paper", **{"stop.on": rule}).stop.main_time
+    listed = f"{key}={values[0]},{values[1]}"
+
+    _, text = answer("compare", *keys, "-L", listed, "--format", "json")
+    rows = json.loads(text)["comparisons"]
+    assert any(x["metric"] == f"{main_time}.mean" and x["verdict"] == "higher" for x in rows)
+
+    answer("check", *fast, "--save", "fast.json")
+    answer("check", *slow, "--save", "slow.json")
+    code, text = answer("check", *slow, "--against", "fast.json", "--allow-changed")
+    assert code == 3
+    assert f"breached {main_time}.mean" in text
+    assert "rose by" in answer("history", "fast.json", "slow.json")[1]
+    trends = raftfast.history("fast.json", "slow.json").trends
+    assert f"{main_time}.mean" in [trend.metric for trend in trends if trend.steps]
+
+    assert main_time in answer("sweep", *keys, "-L", listed, "-o", "s.db")[1]
+    best, worst = json.loads(answer("top", "s.db", "--format", "json")[1])
+    ranked_by = next(name for name in best if name.startswith(main_time))
+    assert worst[ranked_by] > 2 * best[ranked_by]
+
+
+@pytest.mark.parametrize("column", ["election_ms", "followed_ms", "committed_ms"])
+def test_every_command_reports_a_tripled_measured_time(column, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    columns = ["election_ms", "followed_ms", "committed_ms"]
+    times_ms = np.random.default_rng(1).uniform(1000, 1500, (20, 1)) + np.array([0, 10, 100])
+    header = "# raftfast measure 0.7.0\n# fault: kill\n# write_ms: 100\n" + ",".join(columns)
+    np.savetxt("fast.csv", times_ms, "%.1f", ",", header=header, comments="")
+    times_ms[:, columns.index(column) :] *= 3
+    np.savetxt("slow.csv", times_ms, "%.1f", ",", header=header, comments="")
+    assert answer("check", "--measured", "slow.csv", "--against", "fast.csv")[0] == 3
+    assert "rose by" in answer("history", "fast.csv", "slow.csv")[1]
+    trends = raftfast.history("fast.csv", "slow.csv").trends
+    assert f"{column}.p50" in [trend.metric for trend in trends if trend.steps]
+    rows = raftfast.compare("fast.csv", "slow.csv").rows()
+    assert any(x["metric"] == f"{column}.p50" and x["verdict"] == "higher" for x in rows)
+
+
+@pytest.mark.parametrize("rule", ["followed", "committed"])
+def test_a_limit_on_a_time_that_the_baseline_lacks_is_unchecked(rule, tmp_path, untimed_checks):
+    raftfast.check("etcd", trials=300, save=tmp_path / "b.json")
+    keys = {"election-timeout": 3000, "stop.on": rule, "trials": 300}
+    options = {"against": tmp_path / "b.json", "thresholds": {f"{rule}_ms.p99": "<= +10%"}}
+    verdict = raftfast.check("etcd", allow_changed=True, **options, **keys)
+    assert [x.status for x in verdict.results if x.metric.startswith(rule)] == ["unchecked"]
+    assert "election_ms.mean" in [x.metric for x in verdict.breaches]
+
+
+@pytest.mark.parametrize("rule", ["leader", "committed"])
+def test_a_failover_is_said_to_end_with_the_election(rule, tmp_path, monkeypatch, rough_rates):
+    monkeypatch.chdir(tmp_path)
+    keys = ["etcd", "-p", f"stop.on={rule}", "--stalls", "1/day", "--stall-ms", "200..2000"]
+    varied = [*keys, "-L", "election-timeout=1000,2000", "-n", "100"]
+    frontier = ["top", "s.db", "--by", "failover_ms", "--frontier", "needless_per_month"]
+    ranking = ["rank", *keys, "--strategy", "uniform", "--fixed-parameters", "--no-verify"]
+    for words in ["sweep", *varied, "-o", "s.db"], frontier, ["compare", *varied], ranking:
+        done = command(*words, cwd=tmp_path)
+        text = " ".join((done.stdout + done.stderr).split())
+        assert done.returncode == 0
+        assert ("ends with the election" in text) == (rule == "committed"), words[0]
+    answer(*frontier, "--plot", "f.svg")
+    plot = Path("f.svg").read_text("utf-8")
+    assert "30 stalls a month" in plot
+    assert "trials per point" not in plot
+    assert "measured until" not in plot

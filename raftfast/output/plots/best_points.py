@@ -19,7 +19,7 @@ from ...sweeps.analysis.bins import is_logarithmic
 from ...sweeps.analysis.regions import Region
 from ...sweeps.results import SweepResult
 from .readouts import explain
-from .style import COLOURS, FAINT, GRID, metric_name, new_figure, plain_log_axis, style, with_unit
+from .style import COLOURS, FAINT, metric_name, new_figure, plain_log_axis, style, with_unit
 from .sweep_columns import Dimension, label_of
 
 _ROWS_MAX = 40
@@ -39,7 +39,7 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
     if len(groups) > _ROWS_MAX:
         facts += f"; {_ROWS_MAX} of {len(groups):,} combinations, evenly spaced"
         groups = [groups[i * (len(groups) - 1) // (_ROWS_MAX - 1)] for i in range(_ROWS_MAX)]
-    if ranking.regions and any(group.region for group in groups):
+    if ranking.regions and any(ranking.ranges_of(group.region) for group in groups):
         return _draw_regions(ranking, groups, title, facts)
     best: list[PointRow] = [group.rows[0] if group.rows else {} for group in groups]
     facts += "; with 95 % intervals" if ranking.ends else ""
@@ -75,12 +75,12 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
 def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, facts: str) -> Figure:
     """Draw the range of the first sampled setting as a bar for each group."""
     key = ranking.regions[0]
-    spans = {y: x.region.values[key] for y, x in enumerate(groups) if x.region}
+    ranges = [ranking.ranges_of(group.region) for group in groups]
+    spans = {row: values[key] for row, values in enumerate(ranges) if values}
     figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
     axes = figure.subplots()
     low, high = np.array([*spans.values()]).T
-    is_weak = [ranking.has_limits and not x.region.is_reliable for x in groups if x.region]
-    axes.barh([*spans], high - low, 0.5, low, color=[GRID if x else COLOURS[0] for x in is_weak])
+    axes.barh([*spans], high - low, 0.5, low, color=COLOURS[0])
     axes.use_sticky_edges = False
     if 0 < _LOG_RATIO / 4 * low.min() < high.max():
         plain_log_axis(axes)
@@ -98,8 +98,8 @@ def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, fact
 
 
 def _region_label(region: Region | None, ranking: BestPoints) -> str:
-    if region is None:
-        return "none"
+    if region is None or not ranking.ranges_of(region):
+        return "no reliable range" if ranking.has_limits else "none"
     values = _label({x: region.values.get(x, "any") for x in ranking.regions}, ranking.regions)
     share = math.floor(100 * region.outcome + 1e-9)
     return f"{values}: {share} % qualify" if ranking.has_limits else values

@@ -11,19 +11,23 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.wording import at_least, between, counted, decimals, joined, plural
 from ...comparisons.metrics import is_rate
+from ...scenarios.caveats import failover_notes
 from ...scenarios.range_parts import PART_KEYS
+from ...scenarios.round_trips import explanation
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow, bound_of
 from ...sweeps.analysis.bins import Span
-from ...sweeps.analysis.regions import Region
+from ...sweeps.analysis.regions import RELIABLE, Region
 from ...sweeps.export import as_text
+from ...sweeps.round_trips import beyond_limit, named_points
 from . import importance
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .metrics import listed
 from .point_cells import as_option, cells_of, column_width, heading, key_names, key_values, text
+from .rates import stalls_text
 from .table_width import visible_cells
-from .words import describe, fault_lines
+from .words import describe, fault_lines, without_stop_rule
 
 if TYPE_CHECKING:
     from ...scenarios.scenario import Scenario
@@ -120,6 +124,18 @@ def facts(result: SweepResult) -> str:
         trials += f", seed {spec.seed}"
     what = "; ".join(filter(None, [", ".join(_common(spec)), trials]))
     return ": ".join(filter(None, [spec.name, what]))
+
+
+def facts_of_figures(result: SweepResult) -> str:
+    """Like `facts`, for the figures that come from long runs with stalls instead of trials."""
+    spec, stalls = result.spec, result._store.meta.stalls() or {}
+    conditions = [without_stop_rule(fact) for fact in _common(spec)]
+    if stalls.get("per_day") is None:
+        conditions.append("stalls as the scenario says")
+    else:
+        lengths = stalls["for_ms"]
+        conditions.append(stalls_text(stalls["per_day"], lengths.get("uniform", lengths)))
+    return ": ".join(filter(None, [spec.name, ", ".join(conditions)]))
 
 
 def faults(spec: Spec) -> list[str]:
@@ -305,8 +321,40 @@ class BestPointsReport(Report):
             if self.ranking.regions and self.ranking.rows:
                 return Document([*regions(self.ranking), [_POINTS_ADVICE], self.unfinished])
             parts = [*sections(self.ranking, width, advice), self.unfinished]
-            return Document(parts, faults(self.result.spec))
+            return Document([*parts, self.limits_of_model()], faults(self.result.spec))
         return self._page()
+
+    def limits_of_model(self) -> list[str]:
+        """Return notes on what the figures of the best points do not show."""
+        notes = self._round_trip_notes()
+        if any(name.startswith("failover") for name in self.ranking.shown):
+            notes += failover_notes(self.result.spec.kinds)
+        return notes
+
+    def _best_rows(self) -> Sequence[PointRow]:
+        return self.ranking.rows
+
+    def _round_trip_notes(self) -> list[str]:
+        spec = self.result.spec
+        points = list(dict.fromkeys(row["point"] for row in self._best_rows()))
+        found = beyond_limit(spec, points)
+        if not found:
+            return []
+        first = next(iter(found))
+        which = named_points(list(found))
+        if first == points[0] and not (self.ranking.worst or self.ranking.per):
+            which += ", which is the best" if len(found) == 1 else ", including the best"
+        reason = explanation(found[first], spec.scenario(first))
+        return [Strong(f"The round trip is too long for the preset at {which}. {reason}")]
+
+    def _plot_facts(self) -> str:
+        """Describe the numbers that the plot draws."""
+        drawn = list(filter(None, [self.plotted[0], self.ranking.frontier]))
+        from_stalls = [name for name in drawn if name in self.result.table.added]
+        text = facts_of_figures(self.result) if from_stalls == drawn else facts(self.result)
+        if any(name.startswith("failover") for name in drawn):
+            return ". ".join([text, *failover_notes(self.result.spec.kinds)])
+        return text
 
     @property
     def plotted(self) -> tuple[str, bool]:
@@ -342,7 +390,7 @@ class BestPointsReport(Report):
         about = [facts(self.result), f"{status['done']:,} of {status['points']:,} points are done"]
         about += [f"{status['failed']:,} failed"] if status["failed"] else []
         about += faults(self.result.spec)
-        points = sections(self.ranking) if self.ranking.rows else []
+        points = [*sections(self.ranking), self.limits_of_model()] if self.ranking.rows else []
         parts: list[Sequence[Item]] = [[Strong(self.title())], answer := self.answer()]
         if self.ranking.worst:
             return Document([*parts, *points], about)
@@ -374,16 +422,16 @@ class BestPointsReport(Report):
 
         ranking = self.ranking
         if ranking.frontier:
-            return draw_frontier(self.result, ranking, self.title(), facts(self.result))
+            return draw_frontier(self.result, ranking, self.title(), self._plot_facts())
         if ranking.per:
-            return draw_best_per(ranking, self.title(), facts(self.result))
+            return draw_best_per(ranking, self.title(), self._plot_facts())
         order = [key for effect in self.importance.effects for key in effect.keys]
         column, largest = self.plotted
         return draw_sweep(
             self.result,
             column,
             self.title(),
-            facts(self.result),
+            self._plot_facts(),
             largest=largest,
             where=ranking.where,
             layout=replace(self.layout or Layout(), order=order),
@@ -418,16 +466,13 @@ def _share(region: Region) -> str:
 
 def regions(ranking: BestPoints) -> list[Sequence[Item]]:
     """Return a headline, a table of each group's ranges, and how to read the table."""
-    used = {key for x in ranking.groups if x.region for key in x.region.values}
-    keys = [key for key in ranking.regions if key in used]
+    used = {key for group in ranking.groups for key in ranking.ranges_of(group.region)}
+    keys = [key for key in ranking.regions if key in used] or ranking.regions[:1]
     rows = []
     medians = cells_of([x.region and x.region.outcome for x in ranking.groups], ranking.by)
     for group, median in zip(ranking.groups, medians, strict=True):
-        cells = [
-            "none" if ranking.has_limits and not group.points else "-",
-            *[""] * (len(keys) + 1),
-        ]
-        if region := group.region:
+        cells = ["none" if ranking.has_limits else "-", *[""] * (len(keys) + 1)]
+        if (region := group.region) and ranking.ranges_of(region):
             cells = [text(region.values.get(key, "any")) for key in keys] + [f"{region.points:,}"]
             cells.append(_share(region) if ranking.has_limits else median)
         rows.append([*map(text, group.values.values()), *cells])
@@ -436,10 +481,9 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
     if ranking.has_limits:
         last = "qualify"
         note = (
-            "Each row has the settings with which the largest share of points meets the "
-            "conditions. "
-            "Keys that are not shown have any value. To fix a key yourself, add it to --per "
-            "or --where."
+            f"A range is reliable if it has enough points, and at least {100 * RELIABLE:g} % of "
+            "them meet the conditions. Keys that are not shown have any value. To fix a key "
+            "yourself, add it to --per or --where."
         )
     header = [*(heading(CodeText(key)) for key in (*ranking.per, *keys)), "points", last]
     vital = [*range(len(ranking.per)), len(header) - 1]

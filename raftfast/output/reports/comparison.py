@@ -13,13 +13,14 @@ from ...comparisons.metrics import plain
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sweep_points import averaged_pairs
 from ...comparisons.winner import GROUPS_MAX
+from ...scenarios.caveats import short_limit
 from ...sweeps.export import as_text
 from . import metrics
 from .comparison_answer import DETAILED_MAX, ComparisonAnswer, Pairs, group_name
 from .comparison_notes import notes_on
 from .document import CodeText, Document, Figure, Item, Report, Strong, Table, Topic
-from .prices import price_conditions, price_finding, price_section
-from .words import describe, fault_lines
+from .prices import price_conditions, price_finding, price_notes, price_section
+from .words import describe, fault_lines, without_stop_rule
 
 Section = Sequence[Item]
 
@@ -47,6 +48,9 @@ class ComparisonReport(Report):
             sections = self._groups(width)
         else:
             sections = [[Strong(self.answer.headline())], *self._tables(self.compared.pairs, width)]
+        censored = (result for result in self.answer.results.values() if result.censored)
+        limits = dict.fromkeys(filter(None, (short_limit(x.scenario) for x in censored)))
+        sections[0] = [*sections[0], *list(limits)[-1:]]
         if self.compared.prices:
             if self.compared.stalls != "own":
                 sections[0] = ["In a newly started cluster, without those stalls:", *sections[0]]
@@ -81,7 +85,9 @@ class ComparisonReport(Report):
         if prices := self.compared.prices:
             from ..plots.trade_off import draw_frontier
 
-            facts = f"{'; '.join(self.about)}; {price_conditions(self.compared)}"
+            about = without_stop_rule("; ".join(self.about))
+            facts = "; ".join([about, price_conditions(self.compared)])
+            facts = ". ".join([facts, *price_notes(self.compared)])
             return draw_frontier(
                 prices, price_finding(prices, self.answer.label), facts, self.answer.label
             )

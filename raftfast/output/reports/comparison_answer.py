@@ -111,10 +111,10 @@ class ComparisonAnswer:
 
     def headline(self) -> str:
         pairs = self.compared.pairs
-        if any(len(names) == len(self.compared.sides) for names in self.identical):
-            return self.sameness(self.identical[0])
         if all(side.censored == side.trials for side in self.compared.sides):
             return "On every side, all trials reached the time limit."
+        if any(len(names) == len(self.compared.sides) for names in self.identical):
+            return self.sameness(self.identical[0])
         if len(pairs) == 1 or not any(map(self.main_rows, pairs)):
             return self._finding(pairs[0])
         stuck = [self.label(x.name) for x in self.compared.sides if x.censored == x.trials]

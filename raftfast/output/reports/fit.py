@@ -44,6 +44,12 @@ def _words(fit: Fit) -> list[str]:
     words = [*findings(best, result.scenario.stop.limit_ms, goal)]
     if fit.explanation is not None:
         words.append(_explained(fit.explanation))
+    elif fit.write_ms:
+        words.append(
+            f"the likely cause is the measurement, which tries to write only every "
+            f"{fit.write_ms:g} ms and includes the client's own time; to compare the elections "
+            "alone, use -p stop.on=leader"
+        )
     elif fit.was_searched:
         words.append("these times do not show why")
     return words

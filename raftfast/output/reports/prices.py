@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from ..._util.wording import joined, time
 from ...comparisons.result import Compared
+from ...scenarios.caveats import failover_notes
 from .document import Aside, Item, Strong, Table
 from .rates import crashes_text, often, stalls_text, without_leader
 
@@ -25,6 +26,10 @@ def price_conditions(compared: Compared) -> str:
     if stalls is None or isinstance(stalls, str):
         return f"{crashes}, and stalls as the scenario says"
     return f"{crashes}, with {stalls_text(*stalls)}"
+
+
+def price_notes(compared: Compared) -> list[str]:
+    return failover_notes(side.result.scenario for side in compared.sides if side.result)
 
 
 def _precision(figures: Sequence[Expectation]) -> str:
@@ -90,6 +95,7 @@ def price_section(compared: Compared, label: Callable[[str], str]) -> list[Item]
         Strong(price_finding(prices, label)),
         f"If {price_conditions(compared)}:",
         Table(header, rows, (0, -1)),
+        *price_notes(compared),
         Aside(_precision([price.expectation for price in prices])),
         *([Aside(note)] if any(price.beaten_by for price in prices) else []),
         *(

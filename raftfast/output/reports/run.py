@@ -22,7 +22,7 @@ from ..._util.wording import (
 )
 from ...runs.result import Result
 from ...runs.stable_leaders import without_quorum
-from ...scenarios.caveats import begins_too_late
+from ...scenarios.caveats import begins_too_late, short_limit
 from ...scenarios.clients import LEASES
 from ...scenarios.formulas import names_in
 from ...scenarios.scenario import Scenario
@@ -112,7 +112,7 @@ class RunReport(Report):
             f"digest {result.digest[:_DIGEST_SHOWN]}"
         )
         sections: list[list[Item]] = [
-            [Strong(self._partly() + self._headline()), *self._lost_quorum()],
+            [Strong(self._partly() + self._headline()), *self._lost_quorum(), *self._short_limit()],
             [*self._worst(), *leases],
             [Topic("Requested metrics"), *self._estimates(self.named)],
             [Topic("Times in ms"), *self._quantiles(width)],
@@ -218,6 +218,10 @@ class RunReport(Report):
             "had no quorum for some time, and could not commit. unavailable_ms includes that time."
         ]
 
+    def _short_limit(self) -> list[Item]:
+        note = short_limit(self.result.scenario) if self.result.censored else None
+        return [note] if note else []
+
     def _estimates(self, names: Sequence[str]) -> list[Item]:
         rows = [[CodeText(x), *_cells(x, self.result.estimate(x))] for x in names]
         items: list[Item] = [Table(["", "", "95 % interval"], rows)] if rows else []
@@ -238,7 +242,7 @@ class RunReport(Report):
     def _winners(self) -> list[Item]:
         """Return the share of the trials that each server won, if the servers differ."""
         shares = [(Metric.of(x).winner, self.rates[Metric.of(x).statistic]) for x in self.wins]
-        largest = sorted(shares, key=lambda pair: -pair[1]["value"])[:_SERVERS_MAX]
+        largest = sorted(shares, key=lambda pair: -pair[1]["ci95"][1])[:_SERVERS_MAX]
         rows = [[f"server {i}", *percent(x)] for i, x in shares if (i, x) in largest]
         return [Table(["won by", "", "95 % interval"], rows)] if rows else []
 

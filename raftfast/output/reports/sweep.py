@@ -15,7 +15,7 @@ from ..._util.printable import as_argument
 from ..._util.wording import amount
 from ...errors import InputError
 from ...statistics.metric import Metric
-from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points, spread
+from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, PointRow, best_points, spread
 from ...sweeps.analysis.bins import is_sampled
 from . import importance
 from .best_points import (
@@ -92,7 +92,11 @@ class SweepReport(BestPointsReport):
             [x._replace(remedy=remedy) if isinstance(x, Table) else x for x in part]
             for part in parts
         ]
-        return Document([*parts, self._next()], about)
+        return Document([*parts, self.limits_of_model(), self._next()], about)
+
+    def _best_rows(self) -> Sequence[PointRow]:
+        """Return the best point, and the best point of each environment."""
+        return [*self.ranking.rows[:1], *(self._environments.rows if self._environments else ())]
 
     @cached_property
     def _varied(self) -> list[str]:

@@ -59,6 +59,10 @@ def shell(words: Sequence[str]) -> list[str]:
 def describe(scenario: Scenario) -> list[str]:
     """Describe a scenario in phrases such as "5 servers", "leader crash" and "election timeout 1000
     to 2000 ms"."""
+    from ...runs.engine_config import drawn_range_ms
+
+    timeouts = scenario.timeouts
+    is_scaled = timeouts.scale not in (None, 1)
     situation = _SITUATIONS[scenario.scenario.kind] + _UNTIL[scenario.stop.on]
     if scenario.stop.lasting_ms is not None:
         situation += f" for {duration(scenario.stop.lasting_ms / 1000)}"
@@ -69,13 +73,23 @@ def describe(scenario: Scenario) -> list[str]:
         faults.append("lost messages")
     if faults:
         facts.append(f"faults: {', '.join(dict.fromkeys(faults))}")
-    ends = dict.fromkeys(f"{end:g}" for end in scenario.timeouts.election_ms)
+    # A strategy or a factor turns the configured range into other timeouts, before ticks apply.
+    is_transformed = timeouts.formula or timeouts.code or is_scaled
+    range_ms = timeouts.election_ms if is_transformed else drawn_range_ms(timeouts)
+    ends = dict.fromkeys(f"{end:g}" for end in range_ms)
     facts.append(f"election timeout {' to '.join(ends)} ms")
     if scenario.strategy is not None:
         values = [f"{name} = {parameter(x)}" for name, x in scenario.parameters.items()]
         facts.append(f"strategy {scenario.strategy}{f' with {joined(values)}' if values else ''}")
-    if scenario.timeouts.scale not in (None, 1):
-        facts.append(f"timeouts multiplied by {scenario.timeouts.scale:g}")
+    if is_scaled:
+        facts.append(f"timeouts multiplied by {timeouts.scale:g}")
+    return facts
+
+
+def without_stop_rule(facts: str) -> str:
+    """Remove the stop rule from a description, for figures on which that rule has no effect."""
+    for until in _UNTIL.values():
+        facts = facts.replace(until, "")
     return facts
 
 
@@ -90,7 +104,9 @@ def fault_lines(scenarios: Iterable[Scenario]) -> list[str]:
     lines = []
     for name, sides in by_name.items():
         least_ms, *others = sorted({fault.unit_ms for _, fault in sides})
-        line = f"{name}: {builtin.describe(name, least_ms)}"
+        places = dict.fromkeys(fault.place for _, fault in sides)
+        descriptions = (builtin.describe(name, least_ms, place) for place in places)
+        line = f"{name}: {' In other scenarios: '.join(descriptions)}"
         if others:
             line += (
                 f" The faults differ, as some times are {others[-1] / least_ms:.3g} times these."

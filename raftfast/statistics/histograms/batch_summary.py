@@ -18,9 +18,10 @@ from ..._util.limits import NS_PER_MS
 from ...core.constants import EXACT_END, HISTOGRAM_BINS
 from .. import censored, uncensored
 from ..censored import Tallies
-from ..censoring import StopRule, censoring
+from ..censoring import StopRule, censoring, could_go_on
 from ..columns import COLUMNS, TIMES, event_size
-from ..summary import RATES, wilson
+from ..rates import Tally, tally
+from ..summary import RATES
 from .bins import bin_centers, exact_moments, merged_bins
 from .block import SERIES_COUNT, HistogramBlock
 from .rows import METRICS, PERCENTILES, RESTRICTED_MEAN, STATISTICS
@@ -28,8 +29,6 @@ from .rows import METRICS, PERCENTILES, RESTRICTED_MEAN, STATISTICS
 _MEAN = STATISTICS.index("mean")
 _METRIC_SERIES = np.array([2 * COLUMNS.index(name) for name in METRICS])
 _UNITS = np.array([NS_PER_MS if name in TIMES else 1 for name in METRICS])
-_RATE_SERIES = np.array([2 * COLUMNS.index(column) for column, _ in RATES.values()])
-_RATE_LIMITS = np.array([most for _, most in RATES.values()])
 
 
 class BatchSummary:
@@ -44,6 +43,8 @@ class BatchSummary:
         self._use(block)
         self.censored = self._count(self._first_series + 1).ravel()
         self.trials = self._count(self._first_series).ravel() + self.censored
+        self.rates = self._rates(stops)
+        """Each rate and both ends of its interval, in a points x RATES x 3 array."""
         large_series = block.large_series
         self._is_cut = np.zeros(self._series.shape, dtype=bool)
         if self.censored.any():
@@ -92,11 +93,23 @@ class BatchSummary:
         totals: list[int] = sums[0].reshape(-1, 2).sum(axis=1).tolist()
         return totals
 
-    def rates(self) -> Floats:
-        """Return each rate and both ends of its interval, in a points x RATES x 3 array."""
-        series = self._first_series + _RATE_SERIES
-        hits = self._count(series, _RATE_LIMITS + 2) + self._count(series + 1, _RATE_LIMITS + 2)
-        return np.stack(wilson(hits, self.trials[:, np.newaxis]), axis=-1)
+    def _rates(self, stops: Sequence[StopRule]) -> Floats:
+        goes_on = np.array([could_go_on(stop) for stop in stops]) if self.censored.any() else None
+
+        def count(column: str, most: int, *, is_censored: bool) -> Ints:
+            series = self._first_series + 2 * COLUMNS.index(column) + is_censored
+            return self._count(series, most + 2).ravel()
+
+        def above(column: str, most: int) -> Ints:
+            return count(column, most, is_censored=False) + count(column, most, is_censored=True)
+
+        def censored_above(column: str, most: int) -> Ints | int:
+            return 0 if goes_on is None else goes_on * count(column, most, is_censored=True)
+
+        counts = [tally(name, self.trials, above, censored_above) for name in RATES]
+        # One call for all rates is faster than a call for each.
+        figures = Tally(*np.stack(counts, axis=-1)).figures()
+        return np.stack(figures, axis=-1)
 
     def statistics(self) -> tuple[Floats, Ints]:
         """Return a table of statistics, and the row that applies to each point and metric.

@@ -73,7 +73,7 @@ class ExactSummary:
         for entry in metrics.values() if self.histograms.censored else ():
             entry.setdefault("restricted_mean", entry["mean"])
         metrics |= {name: self.histograms.observed(name, stop).entry() for name in summary.FLAGS}
-        return metrics, self.histograms.rates()
+        return metrics, self.histograms.rates(stop)
 
     def observed(self, metric: Metric, stop: StopRule, outage_ms: float | None) -> Observed:
         """Return a metric's column, with exact values wherever it or a summary needs them."""

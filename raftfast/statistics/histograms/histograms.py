@@ -8,6 +8,7 @@ several subsets gives exactly the same result as counting all the trials at once
 from __future__ import annotations
 
 import hashlib
+import math
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -22,9 +23,10 @@ from ..._util.deprecation import warn_renamed
 from ..._util.limits import NS_PER_MS
 from ...core import constants
 from .. import summary
-from ..censoring import StopRule, TimeLimit, censoring
+from ..censoring import StopRule, TimeLimit, censoring, could_go_on
 from ..columns import COLUMNS, TIMES, TRIAL_WEIGHT, event_size, weights
 from ..observed import Observed
+from ..rates import Tally, entry_of, tally
 from ..summary import Ordered, repeated
 from .bins import BinnedSeries, LargeValues, bin_centers, merged_bins, series_starts
 from .block import POINT_KEYS, SERIES_COUNT, Collector, HistogramBlock, large_entries
@@ -192,7 +194,7 @@ class Histograms:
         entries = {x: self.observed(x, stop, outage_ms).entry(PERCENTILES) for x in METRICS}
         for entry in entries.values() if self.censored else ():
             entry.setdefault("restricted_mean", entry["mean"])
-        return entries, self.rates()
+        return entries, self.rates(stop)
 
     def observed(
         self,
@@ -215,12 +217,25 @@ class Histograms:
         absent, known = self.trials - exact.size - bounds.size, (ended.moments(), cut.moments())
         return Observed(exact, bounds, absent, known, event_size(name, outage_ms))
 
-    def rates(self) -> dict[str, Any]:
-        """Return the "value" and the "ci95" of each rate, such as split votes."""
-        return {
-            name: summary.rate(self._above(column, most), self.trials)
-            for name, (column, most) in summary.RATES.items()
-        }
+    def rates(self, stop: StopRule | None = None) -> dict[str, Any]:
+        """Return the "value" and the "ci95" of each rate, such as split votes.
+
+        If censored trials leave a value unknown, it is None, and "at_least" is its lower bound.
+        Without a scenario's `stop`, trials are assumed to end with their first leader.
+        """
+        stop = stop or TimeLimit(math.inf)
+        return {name: entry_of(self.tally(name, stop).estimate()) for name in summary.RATES}
+
+    def tally(self, rate: str, stop: StopRule) -> Tally:
+        """Return the hits of a rate such as "multi_term", given a scenario's `stop`."""
+
+        def above(name: str, most: int) -> int:
+            return sum(_above(series, most) for series in self.both(name))
+
+        def censored_above(name: str, most: int) -> int:
+            return _above(self.both(name)[1], most) if could_go_on(stop) else 0
+
+        return tally(rate, self.trials, above, censored_above)
 
     def availability(self, duration_ms: float) -> dict[str, Any]:
         """Deprecated: "availability" in `Result.summary` also allows for outages that are rare."""
@@ -247,9 +262,10 @@ class Histograms:
         unit = NS_PER_MS if COLUMNS[series // 2] in TIMES else 1
         return BinnedSeries(places, self.counts[start:end], self.large.get(series), unit)
 
-    def _above(self, name: str, most: int) -> int:
-        """Count the trials in which a column exceeds `most`, which must be below EXACT_END."""
-        return sum(int(series.counts[series.bins - 1 > most].sum()) for series in self.both(name))
+
+def _above(series: BinnedSeries, most: int) -> int:
+    """Count the values that exceed `most`, which must be below EXACT_END."""
+    return int(series.counts[series.bins - 1 > most].sum())
 
 
 def merge(parts: Iterable[Histograms]) -> Histograms:

@@ -2,29 +2,45 @@
 
 from __future__ import annotations
 
-from ..censoring import StopRule
+from ..censoring import StopRule, could_go_on
 from ..estimate import Estimate, share
-from ..metric import Metric
+from ..metric import RATE, Metric
+from ..rates import Tally
 from .histograms import Histograms
 
 
 def estimate(metric: Metric, histograms: Histograms, stop: StopRule) -> Estimate:
-    """Return a statistic of a measurement, or a share of wins. Large values are within 0.05 %."""
-    if metric.winner is not None:
-        return _share_of_wins(metric.winner, histograms)
-    return histograms.observed(metric.column, stop).estimate(metric)
+    """Return a statistic of a measurement, or a share of trials. Large values are within 0.05 %."""
+    if metric.column != RATE:
+        return histograms.observed(metric.column, stop).estimate(metric)
+    if (hits := tally_of(metric, histograms, stop)) is None:
+        return Estimate(None)
+    estimated = hits.estimate()
+    if metric.winner is None or estimated.value is None:
+        return estimated
+    return Estimate(estimated.value, *share(hits.least, hits.trials, hits.most - hits.least).ends)
 
 
-def _share_of_wins(server: int, histograms: Histograms) -> Estimate:
-    """Return the share of the trials that a server won. The initial leader has won nothing."""
+def tally_of(metric: Metric, histograms: Histograms, stop: StopRule) -> Tally | None:
+    """Return the hits of a share of trials, or None if the histograms do not show them."""
+    if metric.winner is None:
+        return histograms.tally(metric.statistic, stop)
+    if (wins := _wins(metric.winner, histograms)) is None:
+        return None
+    undecided = histograms.censored if could_go_on(stop) else 0
+    return Tally(wins, wins, wins + undecided, histograms.trials)
+
+
+def _wins(server: int, histograms: Histograms) -> int | None:
+    """Return the number of trials that a server won. The initial leader has won nothing."""
 
     def trials_with(column: str, value: int) -> int:
         return int(sum(x.counts[x.bins == value + 1].sum() for x in histograms.both(column)))
 
     trials = histograms.trials
     if trials_with("election_ms", 0) < trials:
-        return share(trials_with("leader", server), trials)
+        return trials_with("leader", server)
     with_winner = sum(series.size for series in histograms.both("last_winner"))
     if with_winner + trials_with("leader_changes", 0) < trials:
-        return Estimate(None)  # Releases before 0.6.0 did not record the winners.
-    return share(trials_with("last_winner", server), trials)
+        return None  # Releases before 0.6.0 did not record the winners.
+    return trials_with("last_winner", server)

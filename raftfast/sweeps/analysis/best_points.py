@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -77,6 +77,10 @@ class Group:
     rows: Sequence[PointRow] = ()
     rivals: int = 0
     region: Region | None = None
+
+
+_PlacedGroups = Iterable[tuple[Group, NDArray[np.intp]]]
+"""Groups, each with the rows of its finished points."""
 
 
 @dataclass(frozen=True)
@@ -166,11 +170,24 @@ class BestPoints:
             {
                 **{name: None if isinstance(x := row.get(name), Span) else x for name in names},
                 **{f"{key}.bin": group.values[key] for key in self.binned},
-                **{f"{x}.range": group.region and group.region.values.get(x) for x in self.regions},
+                **self._region_cells(group.region),
             }
             for group in self.groups
             for row in group.rows or ([group.values] if self.per else [])
         ]
+
+    def _region_cells(self, region: Region | None) -> dict[str, Any]:
+        ranges = self.ranges_of(region)
+        cells = {f"{key}.range": ranges.get(key) for key in self.regions}
+        if self.regions and self.has_limits:
+            cells["range.qualifying_share"] = region.outcome if region and ranges else None
+        return cells
+
+    def ranges_of(self, region: Region | None) -> Mapping[str, Any]:
+        """Return the ranges of a region, or none if too few of its points meet the conditions."""
+        if region is None or (self.has_limits and not region.is_reliable):
+            return {}
+        return region.values
 
     @property
     def unlike(self) -> list[str]:
@@ -234,16 +251,10 @@ def best_points(
         points = ranked(result, by, largest=largest, where=where)
         groups, places = _groups(result, points, per, on_keys)
         regions = _sampled_settings(result, per) if per and not (frontier or worst) else []
-        if regions and (values := result.table.numbers(by)) is not None:
-            columns = result.table.columns(regions)[-len(regions) :]
-            bins = dict(zip(regions, map(Bins.of, columns), strict=True))
-            first, qualifies = np.array(columns[0], float), np.isin(result["point"], points)
-            for group, own in zip(groups, places, strict=True):
-                group.region = (
-                    safest(bins, first, own, qualifies)
-                    if has_limits
-                    else best_bins(bins, own, values, largest)
-                )
+        if regions and has_limits:
+            _add_safest_regions(result, regions, zip(groups, places, strict=True), points)
+        elif regions:
+            _add_best_regions(result, regions, zip(groups, places, strict=True), by, largest)
         filled = spread(groups, groups_max or len(groups))
         chosen = [group.points for group in filled]
         if frontier is not None:
@@ -288,6 +299,31 @@ def best_points(
         regions=regions if any(group.region for group in groups) else (),
         edges={} if frontier else _edges(result, groups, [x for x in keys if x in timeouts]),
     )
+
+
+def _bins_of(result: SweepColumns, keys: Sequence[str]) -> dict[str, Bins]:
+    return dict(zip(keys, map(Bins.of, result.table.columns(keys)), strict=True))
+
+
+def _add_safest_regions(
+    result: SweepColumns, keys: Sequence[str], groups: _PlacedGroups, qualified: Sequence[int]
+) -> None:
+    bins = _bins_of(result, keys)
+    first_key = np.array(result.table.columns(keys)[0], float)
+    qualifies = np.isin(result["point"], qualified)
+    for group, places in groups:
+        group.region = safest(bins, first_key, places, qualifies)
+
+
+def _add_best_regions(
+    result: SweepColumns, keys: Sequence[str], groups: _PlacedGroups, by: str, largest: bool
+) -> None:
+    if (values := result.table.numbers(by)) is None:
+        return
+    values = np.where(result.is_leaderless(), np.nan, values)
+    bins = _bins_of(result, keys)
+    for group, places in groups:
+        group.region = best_bins(bins, places, values, largest)
 
 
 def spread(groups: Sequence[Group], most: int) -> Sequence[Group]:
@@ -400,7 +436,7 @@ def _frontiers(
     """Return the unbeaten points of each group, sorted by the column in `first`.
 
     A point beats another point if it is better in one column and at least as good in the other
-    column. Points with a missing value are omitted.
+    column. Points with a missing value, and points that never elect a leader, are omitted.
     """
     by, largest = first
     numbers = result["point"]
@@ -409,6 +445,7 @@ def _frontiers(
         -1 if Metric.of(second).is_better_if_larger else 1
     )
     ys[np.isin(numbers, [*result.without_election(second)])] = np.nan
+    ys[result.is_leaderless()] = np.nan
     frontiers = []
     for points in groups:
         places = numbers.searchsorted(points)

@@ -182,6 +182,19 @@ class EffectGrid:
             return _Scattered(self.axes[i], levels).among_good(effect.keys[0])
         return levels.spread()[2]
 
+    def cost_of_ignoring(self, effect: Effect) -> float:
+        """Return how much worse the best point gets if a key has its least suitable value.
+
+        A key may matter only because it decides which values of other keys are allowed. The result
+        is 0 for sampled keys, whose values each occur in one point.
+        """
+        i = self._axis_of(effect)
+        if self.axes[i].keys in self.scattered:
+            return 0.0
+        by_value = np.moveaxis(self.values, i, 0).reshape(len(self.axes[i]), -1)
+        best_values = np.fmin.reduce(by_value, axis=1)
+        return float(np.nanmax(best_values) - np.nanmin(best_values))
+
     def largest_effect(self, effect: Effect) -> float | None:
         """Return the largest effect within any one pair of points.
 

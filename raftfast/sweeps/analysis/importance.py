@@ -114,8 +114,8 @@ def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[
     """Return the effects of a grid, and mark the negligible ones.
 
     A negligible effect is not part of any interaction, and is at most `limit` among the best
-    points. In addition, the upper end of its interval is at most `share` times the largest effect,
-    or at most `limit` if `share` is None.
+    points and for the very best point. In addition, the upper end of its interval is at most
+    `share` times the largest effect, or at most `limit` if `share` is None.
     """
     effects = [*grid.effects()]
     largest = max((effect.difference or 0.0 for effect in effects), default=0.0)
@@ -124,7 +124,9 @@ def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[
 
     def is_negligible(effect: Effect) -> bool:
         is_small = effect.ci95[1] is not None and effect.ci95[1] <= end_max
-        return is_small and involved.isdisjoint(effect.keys) and grid.among_good(effect) <= limit
+        if not is_small or not involved.isdisjoint(effect.keys):
+            return False
+        return grid.among_good(effect) <= limit and grid.cost_of_ignoring(effect) <= limit
 
     return [replace(effect, negligible=is_negligible(effect)) for effect in effects]
 
@@ -160,6 +162,9 @@ def _up_to_limit(
     """
     value, low, high = column.value, column.low, column.high
     metric = Metric.of(by)
+    if metric.statistic == "mean":
+        # An interval that was cut off at 0 would understate the standard error.
+        low = np.where((low == 0) & (value > 0), 2 * value - high, low)
     if metric.is_time and metric.statistic == "mean" and np.isnan(value[column.point >= 0]).any():
         restricted = GridColumn.read(result, f"{metric.column}.restricted_mean").value
         value = np.where(np.isnan(value), restricted, value)

@@ -14,7 +14,9 @@ from numpy.typing import NDArray
 from ..._util.array_types import Bools, Floats
 from .bins import Bins, Span
 
-_NEARLY_ALL, _RELIABLE, _GAIN_MIN = 0.95, 0.9, 0.05
+RELIABLE = 0.9
+"""The least share of qualifying points in a range that is shown."""
+_NEARLY_ALL, _GAIN_MIN = 0.95, 0.05
 _POINTS_MIN, _PARTS = 10, 9
 
 Places = NDArray[np.intp]
@@ -36,7 +38,7 @@ class Region(NamedTuple):
     @property
     def is_reliable(self) -> bool:
         """Whether nearly all points qualify, if `outcome` is their share."""
-        return self.outcome >= _RELIABLE
+        return self.outcome >= RELIABLE
 
 
 def safest(

@@ -53,6 +53,7 @@ class Base:
             preset's layers come below the file's layer.
         time_unit_ms: The unit of the built-in scenario at all points, if their timeouts differ.
         keys_win: See `Description`.
+        site_is_place: See `Description`.
     """
 
     sources: BaseSources
@@ -64,6 +65,7 @@ class Base:
     files: dict[str, Layers] = field(default_factory=dict)
     time_unit_ms: float | None = None
     keys_win: bool = True
+    site_is_place: bool = True
 
     @classmethod
     def read(cls, table: object, over: Layers, source: str | None, folder: PurePath) -> Base:
@@ -191,7 +193,9 @@ class Base:
         """Describe the point with these values."""
         sources = self.sources if own.keys().isdisjoint(BASE_KEYS) else self.sources_of(own)
         below, above = self.below(sources), self.above(own)
-        return Description(below, sources.under, above, {}, self.time_unit_ms, self.keys_win)
+        return Description(
+            below, sources.under, above, {}, self.time_unit_ms, self.keys_win, self.site_is_place
+        )
 
     def layers(self, own: Mapping[str, Any]) -> Layers:
         """Return all layers of a point, given its own values. Raises InputError if invalid."""

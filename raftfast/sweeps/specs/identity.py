@@ -16,6 +16,7 @@ from ...scenarios.layers import merge_layers
 from ...scenarios.rules import ParsedFiles, names_file
 from ...scenarios.schema import TIME_UNIT
 from ...scenarios.settings import is_setting, keys_behind, without_advice
+from ...scenarios.sites import PLACES, SITE_LOSS
 from .axes import BASE_KEYS, TOP_KEYS, canonical, scenario_key
 from .base import Base
 from .contents import comparable_value, digest
@@ -30,6 +31,7 @@ _BELOW = " (below base.under)"
 _LOSS, _LATENCY = "network.loss", "network.latency_ms"
 
 KEYS_WIN = "explicit keys override the strategy"
+SITE_IS_PLACE = "site-loss takes down a place"
 
 Identity = Mapping[str, Any]
 """Everything that determines a sweep's results, under readable names. The mapping represents files
@@ -81,6 +83,20 @@ def identity(spec: SpecParts, grid: Grid) -> Identity:
     for i, point in enumerate(points):
         parts[f"point[{i}]"] = {key: comparable(key, value) for key, value in point.items()}
     return parts
+
+
+def has_site_loss_with_places(spec: SpecParts) -> bool:
+    """Return whether some point faces site-loss, and some point gives its servers places."""
+    faults = [spec.base.sources.under]
+    keys = {key for layer in spec.base.all_layers() for key in layer.values}
+    for axis in spec.axes:
+        keys.update(axis.keys)
+        if "under" in axis.keys:
+            faults += axis.columns[axis.keys.index("under")]
+    for _, values in spec.points:
+        keys.update(values)
+        faults.append(values.get("under"))
+    return SITE_LOSS in faults and PLACES in keys
 
 
 def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, Any]]:

@@ -24,6 +24,7 @@ from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, TIME_UNIT
 from ...scenarios.settings import is_setting
 from ...scenarios.simulated import Simulated
+from ...scenarios.sites import PLACE_KEYS, PLACES
 from .axes import BASE_KEYS, scenario_key
 from .base import Base
 from .grid import Grid
@@ -60,8 +61,11 @@ class SharedTables:
 
     def __init__(self, grid: Grid, base: Base, build: Callable[[int], Scenario]) -> None:
         self._grid, self._base, self._build = grid, base, lru_cache(maxsize=1)(build)
-        is_stated = TIME_UNIT in {*grid.keys}.union(*(x.values for x in base.all_layers()))
-        self._has_own_units = is_stated or base.time_unit_ms is None
+        given = set(grid.keys).union(*(layer.values for layer in base.all_layers()))
+        self._has_own_units = TIME_UNIT in given or base.time_unit_ms is None
+        self._fault_keys = set(builtin.CLUSTER_KEYS)
+        if PLACES in given:
+            self._fault_keys.update(PLACE_KEYS)
         self._columns = [
             _Column(key, i, values)
             for i, axis in enumerate(grid.axes)
@@ -146,7 +150,7 @@ class SharedTables:
             names |= {"timeouts", "protocol", "protocol.priority"}
         sets_unit = self._has_own_units and (sets_others or whole in TIMEOUT_KEYS)
         has_times = builtin.has_times(self._base.sources.under) or "under" in self._grid.keys
-        decides = whole == TIME_UNIT or (has_times and (sets_unit or whole in builtin.CLUSTER_KEYS))
+        decides = whole == TIME_UNIT or (has_times and (sets_unit or whole in self._fault_keys))
         return names | {"under"} if decides else names
 
 

@@ -220,7 +220,12 @@ class Spec:
     def with_rules_of(self, other: Spec) -> Spec:
         """Return a copy that combines its keys and scales its faults as another sweep does."""
         then = other.parts.base
-        base = replace(self._base, time_unit_ms=then.time_unit_ms, keys_win=then.keys_win)
+        base = replace(
+            self._base,
+            time_unit_ms=then.time_unit_ms,
+            keys_win=then.keys_win,
+            site_is_place=then.site_is_place,
+        )
         return Spec(replace(self.parts, base=base))
 
     def has_points_of(self, other: Spec) -> bool:
@@ -392,8 +397,12 @@ class Spec:
 
         Raises InputError if a file that the sweep names is unreadable.
         """
-        rule = {identity.KEYS_WIN: True} if self.do_keys_override_strategy() else {}
-        return {**identity.identity(self.parts, self._grid), **rule}
+        parts = dict(identity.identity(self.parts, self._grid))
+        if self.do_keys_override_strategy():
+            parts[identity.KEYS_WIN] = True
+        if self._base.site_is_place and identity.has_site_loss_with_places(self.parts):
+            parts[identity.SITE_IS_PLACE] = True
+        return parts
 
     def do_keys_override_strategy(self) -> bool:
         """Return whether any point would differ without the rule `keys_win`."""

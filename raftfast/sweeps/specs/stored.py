@@ -109,6 +109,7 @@ class _StoredSpec(Struct, kw_only=True, omit_defaults=True):
     time_unit_ms: Annotated[float, msgspec.Meta(gt=0)] | None = None
     keys_win: bool = False
     homonyms: tuple[str, ...] = ()
+    site_is_place: bool = False  # Files from releases before 0.8.0 lack this field.
 
 
 def to_stored(parts: SpecParts) -> dict[str, Any]:
@@ -131,6 +132,7 @@ def to_stored(parts: SpecParts) -> dict[str, Any]:
         contents=contents.store(parts.known),
         time_unit_ms=base.time_unit_ms,
         keys_win=base.keys_win,
+        site_is_place=base.site_is_place,
     )
     axes = parts.axes
     # Store the values if they fit, so that releases before 0.5.0 can read the file. The margin
@@ -247,6 +249,7 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
         {name: tuple(map(_read, layers)) for name, layers in stored.files.items()},
         stored.time_unit_ms,
         stored.keys_win,
+        stored.site_is_place,
     )
     base.read_sources(axes, (point.values for point in stored.points))
     return SpecParts(

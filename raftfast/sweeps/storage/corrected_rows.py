@@ -1,7 +1,8 @@
 """Corrects the stored statistics of a sweep in memory, without changing the file.
 
-Releases before 0.7.0 took some values of censored trials as exact. Their rows are computed again
-from the histograms. No release stores a restricted mean that equals the mean.
+Releases before 0.7.0 took some values of censored trials as exact, and 0.7.0 did so for rates.
+Their rows are computed again from the histograms. No release stores a restricted mean that equals
+the mean.
 """
 
 from __future__ import annotations
@@ -12,14 +13,19 @@ from typing import Any
 import numpy as np
 
 from ..._util.array_types import Floats
+from ...statistics.censoring import OPEN_RATES
 from ...statistics.histograms.histograms import block_of
 from ...statistics.histograms.rows import METRICS, statistics
+from ...statistics.rates import bounds_behind
 from ..point_rows import rows_of
 from ..specs.spec import Spec
 from .store import RowBlock, Store
 
 _MEAN_OF = {f"{name}.restricted_mean": f"{name}.mean" for name in METRICS}
 _SIGNS = ("point", "censored", "election_ms.max", "election_ms.p99.9.low")
+_RATE_ENDS = [f"rate.{name}.{end}" for name in OPEN_RATES for end in ("low", "high")]
+_RATE_SIGNS = ("point", "censored", "trials", *_RATE_ENDS)
+_OF_OPEN_RATES = {*_RATE_ENDS, *(f"rate.{name}" for name in OPEN_RATES)}
 _BLOCK = 200
 
 
@@ -35,6 +41,17 @@ def _outdated(*signs: Sequence[Any]) -> dict[int, int]:
     }
 
 
+def _with_closed_rates(points: Sequence[int], *signs: Sequence[Any]) -> dict[int, int]:
+    """Return the place and the point of each row whose rates allow for none of its censored trials.
+
+    Such a row may be from an earlier release.
+    """
+    censored, trials, *ends = np.array(signs, dtype=np.float64)
+    least, most = bounds_behind(np.array(ends[::2]), np.array(ends[1::2]), trials)
+    is_closed = (censored > 0) & (least == most).all(axis=0)
+    return {place: points[place] for place in np.flatnonzero(is_closed).tolist()}
+
+
 class CorrectedRows:
     """Reads columns and rows as `Store` does, with the figures that this release would store."""
 
@@ -47,9 +64,16 @@ class CorrectedRows:
     def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
         if self._places.keys().isdisjoint(names):  # Only statistics can need a correction.
             return self._store.columns(names)
-        wanted = [*dict.fromkeys([*names, *filter(None, map(_MEAN_OF.get, names)), *_SIGNS])]
+        has_rates = not _OF_OPEN_RATES.isdisjoint(names)
+        signs = (*_SIGNS, *_RATE_SIGNS) if has_rates else _SIGNS
+        means = [_MEAN_OF[name] for name in names if name in _MEAN_OF]
+        wanted = list(dict.fromkeys([*names, *means, *signs]))
         read = dict(zip(wanted, self._store.columns(wanted), strict=True))
-        outdated = _outdated(*(read[name] for name in _SIGNS)) if any(read["censored"]) else {}
+        outdated = {}
+        if any(read["censored"]):
+            outdated = _outdated(*(read[name] for name in _SIGNS))
+            if has_rates:
+                outdated |= _with_closed_rates(*(read[name] for name in _RATE_SIGNS))
         for name in self._places.keys() & names:
             cells = read[name] = [*read[name]]
             if name in _MEAN_OF:
@@ -67,9 +91,19 @@ class CorrectedRows:
             numbers[places, restricted] = numbers[places, mean]
             for place in places.tolist():
                 cells[place][restricted] = cells[place][mean]
-        heads = ([row[i] for row in stored.heads] for i in map(self._header.index, _SIGNS[:2]))
-        others = ([row[i] for row in cells] for i in map(names.index, _SIGNS[2:]))
-        for place, row in self._computed(_outdated(*heads, *others)).items():
+
+        def column(name: str) -> list[Any]:
+            if name in names:
+                place = names.index(name)
+                return [row[place] for row in cells]
+            place = self._header.index(name)
+            return [head[place] for head in stored.heads]
+
+        outdated = {}
+        if any(column("censored")):
+            outdated = _outdated(*map(column, _SIGNS))
+            outdated |= _with_closed_rates(*map(column, _RATE_SIGNS))
+        for place, row in self._computed(outdated).items():
             numbers[place], cells[place] = row, [*map(_cell, names, row)]
         return RowBlock(stored.heads, cells, numbers)
 

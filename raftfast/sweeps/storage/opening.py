@@ -18,7 +18,7 @@ from ...scenarios.schema import TIME_UNIT
 from ...statistics.histograms import rows
 from ...version import VERSION
 from ..results import SweepResult
-from ..specs.identity import differences
+from ..specs.identity import differences, has_site_loss_with_places
 from ..specs.spec import Spec
 from ..specs.time_unit import with_common_unit
 from .database import MEMORY, refuse_special
@@ -81,7 +81,7 @@ def open_for(
         if store.meta.definition()["fingerprint"] != meta["fingerprint"]:
             spec = _as_begun(store, spec, place)
             spec_json = json.dumps(spec.to_dict(), allow_nan=False)
-        if not spec.parts.base.keys_win:
+        if not (spec.parts.base.keys_win and spec.parts.base.site_is_place):
             _warn_of_earlier_rules(spec, store.path)
         # The same sweep may now ask for a different number of trials.
         store.meta.set_spec(spec_json)
@@ -126,6 +126,8 @@ def _warn_of_earlier_rules(spec: Spec, path: str) -> None:
         flaws.append("the fault grows with the timeout of each point")
     if Spec(today).do_keys_override_strategy():
         flaws.append("the strategy overrides explicit keys")
+    if not spec.parts.base.site_is_place and has_site_loss_with_places(spec.parts):
+        flaws.append("site-loss ignores network.places")
     if flaws:
         problem = f"this sweep continues as an earlier release began it, so {' and '.join(flaws)}"
         remedy = "to correct that, repeat the sweep with a new file"

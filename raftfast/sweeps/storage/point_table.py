@@ -24,6 +24,7 @@ from ...statistics.estimate import Estimate, share
 from ...statistics.histograms.on_request import estimate
 from ...statistics.histograms.rows import COUNTS, METRICS
 from ...statistics.metric import Metric
+from ...statistics.rates import bounds_behind
 from ..conditions import Condition
 from ..specs.spec import Spec
 from ..specs.stored import parse
@@ -127,6 +128,8 @@ class PointTable:
         self, condition: Condition, points: Sequence[int], values: Sequence[Any]
     ) -> list[bool]:
         """Return whether each point meets a condition. A lower bound can prove "greater than"."""
+        if Metric.of(condition.column).can_be_open:
+            return self._rate_holds(condition, points, values)
         if condition.sign not in (">", ">="):
             return condition.holds(values)
         bounds = self.bounds(condition.column, points, values)
@@ -137,10 +140,32 @@ class PointTable:
             for point, met in zip(points, meets, strict=True)
         ]
 
+    def _rate_holds(
+        self, condition: Condition, points: Sequence[int], values: Sequence[Any]
+    ) -> list[bool]:
+        """Return whether each point meets a condition, however its censored trials end."""
+        if not condition.is_order:
+            return condition.holds(values)
+        places = np.searchsorted(self.columns(["point"])[0], points)
+        least, most = (bound[places].tolist() for bound in self.rate_bounds(condition.column))
+        meets: list[bool] = np.logical_and(condition.holds(least), condition.holds(most)).tolist()
+        return meets
+
+    def rate_bounds(self, name: str) -> tuple[Floats, Floats]:
+        """Return the lowest and the highest rate that each point's censored trials allow."""
+        with self._store.file.reading():
+            names = [name, f"{name}.low", f"{name}.high", "trials"]
+            value, low, high, trials = np.array(self.columns(names), dtype=np.float64)
+        least, most = bounds_behind(low, high, trials)
+        if Metric.of(name).winner is not None:  # The interval is wider if wins are rare.
+            least = np.where(np.isnan(value), least, value)
+        return least, most
+
     def bounds(self, name: str, points: Sequence[int], values: Sequence[Any]) -> dict[int, float]:
         """Return the lower bound for each of these points whose value censoring leaves unknown."""
         metric = Metric.of(name)
-        if metric.column not in METRICS or metric.end or None not in values:
+        has_bounds = metric.column in METRICS or metric.can_be_open
+        if not has_bounds or metric.end or None not in values:
             return {}
         censored = {*compress(*self.columns(["point", "censored"]))}
         unknown = [x for x, y in zip(points, values, strict=True) if y is None and x in censored]

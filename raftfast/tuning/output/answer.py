@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from ..._util.units import MONTH_DAYS
 from ..._util.wording import counted, duration, time, time_range
 from ...output.reports.rates import often, yearly
-from ..choices import ELECTION, HEARTBEATS, ROUND_TRIPS, Bound
+from ..choices import ELECTION, HEARTBEAT, HEARTBEATS, MARGIN, ROUND_TRIPS, Bound, tight_rules
 from ..decision import SLACK, VOUCHING_DAYS
 from ..findings import incidents
 from ..inputs import long_stalls_s, survived_ms
@@ -92,6 +92,7 @@ def _bound(bound: Bound, *, is_upper: bool) -> str:
         f"{time(bound.timeout_ms)}, "
         + {
             "round trips": f"because a timeout should be at least {ROUND_TRIPS} round trips",
+            "requests": f"because the system's limit should be at least {MARGIN} round trips",
             "heartbeats": f"because a timeout should be at least {HEARTBEATS} heartbeat intervals",
             "present": "because raftfast does not go below the current or the default timeout if "
             f"that is under {HEARTBEATS} heartbeat intervals",
@@ -183,11 +184,22 @@ def _outcome(advice: Recommendation) -> str:
 
 def _round_trips(advice: Recommendation) -> str:
     trip_ms = advice.cluster.round_trip_ms
+    choice = named(advice, advice.best)
+    if " = " in choice:
+        choice += f", which gives a timeout of {time(advice.best.timeout_ms)}"
     text = (
-        f"A round trip takes {time(trip_ms)}, so use {named(advice, advice.best)}: the election "
-        f"timeout should be at least {ROUND_TRIPS} round trips"
+        f"A round trip takes {time(trip_ms)}, so use {choice}: the election timeout should be at "
+        f"least {ROUND_TRIPS} round trips"
     )
-    text += ", and the heartbeat interval at least one." if advice.varied[1:] else "."
+    tight = tight_rules(advice.cluster.scenario, trip_ms)
+    if any(rule.key == HEARTBEAT for rule in tight):
+        text += f", and {advice.varied[0]} at least {MARGIN}, because {tight[0].reason}."
+    elif advice.varied[1:]:
+        text += ", and the heartbeat interval at least one."
+    else:
+        text += "."
+    if advice.lowest.rule == "requests":
+        text += f" {_lowest(advice)}"
     if advice.best.timeout_ms < ROUND_TRIPS * trip_ms:
         text += f" No timeout was tried above {_bound(advice.highest, is_upper=True)}."
     return f"{text} {_outcome(advice)}"

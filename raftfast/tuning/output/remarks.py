@@ -46,6 +46,8 @@ def remarks(advice: Recommendation) -> list[str]:
     texts: list[str] = []
     if advice.has_rates:
         texts += (remark(advice) for remark in (_leader_lease, _lost_leases, _price))
+    if advice.supports("failover_ms"):
+        texts.append(_rare_long_failovers(advice))
     if data is not None:
         texts.append(" ".join([*basis(advice, data), *data.notes]))
     texts += [current_settings(advice), *advice.cluster.scenario.caveats]
@@ -55,6 +57,16 @@ def remarks(advice: Recommendation) -> list[str]:
         if others and advice.cluster.place is None:
             texts.append(f"For other platforms, add --for {joined(others, 'or')}.")
     return [text for text in texts if text]
+
+
+def _rare_long_failovers(advice: Recommendation) -> str:
+    """Explain a mean failover that exceeds its own 99th percentile."""
+    if not any(x.expectation.failover_ms > x.expectation.failover_p99_ms for x in advice.options):
+        return ""
+    return (
+        "Where the mean failover exceeds the time for 99 %, it comes from fewer than 1 % of the "
+        "crashes, after which the votes split again and again."
+    )
 
 
 def current_settings(advice: Recommendation) -> str:

@@ -1,0 +1,178 @@
+"""The longest round trip at which a preset still behaves like its real system.
+
+round_trips.toml has the limit of each system, with its reason and its source.
+"""
+
+from __future__ import annotations
+
+import math
+import warnings
+from collections.abc import Mapping
+from functools import cache
+from typing import TYPE_CHECKING, NamedTuple
+
+from .._util.wording import joined, time
+from ..errors import Notice
+from . import preset as presets
+from .description import preset_of
+from .distributions import median_ms
+from .scenario import Scenario
+
+if TYPE_CHECKING:
+    from .simulated import Simulated
+
+_NAMED_MAX = 5
+
+
+class Rule(NamedTuple):
+    """An entry of round_trips.toml."""
+
+    preset: str
+    reason: str
+    source: str
+    key: str = ""
+    factor: float = 1.0
+    fixed_ms: float = math.inf
+    in_heartbeats: bool = False
+    includes_write: bool = False
+
+    def limit_ms(self, scenario: Simulated) -> float:
+        """Return the limit in a scenario, or inf if the scenario has turned the rule off."""
+        if not self.key:
+            return self.fixed_ms
+        limit_ms = self.factor * _value_ms(self.key, scenario)
+        if self.in_heartbeats and limit_ms >= scenario.timeouts.heartbeat_ms:
+            limit_ms -= limit_ms % scenario.timeouts.heartbeat_ms
+        return round(limit_ms, 6)
+
+    def write_ms(self, scenario: Simulated) -> float:
+        """Return the typical time of the disk write that counts as a part of a round trip."""
+        node = scenario.node
+        write = node.persist.vote if node.persist else node.persist_ms
+        return median_ms(write) if write is not None and self.includes_write else 0.0
+
+
+class Excess(NamedTuple):
+    """A round trip that reaches the limit of a rule. Both times are in ms."""
+
+    rule: Rule
+    round_trip_ms: float
+    limit_ms: float
+
+
+@cache
+def rules_of(preset: str | None) -> tuple[Rule, ...]:
+    """Return the rules of a preset, including the rules of the preset that it is based on."""
+    if preset not in presets.names():
+        return ()
+    entries = presets.packaged_toml("round_trips.toml")["limit"]
+    own = [Rule(**entry) for entry in entries if entry["preset"] == preset]
+    return (*own, *rules_of(presets.base_of(preset)))
+
+
+def rules_in(scenario: Scenario) -> tuple[Rule, ...]:
+    return rules_of(preset_of(scenario._resolved.given.layers))
+
+
+def excess_of(scenario: Simulated, rules: tuple[Rule, ...]) -> Excess | None:
+    """Return the shortest limit that the scenario's round trip reaches, if there is any."""
+    if not rules:
+        return None
+    network_ms = round_trip_ms(scenario)
+    found = [Excess(x, network_ms + x.write_ms(scenario), x.limit_ms(scenario)) for x in rules]
+    reached = [excess for excess in found if excess.round_trip_ms >= excess.limit_ms]
+    return min(reached, key=lambda excess: excess.limit_ms, default=None)
+
+
+def round_trip_ms(scenario: Simulated) -> float:
+    """Return the longest median round trip between a possible leader and its nearest majority."""
+    cluster = scenario.cluster
+    voters = set(cluster.running) & set(cluster.voters)
+    needed = min(cluster.votes_needed, len(voters)) - 1
+    if needed < 1:
+        return 0.0
+    overhead_ms = 2 * (scenario.network.overhead_ms or 0.0)
+    if not scenario.network.link and scenario.network.latency_ms is not None:
+        return 2 * median_ms(scenario.network.latency_ms) + overhead_ms
+    one_way_ms = _one_way_ms(scenario)
+    longest_ms = 0.0
+    for leader in voters.difference(cluster.witnesses):
+        trips_ms = [one_way_ms[leader][x] + one_way_ms[x][leader] for x in voters - {leader}]
+        longest_ms = max(longest_ms, sorted(trips_ms)[needed - 1])
+    return longest_ms + overhead_ms
+
+
+def _one_way_ms(scenario: Simulated) -> list[list[float]]:
+    network, nodes = scenario.network, scenario.cluster.nodes
+    if network.latency_ms is None:
+        matrix = [list(row) for row in network.matrix or ()]
+    else:
+        matrix = [[median_ms(network.latency_ms)] * nodes for _ in range(nodes)]
+    for link in network.link:
+        if link.latency_ms is not None:
+            for sender, receiver in link.pairs():
+                matrix[sender][receiver] = median_ms(link.latency_ms)
+    return matrix
+
+
+def _value_ms(key: str, scenario: Simulated) -> float:
+    timeouts = scenario.timeouts
+    if key == "timeouts.heartbeat_ms":
+        return timeouts.heartbeat_ms
+    if key == "timeouts.first_ms":
+        return timeouts.first_ms[0] if timeouts.first_ms else math.inf
+    if key == "protocol.check_quorum_ms":
+        return scenario.quorum_window_ms
+    return timeouts.scaled_ms[0]
+
+
+def explanation(excess: Excess, scenario: Scenario) -> str:
+    """Return sentences on what the real system does instead, and on the setting to raise."""
+    rule = excess.rule
+    text = (
+        f"From a round trip of {time(excess.limit_ms)} on, {rule.reason}. The simulation may not "
+        "show that."
+    )
+    if not rule.key:
+        return text
+    declared = scenario.declared_settings
+    setting = next((name for name in declared if rule.key in declared[name].sets), rule.key)
+    return f"{text} To avoid it, raise {setting}."
+
+
+def stated_limit(preset: str) -> str | None:
+    """Return sentences on the shortest limit of a preset at its own settings, if it has any."""
+    rules = rules_of(preset)
+    if not rules:
+        return None
+    scenario = Scenario.preset(preset)
+    rule = min(rules, key=lambda rule: rule.limit_ms(scenario))
+    limit_ms = rule.limit_ms(scenario)
+    return f"{explanation(Excess(rule, limit_ms, limit_ms), scenario)} Source: {rule.source}."
+
+
+def warning_of(scenario: Scenario) -> str | None:
+    """Return a warning if the real system would not work as simulated at this round trip."""
+    excess = excess_of(scenario, rules_in(scenario))
+    if excess is None:
+        return None
+    write = " with its disk write" if excess.rule.write_ms(scenario) else ""
+    start = f"the round trip of {time(excess.round_trip_ms)}{write} is too long for this preset"
+    return f"{start}. {explanation(excess, scenario)}"
+
+
+def warn_of_round_trips(sides: Mapping[str, Scenario]) -> None:
+    """Warn once for each rule whose limit a side reaches, and name the sides if there are more."""
+    by_rule: dict[Rule, list[str]] = {}
+    for name, scenario in sides.items():
+        if excess := excess_of(scenario, rules_in(scenario)):
+            by_rule.setdefault(excess.rule, []).append(name)
+    for names in by_rule.values():
+        text = warning_of(sides[names[0]])
+        if len(sides) > 1:
+            others = names[1 : _NAMED_MAX + 1]
+            if len(names) > _NAMED_MAX + 1:
+                others.append(f"{len(names) - _NAMED_MAX - 1:,} more")
+            also = f" The round trip is also too long in {joined(others)}." if others else ""
+            text = f"in {names[0]}, {text}{also}"
+        warnings.warn(str(text), Notice, stacklevel=4)

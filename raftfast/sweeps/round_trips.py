@@ -1,0 +1,56 @@
+"""Finds the points of a sweep whose round trip is too long for the real system of their preset."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from contextlib import suppress
+
+from .._util.wording import counted, joined, plural
+from ..errors import InputError
+from ..scenarios.description import preset_of
+from ..scenarios.round_trips import Excess, excess_of, explanation, rules_of
+from .specs.spec import Spec
+
+_CHECKED_MAX = 20_000
+"""Checking this many points takes about a second. A larger sweep is checked at equal distances."""
+_NAMED_MAX = 8
+
+
+def beyond_limit(spec: Spec, points: Iterable[int]) -> dict[int, Excess]:
+    """Return the excess at each of these points that reaches a limit of its preset."""
+    base = spec.parts.base
+    if not any(rules_of(preset_of([layer])) for layer in base.all_layers()):
+        return {}
+    found = {}
+    for point in points:
+        layers = base.below(base.sources_of(spec.point(point).values))
+        with suppress(InputError):  # The workers report an invalid point of a large sweep.
+            if excess := excess_of(spec.simulated(point), rules_of(preset_of(layers))):
+                found[point] = excess
+    return found
+
+
+def round_trip_warning(spec: Spec) -> str | None:
+    """Return a warning that says which points of a sweep reach a limit, and why that matters."""
+    step = math.ceil(spec.size / _CHECKED_MAX)
+    checked = range(0, spec.size, step)
+    found = beyond_limit(spec, checked)
+    if not found:
+        return None
+    which = f"{len(found):,} of {counted(spec.size, 'point')}"
+    if step > 1:
+        which = f"about {100 * len(found) / len(checked):.2g} % of the points"
+    first = next(iter(found))
+    return (
+        f"the round trip is too long for the preset at {which}: {named_points(list(found))}. "
+        f"For point {first}: {explanation(found[first], spec.scenario(first))}"
+    )
+
+
+def named_points(points: list[int]) -> str:
+    """Return words such as "points 3, 4 and 9"."""
+    names = [str(point) for point in points[:_NAMED_MAX]]
+    if len(points) > _NAMED_MAX:
+        names.append("others")
+    return f"{plural('point', len(points))} {joined(names)}"

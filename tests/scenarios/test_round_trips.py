@@ -1,0 +1,115 @@
+"""Presets warn of round trips at which their real systems stop working."""
+
+import warnings
+
+import pytest
+
+import raftfast
+from raftfast import Scenario
+from raftfast.scenarios import preset, round_trips
+
+from ..support.command import raftfast as run_command
+
+LIMITS_MS = {
+    "braft": 200,
+    "clickhouse-keeper": 1000,
+    "consul": 2500,
+    "hashicorp-raft": 500,
+    "jraft": 400,
+    "logcabin": 250,
+    "nomad": 500,
+    "nuraft": 250,
+    "openraft": 50,
+    "openraft-0.9.9": 50,
+    "rabbitmq-ra": 1000,
+    "vault": 2500,
+}
+LIMITED = [name for name in preset.names() if round_trips.rules_of(name)]
+TOO_LONG = "too long for th"
+
+
+def at(name, round_trip_ms):
+    return Scenario.preset(name).replace(latency=round_trip_ms / 2, node={"persist_ms": 0})
+
+
+def limit_ms(name):
+    return min(rule.limit_ms(Scenario.preset(name)) for rule in round_trips.rules_of(name))
+
+
+def test_no_preset_warns_at_its_own_latency():
+    assert [x for x in preset.names() if round_trips.warning_of(Scenario.preset(x))] == []
+
+
+def test_the_limits_are_those_of_the_sources():
+    assert {name: limit_ms(name) for name in LIMITS_MS} == LIMITS_MS
+
+
+@pytest.mark.parametrize("name", LIMITED)
+def test_a_preset_warns_from_its_limit_on_until_the_named_setting_is_raised(name):
+    assert round_trips.warning_of(at(name, 0.99 * limit_ms(name))) is None
+    beyond = at(name, 1.01 * limit_ms(name))
+    warning = round_trips.warning_of(beyond)
+    assert TOO_LONG in warning
+    if "To avoid it" not in warning:
+        assert name.startswith(("braft", "rabbitmq"))
+        return
+    setting = warning.rpartition("raise ")[2].removesuffix(".")
+    raised = {setting: 2 * beyond.settings[setting]}
+    # The system requires some of its other settings to be at least as long.
+    raised |= {x: 2 * ms for x, ms in beyond.settings.items() if ms > beyond.settings[setting]}
+    assert round_trips.warning_of(beyond.replace(**raised)) is None
+
+
+@pytest.mark.parametrize(("far", "warns"), [([3, 4], False), ([2, 3, 4], True)])
+def test_only_the_nearest_majority_of_a_possible_leader_counts(tmp_path, far, warns):
+    rows = [[400 if {a, b} & {*far} and a != b else 1 for b in range(5)] for a in range(5)]
+    (tmp_path / "ms.csv").write_text("".join(",".join(map(str, row)) + "\n" for row in rows))
+    scenario = Scenario.preset("nomad").replace(
+        nodes=5, matrix_ms=str(tmp_path / "ms.csv"), cluster={"witnesses": [3, 4]}
+    )
+    assert bool(round_trips.warning_of(scenario)) is warns
+
+
+def test_python_warns_once_and_the_result_stays():
+    with pytest.warns(raftfast.Notice, match=TOO_LONG) as caught:
+        result = raftfast.run(Scenario.preset("openraft").replace(latency=100))
+    assert len(caught) == 1
+    assert result.digest.startswith("204e6a370738fd94")
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "run openraft -p latency=100 -n 50",
+        "compare openraft -L latency=1,100,200 -n 50",
+        "check far.toml --save far.json -n 50",
+        pytest.param("rank openraft -p latency=30 --strategy uniform", marks=pytest.mark.slow),
+        "sweep openraft -L latency=1,100,200 -n 50 -o far.db",
+    ],
+)
+def test_each_command_warns_once(rough_rates, tmp_path, command):
+    (tmp_path / "far.toml").write_text('preset = "openraft"\nnetwork.latency_ms = 100\n')
+    answer = run_command(*command.split(), cwd=tmp_path)
+    assert answer.returncode == 0
+    assert answer.stderr.count(TOO_LONG) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", sorted(LIMITS_MS.keys() - {"braft", "rabbitmq-ra"}))
+def test_the_advice_of_tune_keeps_a_margin(name):
+    scenario = at(name, 0.8 * limit_ms(name))
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", raftfast.Notice)
+        advice = raftfast.tune(scenario, stalls_per_day=1, stall_ms=(50, 100))
+    advised = scenario.replace(**advice.best.settings)
+    for rule in round_trips.rules_of(name):
+        assert rule.limit_ms(advised) >= 1.6 * limit_ms(name)
+
+
+@pytest.mark.parametrize(("round_trip_ms", "keeps"), [(470, True), (490, True), (550, False)])
+def test_a_running_nomad_keeps_its_leader_as_the_real_system_does(round_trip_ms, keeps):
+    steady = at("nomad", round_trip_ms).replace(kind="steady", nodes=3)
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", raftfast.Notice)
+        changes = raftfast.run(steady, trials=100)["leader_changes"]
+    assert max(changes) == 0 if keeps else min(changes) > 3

@@ -66,7 +66,7 @@ def test_a_preset_is_shown_as_json_csv_and_markdown() -> None:
     assert shown["description"].endswith("a leader that crashes.")
     assert shown["source"].startswith("Ongaro and Ousterhout, ")
     assert shown["left_out"].startswith("the measures with which the paper provokes")
-    assert _csv("presets", "paper") == [{**shown, "note": "", "newer": ""}]
+    assert _csv("presets", "paper") == [{**shown, "note": "", "newer": "", "round_trip_limit": ""}]
     text = raftfast("presets", "paper", "--format", "md").stdout
     headings = [line for line in text.splitlines() if line.startswith("##")]
     assert headings == ["## paper", "### Source", "### Left out", "### Validated"]

@@ -80,7 +80,8 @@ def test_csv_has_every_statistic_once(arguments: tuple[str, ...]) -> None:
     exact = ["" if value is None else repr(value) for value in (p50["p50"], *p50["ci95"]["p50"])]
     assert cells["election_ms", "p50"] == exact
     rate = document["rates"]["multi_term"]
-    assert cells["multi_term", "rate"] == [repr(rate["value"]), *map(repr, rate["ci95"])]
+    value = "" if rate["value"] is None else repr(rate["value"])
+    assert cells["multi_term", "rate"] == [value, *map(repr, rate["ci95"])]
 
 
 def test_markdown_begins_with_the_finding_and_escapes_names() -> None:

@@ -76,7 +76,7 @@ def test_only_reliable_ranges_are_advised():
         for n, share in shares.items()
     ]
     expected = """For x<1, the table shows the best range of t for each n. In 2 rows, no range is
-        reliable. ... 1 | 10 to 15 | 41 | 29 % / ... 45 | 29 % /"""
+        reliable. ... 1 | none | | / 2 | 20 to 30 | 42 | 100 % / ... 5 | none"""
     assert_says(
         best_points.regions(best_for_each(groups, regions=["t"], has_limits=True)), expected
     )

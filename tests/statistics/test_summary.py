@@ -64,7 +64,9 @@ def test_mean_deviation_and_their_interval_agree_with_numpy_and_scipy(sample):
     half = scipy.stats.t.ppf(0.975, len(sample) - 1) * values.std(ddof=1) / math.sqrt(len(sample))
     low, high = entry["ci95"]["mean"]
     assert high - entry["mean"] == pytest.approx(half, rel=1e-4, abs=1e-9 * scale)
-    assert entry["mean"] - low == pytest.approx(half, rel=1e-4, abs=1e-9 * scale)
+    assert entry["mean"] - low == pytest.approx(
+        min(half, entry["mean"]), rel=1e-4, abs=1e-9 * scale
+    )
 
 
 @pytest.mark.parametrize("df", [*range(1, 60), 100, 999, 10**4, 10**6])

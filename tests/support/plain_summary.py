@@ -8,7 +8,8 @@ from raftfast.comparisons.sides import Trials
 from raftfast.statistics.censoring import TimeLimit
 from raftfast.statistics.columns import event_size
 from raftfast.statistics.observed import observed
-from raftfast.statistics.summary import METRICS, RATES, rate
+from raftfast.statistics.rates import Tally, entry_of
+from raftfast.statistics.summary import METRICS, RATES
 
 
 def summarise(values, ended=None, *, limit=math.nan, event=math.nan):
@@ -30,5 +31,16 @@ def plain_summary(columns, *, limit_ms=None, outage_ms=None, stop=None):
         )
         if columns["censored"].any():
             metrics[name].setdefault("restricted_mean", metrics[name]["mean"])
-    hits = {name: int(np.sum(columns[column] > most)) for name, (column, most) in RATES.items()}
-    return metrics, {name: rate(count, columns["censored"].size) for name, count in hits.items()}
+    return metrics, {name: plain_rate(name, columns, stop) for name in RATES}
+
+
+def plain_rate(name, columns, stop):
+    column, most = RATES[name]
+    is_hit = columns[column] > most
+    is_open = (columns["censored"] > 0) & (stop.on != "duration") & (name != "censored")
+    could_miss, could_hit = 0, np.sum(is_open & ~is_hit)
+    if name == "split_first_term":
+        could_miss = min(np.sum(is_open & is_hit), np.sum(is_open & ~(columns["terms"] > 7)))
+        could_hit = min(could_hit, np.sum(is_open & ~(columns["terms"] > 0)))
+    hits = np.sum(is_hit)
+    return entry_of(Tally(hits, hits - could_miss, hits + could_hit, is_hit.size).estimate())

@@ -64,8 +64,8 @@ def test_a_censored_value_is_the_largest_and_a_missing_value_comes_last(swept):
     where = "point=0,1,2"
     assert swept.ranked("election_ms.p50", where=where) == [0, 1, 2]
     assert swept.ranked("election_ms.p50", where=where, largest=True) == [2, 1, 0]
-    assert swept.ranked("name") == [3, 1, 0, 2, 4]
-    assert swept.ranked("name", largest=True) == [1, 3, 0, 2, 4]
+    assert swept.ranked("name") == [3, 1, 0, 4, 2]  # Point 2 never elects a leader.
+    assert swept.ranked("name", largest=True) == [1, 3, 0, 4, 2]
     assert swept.ranked("stop.limit_ms", largest=True) == [0, 1, 4, 3, 2]
     assert swept.ranked("point", where=f"digest={swept['digest'][1]}") == [1]
     assert swept.top("trials", 0) == []

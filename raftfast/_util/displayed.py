@@ -83,20 +83,25 @@ class Displayed:
         table: str | None = Displayed.viewer().write_csv(self, path)
         return table
 
-    def plot(self, path: str | os.PathLike[str] | None = None) -> Axes | NDArray[np.object_]:
+    def plot(
+        self, path: str | os.PathLike[str] | None = None, *, ax: Axes | None = None
+    ) -> Axes | NDArray[np.object_]:
         """Draw the same plot as the `--plot` option of the command line.
 
         Args:
             path: A .svg, .png or .pdf file in which to save the plot.
+            ax: The matplotlib axes to draw in, if the plot has a single panel. The plot then has
+                no caption, and a run has no second panel for its tail.
 
         Returns:
             The matplotlib axes, or an array of axes if the plot has several panels.
 
         Raises:
-            InputError: matplotlib is not installed, or the file cannot be written.
+            InputError: matplotlib is not installed, the file cannot be written, or `ax` is given
+                for a plot with several panels.
         """
         extras.load("matplotlib.pyplot")
-        axes: Axes | NDArray[np.object_] = Displayed.viewer().plot(self, path)
+        axes: Axes | NDArray[np.object_] = Displayed.viewer().plot(self, path, ax)
         return axes
 
     def to_pandas(self, *, drop_constant: bool = False) -> pd.DataFrame:

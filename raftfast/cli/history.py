@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from ..output import formats
+from .help import LongCommand, heading
 from .options import column_arguments, column_options, examples, format_option
 from .output import picture_options, show
 
@@ -13,12 +14,24 @@ _CHECKS = "raftfast.toml"
 
 @click.command(
     "history",
+    cls=LongCommand,
+    brief=(
+        "--checks",
+        "--metrics",
+        "--column",
+        "--unit",
+        "--per",
+        "--plot",
+        "--report",
+        "--format",
+    ),
     short_help="Show how the results in a baseline changed over time.",
     epilog=examples(
         "raftfast history baseline.json --plot drift.svg", "raftfast history runs/*.csv"
     ),
 )
 @click.argument("paths", nargs=-1, metavar="[FILE]...")
+@heading("Metrics")
 @click.option(
     "--checks",
     metavar="FILE",

@@ -15,9 +15,10 @@ from ..errors import InputError
 from ..output import formats
 from ..output.reports.document import Lines
 from ..scenarios import preset
+from ..scenarios.source import is_preset_name
 from .messages import advise
 from .option_types import OUTPUT
-from .scenario_options import ScenarioSource, is_preset_name, keys_option
+from .scenario_options import ScenarioSource, keys_option
 
 _SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/raftfast.yml"
 _SYSTEM, _CLUSTER = "system.toml", "cluster.toml"

@@ -10,6 +10,7 @@ import click
 from .._util.units import SHARES, TIMES_MS
 from ..errors import InputError
 from ..output.formats import FORMATS
+from .help import OUTPUT_SECTION, STATISTICS, LongCommand, heading
 from .invocation import is_given
 from .messages import advise, tell
 from .option_types import OUTPUT, lengths_ms, quantity, whole
@@ -54,6 +55,8 @@ def _loss(text: str) -> float:
 
 @click.command(
     "measure",
+    cls=LongCommand,
+    brief=("-n", "--fault", "--suite", "-p", "-L", "--latency-ms", "--check", "-o", "--logs"),
     short_help="Measure the failovers of a real Raft implementation.",
     epilog=examples(
         "raftfast measure etcd -n 200 --clusters 4 -o times.csv",
@@ -64,6 +67,7 @@ def _loss(text: str) -> float:
     ),
 )
 @click.argument("systems", nargs=-1, required=True, metavar="SYSTEM ...")
+@heading("Experiment")
 @click.option(
     "-n",
     "--trials",
@@ -147,6 +151,7 @@ def _loss(text: str) -> float:
     multiple=True,
     help="Measure a variant for each of these values, and compare the variants. Repeatable.",
 )
+@heading(STATISTICS)
 @click.option(
     "--until",
     type=click.Choice(("decided",)),
@@ -159,6 +164,7 @@ def _loss(text: str) -> float:
     help="Maximum number of failovers of each variant with --until.  [default: 1000]",
 )
 @band_option
+@heading("Limits")
 @click.option(
     "--check",
     "is_gate",
@@ -178,6 +184,7 @@ def _loss(text: str) -> float:
     is_flag=True,
     help="Exit with 4 if a threshold is unchecked, or if a sample could not have shown a doubling.",
 )
+@heading(OUTPUT_SECTION)
 @click.option(
     "-o",
     "--out",

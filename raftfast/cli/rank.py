@@ -11,6 +11,7 @@ import click
 from .._util.files import check_name, whole_file
 from .._util.wording import duration
 from ..errors import InputError
+from .help import OUTPUT_SECTION, LongCommand, heading
 from .invocation import asked, divert_prints
 from .messages import advise
 from .option_types import OUTPUT, percentage, rate
@@ -36,6 +37,18 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
 
 @click.command(
     "rank",
+    cls=LongCommand,
+    brief=(
+        "--strategy",
+        "-P",
+        "-L",
+        "--suite",
+        "--needless",
+        "--stalls",
+        "--stall-ms",
+        "--save",
+        "--plot",
+    ),
     short_help="Find the best timeout strategy at equal needless elections.",
     epilog=examples(
         "raftfast rank paper",
@@ -51,6 +64,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     "word", required=False, metavar="[SCENARIO.toml|PRESET]", shell_complete=complete_preset
 )
 @strategy_option("Repeatable.  [default: all named strategies]", multiple=True)
+@heading("Search")
 @click.option(
     "-P",
     "ranges",
@@ -65,6 +79,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     is_flag=True,
     help="Keep the ratio of the timeout range and all parameters as they are.",
 )
+@heading("Environments")
 @click.option(
     "-L",
     "lists",
@@ -77,6 +92,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     is_flag=True,
     help="Rank in seven built-in environments: racks, regions, loss, slow disks and a lagging log.",
 )
+@heading("Ranking")
 @click.option(
     "--needless",
     type=rate,
@@ -111,6 +127,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
 )
 @preset_option("Start from this preset, instead of the one that the file names.")
 @keys_option("Set a scenario key, such as cluster.nodes=7. Repeatable.")
+@heading(OUTPUT_SECTION)
 @click.option(
     "--save",
     type=OUTPUT,
@@ -208,8 +225,8 @@ def _environments(
     word: str | None, common: ScenarioSource, axes: Sequence[Axis]
 ) -> tuple[Scenario, dict[str, Scenario]]:
     """Return the scenario, and a variant of it for each combination of the listed values."""
+    from ..comparisons.variants import variants
     from ..scenarios.named_strategies import is_parameter
-    from .variants import sides_of, variants
 
     words = [word] if word else []
     for axis in axes:
@@ -221,10 +238,10 @@ def _environments(
                 f"warning: each value of {axis.keys[0]} is an environment, and the ranking "
                 f"averages over them; to find the best value, use -P {axis.keys[0]}=LOW..HIGH"
             )
-    sides = variants(words, common, axes) if axes else sides_of(words, common)
+    sides = variants(words, common, axes)
     labels = [side.label for side in sides]
     names = labels if len({*labels}) == len(sides) else [side.name for side in sides]
-    scenarios = [side.load() for side in sides]
+    scenarios = [side.scenario for side in sides]
     return scenarios[0], dict(zip(names, scenarios, strict=True)) if axes else {}
 
 

@@ -10,6 +10,7 @@ import click
 from .._util.limits import INT64_MAX
 from ..errors import RunError
 from ..output import formats
+from .help import LongCommand, heading
 from .messages import advise
 from .option_types import whole
 from .options import RunOptions, examples, run_options
@@ -31,6 +32,8 @@ def _trial(text: str) -> int | str:
 
 @click.command(
     "trace",
+    cls=LongCommand,
+    brief=("--trial", "--summary", "--scenario", "-p", "--strategy", "--point", "-s", "--plot"),
     short_help="Replay one trial, event by event.",
     epilog=examples(
         "raftfast trace etcd --trial 7",
@@ -38,6 +41,7 @@ def _trial(text: str) -> int | str:
     ),
 )
 @scenario_options
+@heading("Replay")
 @click.option(
     "--trial",
     type=_trial,

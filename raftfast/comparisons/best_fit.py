@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 import numpy as np
 
 from .._util.aliases import Progress
-from .._util.arguments import reworded
+from .._util.arguments import for_caller
 from .._util.toml import inline
 from ..errors import InputError, Notice
 from ..readers.election_times import ElectionTimes
@@ -218,4 +218,4 @@ def with_time(name: str, series: Mapping[str, ElectionTimes]) -> Elections:
 
 
 def _note(text: str) -> None:
-    warnings.warn(reworded(text), Notice, stacklevel=2)
+    warnings.warn(for_caller(text), Notice, stacklevel=2)

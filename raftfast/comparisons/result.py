@@ -133,6 +133,8 @@ class Compared(Displayed):
         fits: If scenarios were compared with measured times, one item for each set of times. Its
             `results` has the run of each scenario, with the best fit first.
         main_time: The measurement that reports put first.
+        varied: The keys in which the sides differ, if they are variants of one scenario.
+        labels: The shorter names that tables and plots use for such variants.
 
     Example:
         >>> [side.name for side in compare("etcd-3.4", "etcd-3.5", trials=100).sides]
@@ -160,6 +162,8 @@ class Compared(Displayed):
     until: str | None = None
     main_time: str = "election_ms"
     unmatched_times: Mapping[str, Mapping[str, Any]] | None = field(default=None, compare=False)
+    varied: tuple[str, ...] = field(default=(), compare=False)
+    labels: Mapping[str, str] | None = field(default=None, compare=False)
 
     def __repr__(self) -> str:
         """Return one line with the most important difference between the first two sides."""
@@ -194,6 +198,9 @@ class Compared(Displayed):
     def violations(self) -> int:
         """The number of Raft safety violations, summed over all sides."""
         return sum(side.violations for side in self.sides)
+
+    def _label(self, name: str) -> str:
+        return (self.labels or {}).get(name, name)
 
     def shown_rows(self, pair: PairwiseResult) -> list[Comparison]:
         """Return the requested rows of a pair, or else the informative rows of the main metrics."""

@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 from .._util import cores
 from .._util.aliases import FilePath, Progress
-from .._util.arguments import naming_arguments, reworded
+from .._util.arguments import for_caller, naming_arguments
 from .._util.error_messages import Origin, refuse_given
 from .._util.wording import joined
 from ..errors import Interrupted, Notice
@@ -23,7 +23,7 @@ from ..runs.long_run.expectation import FAILOVERS
 from ..runs.long_run.precision import EXACT, ROUGH
 from ..runs.long_run.stalls import Lengths, as_pair, is_stall, with_stalls
 from ..runs.long_run.trials import check_crashes
-from ..runs.repeatable import warn_if_unrepeatable
+from ..runs.repeatable import shares_state, warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
 from ..scenarios.caveats import failover_notes
 from ..scenarios.keywords import keyword_keys
@@ -31,7 +31,7 @@ from ..scenarios.named_strategies import named
 from ..scenarios.round_trips import warn_of_round_trips
 from ..scenarios.scenario import Scenario
 from .entrants import entrants, searched_key
-from .result import Leaderboard, Standing, placed, standing
+from .result import SHARES_STATE, Leaderboard, Standing, placed, standing
 from .scheduler import run_together
 from .search import Attempt, Contest, SettingSearch
 from .verification import verified
@@ -150,6 +150,7 @@ def rank(
     field = entrants(chosen, [*scenarios.values()], bounds, not fixed_parameters)
     for entrant in field:
         warn_if_unrepeatable(entrant.scenarios[0])
+    is_unfair = [shares_state(entrant.scenarios[0]) for entrant in field]
     contest = Contest(field, needless_per_month, crashes_per_month, _METRICS[by], trials, base.seed)
     if on_estimate and (seconds := _estimated_s(contest, jobs, verify)):
         on_estimate(seconds)
@@ -168,6 +169,8 @@ def rank(
         with closing(run_together(contest.run, steps, expected, jobs, progress)) as results:
             for i, (setting, fits) in results:
                 found[i] = standing(field[i], setting, dict(zip(scenarios, fits, strict=True)))
+                if is_unfair[i]:
+                    found[i] = replace(found[i], problem=SHARES_STATE)
         numbers = {entrant.name: i for i, entrant in enumerate(field)}
         while verify and (one := _next_verified(board(), jobs)):
             found[numbers[one.strategy]] = one
@@ -237,7 +240,7 @@ def environments_of(
         notices.append("the scenario's stalls are ignored; to use them, add --stalls own")
     notices += failover_notes(found.values())
     for notice in dict.fromkeys(notices):
-        warnings.warn(reworded(notice), Notice, stacklevel=4)
+        warnings.warn(for_caller(notice), Notice, stacklevel=4)
     found = _with_suite(found) if has_suite else found
     warn_of_round_trips(found)
     return {name: _stalling(scenario, stalls) for name, scenario in found.items()}

@@ -6,7 +6,7 @@ from matplotlib.figure import Figure
 
 from .._util.wording import joined, number, shorten
 from ..output.plots.readouts import explain
-from ..output.plots.style import FAINT, line_style, new_figure, plain_log_axis, style
+from ..output.plots.style import FAINT, line_style, new_figure, new_panels, plain_log_axis, style
 from .result import Curves, Leaderboard
 
 _NAME_CHARACTERS = 26
@@ -21,7 +21,7 @@ def draw_leaderboard(
     if others := [shorten(x.strategy, _NAME_CHARACTERS) for x in board.standings if not x.place]:
         facts += f"; not ranked, and not drawn: {joined(others)}"
     figure = new_figure(title, facts, height_in=5.5)
-    axes = figure.subplots()
+    axes = new_panels(figure)
     plain_log_axis(axes)
     axes.axvline(board.needless_per_month, color=FAINT, linestyle=":", linewidth=1)
     ranked = [one for one in board.standings if one.place]

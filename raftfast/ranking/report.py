@@ -17,7 +17,7 @@ from ..scenarios.formulas import HISTORY, names_in
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
 from ..sweeps.export import as_text
-from .result import Curves, Leaderboard, Standing, curves as simulate_curves
+from .result import SHARES_STATE, Curves, Leaderboard, Standing, curves as simulate_curves
 from .verification import Verification
 
 _FIGURES = {
@@ -165,14 +165,18 @@ class LeaderboardReport(Report):
         by = self.board.by
         figures = [by, *(name for name in _FIGURES if name != by)]
         headings = [_FIGURES[name][0] for name in figures]
-        factor = ["factor"] if self.is_single else []
+        factor = ["factor", "timeouts"] if self.is_single else []
         rows = []
         for one in self.board.standings:
             cells = [number(one.figure(name)) for name in figures]
             cells.insert(1, f"{math.ceil(196 * one.error(by))} %")
             if any(x.expectation.leaderless > 0.01 for x in one.fits.values()):
                 cells = [""] * len(cells)  # They would show the patience of the simulation.
-            scales = [number(x.scale) for x in one.fits.values()] if self.is_single else []
+            scales = []
+            if self.is_single:
+                (fit,) = one.fits.values()
+                low_ms, high_ms = self.board.timeouts_ms(one.strategy)
+                scales = [number(fit.scale), f"{number(low_ms)} to {number(high_ms)}"]
             rows.append(
                 [f"{one.place or '-':>2} {self._name(one)}", *cells, *scales, _setting(one)]
             )
@@ -181,11 +185,11 @@ class LeaderboardReport(Report):
         return Table(header, rows, (0, -1), is_prose=has_settings)
 
     def _key(self) -> list[Item]:
-        text = "Failover times are in ms"
+        text = "Times are in ms"
         text += "" if self.is_single else ", as geometric means over the environments"
         text += '. "tail" is the mean of the slowest tenth, and +/- gives a 95 % interval.'
         if self.is_single:
-            text += " The factor multiplies the timeouts (timeouts.scale)."
+            text += " The factor is timeouts.scale, and gives the timeouts that --save writes."
         if len({one.place for one in self.ranked}) < len(self.ranked):
             text += " Strategies with the same place tie."
         if any(one.on_bounds for one in self.board.standings):
@@ -196,11 +200,21 @@ class LeaderboardReport(Report):
         text = f"{one.strategy} is not ranked, because it {one.problem}."
         if any(x.expectation.leaderless > 0.01 for x in one.fits.values()):
             return text
+        if one.problem == SHARES_STATE:
+            return f"{text} It gave other timeouts when it got the same draws again."
         rates = sorted(x.expectation.needless_per_month for x in one.fits.values())
         if rates[-1] <= self.board.needless_per_month:
             return text
         most = "" if self.is_single else "up to "
         return f"{text} Its figures come with {most}{often(rates[-1], 'needless election')}."
+
+    def _timeouts_by_environment(self) -> str:
+        best = self.ranked[0].strategy
+        ranges = []
+        for name in self.board.environments:
+            low_ms, high_ms = self.board.timeouts_ms(best, name)
+            ranges.append(f"{number(low_ms)} to {number(high_ms)} ms in {name}")
+        return f"With {best}, the timeouts are {'; '.join(ranges)}."
 
     def _by_environment(self) -> list[Item]:
         board, names = self.board, [*self.board.environments]
@@ -226,6 +240,7 @@ class LeaderboardReport(Report):
             Table(["", *headings], rows, gap=1),
             Aside("* best, or tied with the best"),
             *legend,
+            self._timeouts_by_environment(),
         ]
 
     def _notes(self) -> list[Item]:

@@ -28,6 +28,7 @@ _CURVE = (4.0, 0.25)
 """The further points of a plotted curve, as multiples of the limit on needless elections."""
 _DOWN = 10
 """In a saved scenario, a crashed server returns after this many times the p99 of the failover."""
+SHARES_STATE = "shares state between its servers, which the servers of a real cluster cannot do"
 
 
 def geometric_mean(values: Iterable[float]) -> float:
@@ -66,6 +67,8 @@ class Standing:
     @property
     def verdict(self) -> str:
         """The result of the checks: "passed", "failed" or "not verified"."""
+        if self.problem == SHARES_STATE:
+            return "failed"
         if self.verification is None:
             return "not verified"
         return "failed" if self.verification.problem else "passed"
@@ -196,10 +199,7 @@ class Leaderboard(Displayed):
         one = self[strategy or 0]
         environment = environment or next(iter(self.environments))
         fit = one.fits[environment]
-        entrant = next(x for x in self._contest.entrants if x.name == one.strategy)
-        scenario = entrant.scenario(
-            [*self.environments].index(environment), (*one.searched.items(),)
-        )
+        scenario = self._unscaled(one, environment)
         events = own_stalls(scenario)
         if self.crashes_per_month:
             every_ms, for_ms = (
@@ -211,6 +211,23 @@ class Leaderboard(Displayed):
             )
         long = steady(scenario, events, round(fit.months * MONTH_MS))
         return long.replace(**{SCALE: fit.saved_scale}, trials=100)
+
+    def timeouts_ms(self, strategy: str, environment: str | None = None) -> tuple[float, float]:
+        """Return the range of election timeouts that a strategy's `scenario` has after its factor.
+
+        Args:
+            strategy: The name of the strategy.
+            environment: The name of the environment. The default is the first.
+        """
+        environment = environment or next(iter(self.environments))
+        low_ms, high_ms = self._unscaled(self[strategy], environment).timeouts.election_ms
+        scale = self[strategy].fits[environment].saved_scale
+        return scale * low_ms, scale * high_ms
+
+    def _unscaled(self, one: Standing, environment: str) -> Scenario:
+        entrant = next(x for x in self._contest.entrants if x.name == one.strategy)
+        place = list(self.environments).index(environment)
+        return entrant.scenario(place, tuple(one.searched.items()))
 
     def rows(self) -> list[dict[str, Any]]:
         """Return a dict for each strategy and environment, in the order of the ranking."""
@@ -225,8 +242,9 @@ class Leaderboard(Displayed):
                 "parameters": dict(one.parameters),
                 **{figure: getattr(fit.expectation, figure) for figure in FAILOVERS},
                 **asdict(fit.expectation),
-                "problem": fit.problem,
+                "problem": SHARES_STATE if one.problem == SHARES_STATE else fit.problem,
                 "verdict": one.verdict,
+                "timeouts_ms": list(self.timeouts_ms(one.strategy, name)),
             }
             for one in self.standings
             for name, fit in one.fits.items()

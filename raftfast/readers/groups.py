@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
 
-from .._util.arguments import reworded
+from .._util.arguments import for_caller
 from .._util.error_messages import listed
 from .._util.wording import joined, plural
 from ..errors import Notice
@@ -74,7 +74,7 @@ def pooling_notes(samples: Samples) -> list[str]:
 def check_groups(samples: Samples, given: list[int]) -> None:
     if (columns := _explaining(samples, given)) != given:
         problem = "a group still seems to mix several settings"
-        remedy = reworded(f"use --per {as_option(samples.names, *columns)} to separate them")
+        remedy = for_caller(f"use --per {as_option(samples.names, *columns)} to separate them")
         warnings.warn(f"warning: {samples.file.name}: {problem}; {remedy}", Notice, 2)
 
 

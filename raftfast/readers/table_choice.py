@@ -8,7 +8,7 @@ import warnings
 from collections.abc import Sequence
 from contextlib import suppress
 
-from .._util.arguments import reworded
+from .._util.arguments import for_caller
 from .._util.error_messages import listed
 from ..errors import InputError, Notice
 from .cells import is_rate
@@ -234,7 +234,7 @@ def _values(table: TextTable, column: ChosenColumn) -> list[float]:
 
 def _warn_of_omission(table: TextTable, wanted: Wanted) -> None:
     problem = f"left out {table.name}, which looks like a range of timeouts"
-    remedy = reworded(
+    remedy = for_caller(
         f"to read it as times, add {wanted.option('column')} {shlex.quote(table.name)}"
     )
     warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)
@@ -246,5 +246,5 @@ def _warn_if_doubtful(
     largest = max(timed, key=lambda other: len(other.rows), default=table)
     if len(largest.rows) > len(table.rows) and not _is_convincing(table, column):
         problem = f"read the times in {table.name}, although the table {largest.name} is larger"
-        remedy = reworded(f"confirm or change this choice with {wanted.option('column')}")
+        remedy = for_caller(f"confirm or change this choice with {wanted.option('column')}")
         warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)

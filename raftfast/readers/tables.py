@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
 
-from .._util.arguments import reworded
+from .._util.arguments import for_caller
 from ..errors import Notice
 from .cells import NEVER, is_number, is_unit
 from .text_files import TextFile
@@ -122,7 +122,7 @@ class TextTable:
 
     def warn(self) -> None:
         for problem in self.doubts:
-            warnings.warn(f"warning: {self.file.name}: {reworded(problem)}", Notice, 2)
+            warnings.warn(f"warning: {self.file.name}: {for_caller(problem)}", Notice, 2)
 
     def take_titles(self, count: int) -> None:
         texts = [row.text for row in self.rows[:count]]

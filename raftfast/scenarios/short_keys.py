@@ -53,6 +53,8 @@ def short_name(key: str) -> str:
 
     Other names stay unchanged, and so does stop.on, because "on" would read like a value.
     """
+    if key == "under":
+        return "scenario"
     table, _, name = key.partition(".")
     if not name or table not in (*TABLES, SETTINGS) or key == "stop.on":
         return key

@@ -106,7 +106,7 @@ def test_rows_name_their_benchmark_and_a_column_selects_a_group():
     assert (fit.path, fit.fits[0][2].measured) == ("a.csv (nodes=5)", 20)
     with pytest.raises(InputError, match="has no group nodes=4, only nodes=3; nodes=5"):
         compare("a.csv", "paper", per="nodes", column="nodes=4")
-    with pytest.raises(InputError, match="use per='nodes' to separate them"):
+    with pytest.raises(InputError, match=r"use --per nodes to separate them.*argument per"):
         compare("a.csv")
 
 

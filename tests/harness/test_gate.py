@@ -156,7 +156,7 @@ def test_a_column_with_another_definition_is_not_compared():
 )
 def test_a_check_notices_another_experiment(fact):
     assert raftfast.check(measured=variant("old", method=fact), against="old.csv")
-    with pytest.raises(raftfast.BaselineError, match=f"differs in {min(fact)}.*save=.FILE"):
+    with pytest.raises(raftfast.BaselineError, match=f"differs in {min(fact)}.*--save FILE"):
         raftfast.check(measured=variant("new"), against="old.csv")
 
 

@@ -221,7 +221,7 @@ def test_a_server_in_a_process_group_of_its_own_is_killed(tmp_path):
 @pytest.mark.parametrize("name", ["cluster1-server1.log", "cluster1-history.jsonl", "times.csv"])
 def test_a_full_disk_is_not_blamed_on_a_server(tmp_path, name):
     (tmp_path / name).symlink_to("/dev/full")
-    with pytest.raises(raftfast.RunError, match=f"{name}: (output|logs): .*No space left"):
+    with pytest.raises(raftfast.RunError, match=f"{name}: --(output|logs): .*No space left"):
         raftfast.measure(write_system(tmp_path), logs=tmp_path, output=tmp_path / "times.csv")
 
 

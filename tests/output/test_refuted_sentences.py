@@ -84,6 +84,7 @@ def test_a_range_in_which_most_points_fail_is_not_shown(tmp_path):
     )
 
 
+@pytest.mark.follows("to compare the elections alone")
 @pytest.mark.parametrize(("delay_ms", "is_blamed"), [(120, True), (3000, False), (-150, False)])
 def test_polling_is_blamed_only_for_commits_that_are_slightly_late(tmp_path, delay_ms, is_blamed):
     times_ms = raftfast.run("etcd", 60, seed=7, **{"stop.on": "committed"}).samples["election_ms"]
@@ -93,3 +94,6 @@ def test_polling_is_blamed_only_for_commits_that_are_slightly_late(tmp_path, del
     text = said("compare", "etcd", "t.csv", "-pstop.on=committed", "-n2000", cwd=tmp_path)
     assert "differ from the simulation" in text
     assert ("tries to write only every 100 ms" in text) == is_blamed
+    if is_blamed:
+        text = said("compare", "etcd", "t.csv", "-pstop.on=leader", "-n2000", cwd=tmp_path)
+        assert "differ from the simulation" not in text

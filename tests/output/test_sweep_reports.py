@@ -96,7 +96,8 @@ def standing(name, place, *means_ms, problem=None):
 
 def board(*standings):
     environments = dict.fromkeys(standings[0].fits, STALLING)
-    contest = SimpleNamespace(by="failover_ms", limit=2, crashes=5)
+    entrants = [SimpleNamespace(name=x.strategy, scenario=lambda *_: STALLING) for x in standings]
+    contest = SimpleNamespace(by="failover_ms", limit=2, crashes=5, entrants=entrants)
     return LeaderboardReport(Leaderboard(standings, environments, "given", (), contest))
 
 
@@ -105,8 +106,8 @@ def test_the_winner_is_compared_with_the_usual_strategy():
     expected = """crashes 5.0 times a month, with 15 stalls a month of 10 ms to 90 ms At 2.0
         needless elections a month, a is the best: the mean failover is 100 ms, 60 % less than with
         uniform. a was not verified under cut links or in a plain run.
-        | mean | +/- | tail | p99 | factor | setting / 1 a | 100 | 3 % | 200 | 300 | 1.5 |
-        k=4* / ... 1.5 | k=4 / ... add -P x.k=LOW..HIGH"""
+        | mean | +/- | tail | p99 | factor | timeouts | setting / 1 a | 100 | 3 % | 200 | 300 |
+        1.5 | 225 to 450 | k=4* / ... 450 | k=4 / ... add -P x.k=LOW..HIGH"""
     assert_says(found, expected, ["same place", "interpolated", "assumption"])
     found = board(standing("a", 1, 100), standing("b", 1, 101), standing("c", 3, 125))
     assert_says(found, "a and b tie for first place. ... 20 % less than with c. ... same place")

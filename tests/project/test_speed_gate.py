@@ -74,7 +74,8 @@ def test_pytest_fails_a_slower_workload_and_names_a_new_one():
                 version.errors[name] = "no such preset"
             return timing.CpuTime(1.3 if version.package != "old" and name == "dynatune" else 1)
         commits.build_commit, timing.Version.time_round = str, time_round
-        sys.exit(pytest.main(["bench", "--against", "old", "-k", "kafka or dynatune or flaky"]))
+        chosen = "kafka or dynatune or flaky and not consul"
+        sys.exit(pytest.main(["bench", "--against", "old", "-k", chosen]))
     """
     done = subprocess.run(
         [sys.executable, "-c", code],

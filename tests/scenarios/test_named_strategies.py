@@ -243,6 +243,8 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
         for metric, cell in zip(
             report.answer.sides(report.compared.pairs).metrics, cells, strict=True
         ):
-            if cell != "-":
+            if cell.startswith(">"):  # Censored trials leave only a lower bound.
+                assert of_run(*summaries[name], metric) is None
+            elif cell != "-":
                 assert cell.lstrip("*~") == metrics.value(metric, of_run(*summaries[name], metric))
             assert cell[0] not in "*~" or results[name].censored < 40

@@ -196,7 +196,7 @@ def test_an_unresponsive_scheduler_is_reported(tmp_path, monkeypatch):
     address = f"tcp://127.0.0.1:{free_port()}"
     with pytest.raises(InputError, match=r"^scheduler: .*no Dask scheduler answers"):
         sweep(SPEC, tmp_path / "x.db", executor="dask", scheduler=address)
-    with pytest.raises(InputError, match="needs executor='dask'"):
+    with pytest.raises(InputError, match=r"needs --executor dask .* argument executor"):
         sweep(SPEC, tmp_path / "y.db", scheduler=address)
 
 

@@ -15,6 +15,7 @@ import numpy as np
 
 from ..._util.aliases import FilePath
 from ..._util.arguments import naming_arguments
+from ..._util.error_messages import Origin
 from ..._util.files import check_name, whole_file
 from ...checks.api import Verdict
 from ...checks.history import History
@@ -91,15 +92,22 @@ def write_csv(result: Any, path: FilePath | None) -> str | None:
 
 
 @naming_arguments(path="--plot")
-def plot(result: Any, path: FilePath | None = None) -> Axes | NDArray[np.object_]:
+def plot(
+    result: Any, path: FilePath | None = None, ax: Axes | None = None
+) -> Axes | NDArray[np.object_]:
     """Draw a result so that notebooks and pyplot.show() can display it, and return its axes."""
-    pyplot = importlib.import_module("matplotlib.pyplot")
-    figure = report(result).figure()
-    if path is not None:
-        from ..plots.style import SUFFIXES, write
+    from ..plots.style import SUFFIXES, drawing_in, write
 
+    pyplot = importlib.import_module("matplotlib.pyplot")
+    if ax is not None and not hasattr(ax, "set_title"):
+        raise Origin("ax").wrong(ax, "must be the axes of a single panel")
+    with nullcontext() if ax is None else drawing_in(ax):
+        figure = report(result).figure()
+    if path is not None:
         check_name(os.fspath(path), SUFFIXES, "--plot")
         write(figure, path)
+    if ax is not None:
+        return ax
     pyplot.figure(FigureClass=lambda **_: figure)
     shown = [
         axes

@@ -19,7 +19,16 @@ from ...sweeps.analysis.bins import is_logarithmic
 from ...sweeps.analysis.regions import Region
 from ...sweeps.results import SweepResult
 from .readouts import explain
-from .style import COLOURS, FAINT, metric_name, new_figure, plain_log_axis, style, with_unit
+from .style import (
+    COLOURS,
+    FAINT,
+    metric_name,
+    new_figure,
+    new_panels,
+    plain_log_axis,
+    style,
+    with_unit,
+)
 from .sweep_columns import Dimension, label_of
 
 _ROWS_MAX = 40
@@ -44,7 +53,7 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
     best: list[PointRow] = [group.rows[0] if group.rows else {} for group in groups]
     facts += "; with 95 % intervals" if ranking.ends else ""
     figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
-    axes = figure.subplots()
+    axes = new_panels(figure)
     values, *ends = (_numbers(best, name) for name in (ranking.by, *ranking.ends))
     places = np.arange(len(groups), dtype=np.float64)
     if ends:
@@ -78,7 +87,7 @@ def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, fact
     ranges = [ranking.ranges_of(group.region) for group in groups]
     spans = {row: values[key] for row, values in enumerate(ranges) if values}
     figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
-    axes = figure.subplots()
+    axes = new_panels(figure)
     low, high = np.array([*spans.values()]).T
     axes.barh([*spans], high - low, 0.5, low, color=COLOURS[0])
     axes.use_sticky_edges = False
@@ -115,7 +124,7 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
     names = ranking.by, ranking.frontier
     facts += "".join(f"; only {condition}" for condition in ranking.where)
     figure = new_figure(title, f"{facts}; grey: beaten points nearby")
-    axes = figure.subplots()
+    axes = new_panels(figure)
     chosen = np.isin(result["point"], [x for group in ranking.groups for x in group.points])
     x, y = (result[name][chosen] * _factor(name) for name in names)
     axes.scatter(x, y, 8, FAINT, alpha=0.4, linewidths=0, rasterized=x.size > _VECTORS_MAX)

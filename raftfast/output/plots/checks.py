@@ -14,7 +14,7 @@ from ...checks.thresholds import BREACHED
 from ...comparisons.benchmark_runs import are_runs
 from ...statistics.metric import Metric
 from .drawn_runs import DrawnRuns
-from .style import COLOURS, FAINT, draw_interval, metric_name, new_figure, style
+from .style import COLOURS, FAINT, draw_interval, metric_name, new_figure, new_panels, style
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -48,7 +48,7 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
     if len(trends) < len(history.trends):
         facts += f"; {len(trends)} of {len(history.trends)} metrics, preferring those with steps"
     figure = new_figure(title, facts, 1.6 + 1.45 * len(trends), made="Compared")
-    panels = figure.subplots(len(trends), sharex=True, squeeze=False)[:, 0]
+    panels = new_panels(figure, len(trends), sharex=True, squeeze=False)[:, 0]
     for axes, trend in zip(panels, trends, strict=True):
         label, scale = _label_and_scale(trend)
         x = [point.version for point in trend.course]
@@ -88,7 +88,7 @@ def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure
     rows = sorted(rows, key=lambda x: (x.status != BREACHED, not x.has_own_threshold))[:_ROWS_MAX]
     facts += "; lines are 95 % intervals, and bars are thresholds"
     figure = new_figure(title, facts, 1.9 + 0.3 * len(rows), made="Checked")
-    axes = figure.subplots()
+    axes = new_panels(figure)
     drawn = []
     for result in rows:
         value, threshold = result.value or 0.0, result.threshold
@@ -120,7 +120,7 @@ def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figur
     shown = sorted(known, key=lambda pair: pair[1].p_corrected)[:_ROWS_MAX]
     facts = f"{len(shown)} of {len(rows)} benchmarks, the clearest first; lines are 95 % intervals"
     figure = new_figure(title, facts, 1.9 + 0.3 * len(shown), made="Compared")
-    axes = figure.subplots()
+    axes = new_panels(figure)
     changes = [[x and 100 * (x - 1) for x in (row.ratio, *row.ratio_ci95)] for _, row in shown]
     _set_limits(axes, [x for part in changes for x in part if x], len(shown))
     for y, ((_, row), (middle, low, high)) in enumerate(zip(shown, changes, strict=True)):
@@ -139,7 +139,7 @@ def draw_runs(benchmarks: Sequence[DrawnRuns], title: str) -> Figure:
     facts += "; circles are old runs, crosses are new runs, and arrows are runs beyond the axis"
     facts += "; a verdict needs the best new run beyond the bar"
     figure = new_figure(title, facts, 1.9 + 0.3 * len(shown), made="Compared")
-    axes = figure.subplots()
+    axes = new_panels(figure)
     # A busy machine can delay a run many times over, so only the deciding values set the scale.
     deciding = [_best_change(benchmark) for benchmark in shown]
     deciding += [change for x in shown for change in _changes(x, x.bounds_ms)]

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -13,9 +14,20 @@ from ..._util.wording import number, shorten, shorten_all
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric
+from ...runs.result import Result
 from .cumulative import draw_curve, mark_limits, sample_of, set_axes
+from .many_sides import Row, draw_many_sides
 from .readouts import explain
-from .style import FAINT, draw_interval, line_style, metric_name, new_figure, style
+from .style import (
+    FAINT,
+    draw_interval,
+    line_style,
+    metric_name,
+    new_figure,
+    new_grid,
+    new_panels,
+    style,
+)
 
 _METRICS_MAX, _VALUES_MAX, _LABEL_MAX = 6, 20, 24
 _COLUMNS = 2
@@ -86,7 +98,7 @@ def draw_effects(
         facts += f"; only the first {_VALUES_MAX} values"
     lines = math.ceil(len(metrics) / _COLUMNS) or 1
     figure = new_figure(title, facts, 1.3 + lines * (0.75 + 0.3 * len(shown)))
-    panels = figure.subplots(lines, _COLUMNS, squeeze=False, sharey=True)
+    panels = new_panels(figure, lines, _COLUMNS, squeeze=False, sharey=True)
     for axes in panels.flat[len(metrics) :]:
         axes.set_visible(False)
     names = shorten_all([label(pair.name) for pair in shown], _LABEL_MAX)
@@ -104,11 +116,31 @@ def draw_effects(
     return figure
 
 
-SIDES_MAX = 12
-"""The maximum number of scenarios in a plot. Any further scenarios are left out."""
-
 _PANELS_MAX, _ROWS_MAX = 5, 30
 _LINE_CHARACTERS = 100
+
+
+def draw_in_rows(
+    compared: Compared, table: Sequence[int], metrics: Sequence[str], title: str, facts: str
+) -> Figure:
+    """Draw a row for each scenario. `table` has the places of the sides in the report's table."""
+    results: dict[Row, Result] = {}
+    for place in table:
+        side = compared.sides[place]
+        assert side.result is not None
+        name = compared._label(side.name)
+        estimates = {metric: side.result.estimate(metric) for metric in metrics}
+        remark = "no leader" if side.censored == side.trials else ""
+        results[Row(name, estimates, place == 0, remark)] = side.result
+
+    def draw_curves(axes: Axes, styles: Mapping[Row, Mapping[str, Any]]) -> None:
+        samples = [sample_of(results[row], compared.main_time) for row in styles]
+        set_axes(axes, samples, [results[row] for row in styles])
+        for sample, look in zip(samples, styles.values(), strict=True):
+            draw_curve(axes, sample, shade=0.1, **look)
+        mark_limits(axes, samples)
+
+    return draw_many_sides(list(results), metrics, title, facts, draw_curves)
 
 
 @style()
@@ -119,23 +151,21 @@ def draw_comparison(
 
     `label` returns the short name of a scenario. `title` and `facts` are passed to `new_figure`.
     """
-    results = [side.result for side in compared.sides if side.result is not None][:SIDES_MAX]
-    pairs = compared.pairs[: SIDES_MAX - 1]
+    results = [side.result for side in compared.sides if side.result is not None]
+    pairs = compared.pairs
     rows = by_metric(map(compared.shown_rows, pairs))
     metrics = [metric for metric in rows if metric not in AGAINST]
     metrics.sort(key=lambda metric: metric.endswith(".p99.9"))  # Put the noisiest metric last.
     metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]
-    names = shorten_all([label(side.name) for side in compared.sides[:SIDES_MAX]], _LINE_CHARACTERS)
+    names = shorten_all([label(side.name) for side in compared.sides], _LINE_CHARACTERS)
 
-    if len(compared.sides) > SIDES_MAX:
-        facts += f"; only the first {SIDES_MAX} are drawn"
     columns = max(1, min(4, _LINE_CHARACTERS // (max(map(len, names)) + 8)))
     below_in = max(3.2, len(metrics) * (0.75 + 0.12 * len(pairs)))
     figure = new_figure(
         title, f"{facts}; with 95 % intervals", 1.6 + 0.2 * len(names) / columns + below_in
     )
     heights = [0.01] + [1] * max(1, len(metrics))
-    grid = figure.add_gridspec(len(heights), 2, width_ratios=(3, 2), height_ratios=heights)
+    grid = new_grid(figure, len(heights), 2, width_ratios=(3, 2), height_ratios=heights)
     axes = figure.add_subplot(grid[1:, 0] if metrics else grid[1:, :])
     samples = [sample_of(result, compared.main_time) for result in results]
     set_axes(axes, samples, results)

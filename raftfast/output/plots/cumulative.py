@@ -16,7 +16,17 @@ from ...statistics.estimate import Estimate
 from ...statistics.quantiles import Sample
 from ...statistics.summary import wilson
 from .readouts import explain
-from .style import FAINT, INK, draw_interval, line_style, new_figure, plain_log_axis, style
+from .style import (
+    FAINT,
+    INK,
+    draw_interval,
+    has_given_axes,
+    line_style,
+    new_figure,
+    new_panels,
+    plain_log_axis,
+    style,
+)
 
 _POSITIONS = 600
 """The number of points on a curve. They are about a hundredth of an inch apart."""
@@ -161,7 +171,10 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
     `title` and `facts` are passed to `new_figure`.
     """
     figure = new_figure(title, f"{facts}; shaded: 95 % confidence", 6.8)
-    axes, below = figure.subplots(2, height_ratios=(4, 3))
+    if has_given_axes():
+        axes, below = new_panels(figure), None
+    else:
+        axes, below = new_panels(figure, 2, height_ratios=(4, 3))
     column = result.scenario.stop.main_time
     sample = sample_of(result, column)
     set_axes(axes, [sample], [result])
@@ -173,8 +186,9 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
     if result.scenario.scenario.kind == "steady":
         always = 100 * float((sample.ascending == 0).mean())
         write_beside(axes, 0, always, f"{number(always)} % always had a leader", "")
-    below.set_label("<tail>")  # `Result.plot` returns only the main axes.
-    _draw_tail(below, result, column)
+    if below is not None:
+        below.set_label("<tail>")  # `Result.plot` returns only the main axes.
+        _draw_tail(below, result, column)
     return figure
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -18,10 +19,12 @@ from ...comparisons.elections import (
     elections,
     is_known,
 )
+from ...statistics.metric import Metric
 from ...statistics.quantiles import Sample
 from ...statistics.summary import wilson
 from .cumulative import draw_curve, set_axes
-from .style import draw_interval, line_style, new_figure, style
+from .many_sides import Row, draw_many_sides, scaled
+from .style import draw_interval, line_style, metric_name, new_figure, new_panels, style
 
 _NAME_MAX, _INSIDE_MAX = 40, 3
 _LOSSES = CHANGES, "faults that cost the leadership (%)"
@@ -42,7 +45,7 @@ def draw_measured(
     figure = new_figure(
         title, f"{facts}; shaded: 95 % confidence", 4.5 + 0.12 * len(sides), made=made
     )
-    axes = figure.subplots()
+    axes = new_panels(figure)
     sides = dict(zip(shorten_all([*sides], _NAME_MAX), sides.values(), strict=True))
     stalls = [side for side in sides.values() if side.are_stalls]
     lacks_lengths = any(side.stalls_ms is None for side in stalls)
@@ -65,8 +68,7 @@ def draw_measured(
         samples = {name: _in_unit(side.sample_of(column), unit_ms) for name, side in sides.items()}
         set_axes(axes, [*samples.values()], column=time)
         if is_code:
-            scale = ", logarithmic" if axes.get_xscale() == "log" else ""
-            axes.set(xlabel=f"time ({unit}{scale})", ylabel="share of runs (%)")
+            _label_runs(axes, unit)
         for i, (name, sample) in enumerate(samples.items()):
             draw_curve(
                 axes,
@@ -84,6 +86,40 @@ def draw_measured(
     return figure
 
 
+def draw_measured_in_rows(
+    sides: Mapping[str, Elections], metrics: Sequence[str], title: str, facts: str
+) -> Figure:
+    """Draw a row for each side's times, the best first. The first of `sides` is the reference."""
+    is_code = all(side.method.tool for side in sides.values())
+    unit, unit_ms = unit_of_times(sides.values()) if is_code else ("ms", 1.0)
+    times: dict[Row, Elections] = {}
+    for name, side in sides.items():
+        estimates = {metric: scaled(side.estimate(metric), 1 / unit_ms) for metric in metrics}
+        remark = "" if side.sample.seen else "all failed" if is_code else "no leader"
+        times[Row(name, estimates, not times, remark)] = side
+
+    def draw_curves(axes: Axes, styles: Mapping[Row, Mapping[str, Any]]) -> None:
+        samples = [_in_unit(times[row].sample, unit_ms) for row in styles]
+        set_axes(axes, samples)
+        if is_code:
+            _label_runs(axes, unit)
+        for sample, look in zip(samples, styles.values(), strict=True):
+            draw_curve(axes, sample, 0.1, unit, **look)
+
+    def name_of(metric: str) -> str:
+        return f"time, {Metric.of(metric).statistic} ({unit})" if is_code else metric_name(metric)
+
+    has_curves = not any(side.method.is_summary for side in sides.values())
+    rows = sorted(times, key=lambda row: row.cost(metrics[0]))
+    curves = draw_curves if has_curves else None
+    return draw_many_sides(rows, metrics, title, facts, curves, "Compared", name_of)
+
+
+def _label_runs(axes: Axes, unit: str) -> None:
+    scale = ", logarithmic" if axes.get_xscale() == "log" else ""
+    axes.set(xlabel=f"time ({unit}{scale})", ylabel="share of runs (%)")
+
+
 def _in_unit(sample: Sample, unit_ms: float) -> Sample:
     return replace(elections(sample.by_trial / unit_ms), limit=sample.limit / unit_ms)
 
@@ -95,7 +131,7 @@ def draw_faults(
     """Draw a panel for each fault, with the main result of each of the variants in `names`."""
     height_in = 4.2 + 0.5 * len(names)
     figure = new_figure(title, f"{facts}; shaded: 95 % confidence", height_in, made="Measured")
-    grid = figure.subplots(-(-len(panels) // 2), 2, sharey=True)
+    grid = new_panels(figure, -(-len(panels) // 2), 2, sharey=True)
     for axes, (heading, sides) in zip(grid.flat, panels.items(), strict=False):
         what = _LOSSES if sides[0].are_stalls else ("failover_ms.p50", "median failover (ms)")
         _draw_estimates(axes, shorten_all(names, _NAME_MAX), sides, *what)

@@ -26,7 +26,7 @@ from ...statistics.metric import RATE, Metric, full_metric
 from ...sweeps.analysis.bins import Bins, is_sampled
 from ...sweeps.specs.axes import Axis
 from .legibility import plain_log_ticks
-from .style import COLOURS, MISSING, WIDTH_IN, new_figure
+from .style import COLOURS, MISSING, WIDTH_IN, new_figure, new_panels
 from .sweep_columns import Dimension, PlottedColumn
 
 _TOGETHER_MAX = 12
@@ -179,7 +179,7 @@ def draw_heat_maps(
     cells = _Cells(column, width_in / shape[across], height_in / shape[up])
     facts += cells.explanation
     figure = new_figure(title, facts, 1.4 + rows * (height_in + 0.3))
-    grid = figure.subplots(rows, columns, sharex=True, sharey=True, squeeze=False)
+    grid = new_panels(figure, rows, columns, sharex=True, sharey=True, squeeze=False)
     places = np.arange(math.prod(shape)).reshape(shape)
     for axes, panel in zip(grid.flat, panels, strict=False):
         index: list[Any] = [*best]

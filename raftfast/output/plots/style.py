@@ -1,6 +1,7 @@
 """The style that all plots share, and the functions that save plots.
 
 Every drawing function is decorated with `@style()`, and returns a `Figure` made by `new_figure`.
+It gets its axes from `new_panels` or `new_grid`, so that a caller can supply a single panel.
 """
 
 from __future__ import annotations
@@ -9,12 +10,17 @@ import os
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO
+from textwrap import fill
+from typing import TYPE_CHECKING, Any, BinaryIO, cast
+
+import numpy as np
 
 from ..._util.files import whole_file
 from ..._util.printable import in_line
 from ..._util.wording import shorten
+from ...errors import InputError
 from ...scenarios.settings import is_time
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import RATE, Metric
@@ -22,6 +28,7 @@ from ...statistics.metric import RATE, Metric
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
+    from matplotlib.gridspec import GridSpec
 
     from ...statistics.differences import Ends
 
@@ -46,6 +53,7 @@ slide."""
 _FACTS_MAX, _WORD_MAX = 480, 50
 """The greatest length of a caption, and of a word, which cannot be wrapped."""
 
+_CHARACTERS_PER_IN = 13
 _TITLE_MAX = 150
 """The number of characters that fit in two lines of a title."""
 
@@ -81,6 +89,23 @@ _STYLE: dict[Any, Any] = {
     "ytick.labelcolor": INK,
 }
 
+_given_axes: ContextVar[Axes | None] = ContextVar("given_axes", default=None)
+_SEVERAL_PANELS = "needs a plot with a single panel, but this plot has several; leave ax out"
+
+
+@contextmanager
+def drawing_in(axes: Axes) -> Iterator[None]:
+    """Let the drawing functions use the caller's axes and figure in this block."""
+    token = _given_axes.set(axes)
+    try:
+        yield
+    finally:
+        _given_axes.reset(token)
+
+
+def has_given_axes() -> bool:
+    return _given_axes.get() is not None
+
 
 @contextmanager
 def style() -> Iterator[None]:
@@ -110,6 +135,8 @@ def new_figure(
     title = shorten(title, 2 * _TITLE_MAX)
     title = " ".join(shorten(word, _WORD_MAX) for word in title.split(" "))
     facts = " ".join(shorten(word, _WORD_MAX) for word in shorten(facts, _FACTS_MAX).split(" "))
+    if given := _given_axes.get():
+        return _figure_of(given, title)
     title = title.replace(" %", "\N{NO-BREAK SPACE}%")
     title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")
     figure = Figure(figsize=(WIDTH_IN, height_in), layout=LegibleLayout())
@@ -121,6 +148,30 @@ def new_figure(
     if facts:
         figure.supxlabel(facts, fontsize=8, color=FAINT, **how)
     return figure
+
+
+def _figure_of(axes: Axes, title: str) -> Figure:
+    """Return the caller's figure. Other plots may share it, so the title belongs to the axes."""
+    width_in = axes.get_window_extent().width / axes.figure.dpi
+    axes.set_title(fill(title, max(20, int(_CHARACTERS_PER_IN * width_in))), loc="center")
+    return cast("Figure", axes.figure)
+
+
+def new_panels(figure: Figure, rows: int = 1, columns: int = 1, **options: Any) -> Any:
+    """Return `figure.subplots`, or the caller's axes in the same form."""
+    given = _given_axes.get()
+    if given is None:
+        return figure.subplots(rows, columns, **options)
+    if rows * columns > 1:
+        raise InputError(_SEVERAL_PANELS, key="ax")
+    return given if options.get("squeeze", True) else np.array([[given]])
+
+
+def new_grid(figure: Figure, rows: int, columns: int, **options: Any) -> GridSpec:
+    """Return the grid for panels of different sizes."""
+    if has_given_axes():
+        raise InputError(_SEVERAL_PANELS, key="ax")
+    return figure.add_gridspec(rows, columns, **options)
 
 
 def line_style(number: int) -> dict[str, Any]:

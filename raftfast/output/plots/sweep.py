@@ -22,7 +22,7 @@ from ...sweeps.results import SweepResult
 from ...sweeps.specs.axes import Axis
 from .heat_map import Layout, draw_heat_maps, is_scattered
 from .readouts import explain
-from .style import COLOURS, FAINT, MISSING, new_figure, plain_log_axis, style, with_unit
+from .style import COLOURS, FAINT, MISSING, new_figure, new_panels, plain_log_axis, style, with_unit
 from .sweep_columns import Dimension, PlottedColumn, label_of
 
 ROWS_MAX = 30
@@ -89,7 +89,7 @@ def draw_sweep(
     if only is None:
         return draw_heat_maps(varying, column, title, facts, layout)
     figure = new_figure(title, facts + intervals)
-    axes = figure.subplots()
+    axes = new_panels(figure)
     axes.set_ylabel(column.label)
     _draw_line(axes, only, column)
     return figure
@@ -129,7 +129,7 @@ def _draw_rows(
     shown = np.sort(order[:ROWS_MAX])
     column = column.at(shown)
     figure = new_figure(title, facts, 1.6 + 0.3 * max(4, shown.size))
-    axes = figure.subplots()
+    axes = new_panels(figure)
     axes.set_ylim(shown.size - 0.5, -0.5)
     axes.set_yticks(range(shown.size), shorten_all([labels[i] for i in shown], _LABEL_MAX))
     axes.set_xlabel(column.label)
@@ -212,7 +212,7 @@ def draw_sampled(
     rows = math.ceil(len(shown) / 3)
     facts += "; line: the median of the points in a bin; band: the middle 80 % of them"
     figure = new_figure(title, facts, 1.2 + (2.6 * rows if len(shown) > 1 else 3.3))
-    panels = figure.subplots(rows, min(3, len(shown)), sharey=True, squeeze=False)
+    panels = new_panels(figure, rows, min(3, len(shown)), sharey=True, squeeze=False)
     drawn = [
         _draw_band(axes, key, keys[key], column)
         for axes, key in zip(panels.flat, shown, strict=False)
@@ -223,7 +223,10 @@ def draw_sampled(
     known = known[np.isfinite(known)]
     if is_logarithmic(known):
         plain_log_axis(panels[0, 0], is_vertical=True)
-    figure.supylabel(column.label, fontsize=10)
+    if panels.size == 1:
+        panels[0, 0].set_ylabel(column.label)
+    else:
+        figure.supylabel(column.label, fontsize=10)
     return figure
 
 

@@ -29,7 +29,18 @@ from ...runs.traces.timeline import (
 )
 from ...runs.traces.trace import Transcript
 from .readouts import explain
-from .style import COLOURS, FAINT, GRID, INK, MISSING, WIDTH_IN, new_figure, style
+from .style import (
+    COLOURS,
+    FAINT,
+    GRID,
+    INK,
+    MISSING,
+    WIDTH_IN,
+    has_given_axes,
+    new_figure,
+    new_panels,
+    style,
+)
 
 _ROLES: dict[str, dict[str, Any]] = {
     "follower": {"facecolor": "#c9d3dc"},
@@ -95,7 +106,11 @@ def draw_timeline(transcript: Transcript) -> Figure:
     if hidden := sum(x.heading not in labelled for x in shown.captions if x.heading):
         part += f"; there is no room to label {counted(hidden, 'term')} (see --summary)"
     figure = new_figure(shown.finding, transcript.heading + part, height_in)
-    axes, below = figure.subplots(2, height_ratios=(1, 0.001))
+    if has_given_axes():
+        axes = new_panels(figure)
+        below = axes.inset_axes((0, -0.25, 1, 0.001))
+    else:
+        axes, below = new_panels(figure, 2, height_ratios=(1, 0.001))
     axes.set_xlim(0, 1)
     axes.set_ylim(shown.servers - 0.7, -0.6)
     axes.grid(False)

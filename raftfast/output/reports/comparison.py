@@ -28,20 +28,14 @@ Section = Sequence[Item]
 class ComparisonReport(Report):
     """The report of `raftfast compare` for scenarios and sweeps.
 
-    `source` has the path and the name of a sweep, and `labels` are shorter names for tables.
+    `source` has the path and the name of a sweep.
     """
 
-    def __init__(
-        self,
-        compared: Compared,
-        source: str = "",
-        varied: Sequence[str] = (),
-        labels: Mapping[str, str] | None = None,
-    ) -> None:
+    def __init__(self, compared: Compared, source: str = "") -> None:
         self.compared = compared
-        self.answer = ComparisonAnswer(compared, varied, labels or {})
+        self.answer = ComparisonAnswer(compared)
         common = [*self.answer.groups] if len(self.answer.groups) == 1 else []
-        self.about = [*filter(None, [source, *common])] if compared.by else self._facts(varied)
+        self.about = [*filter(None, [source, *common])] if compared.by else self._facts()
 
     def document(self, width: int | None = None) -> Document:
         if len(self.answer.groups) > 1:
@@ -92,10 +86,7 @@ class ComparisonReport(Report):
                 prices, price_finding(prices, self.answer.label), facts, self.answer.label
             )
         if self.compared.by is None:
-            from ..plots.comparison import draw_comparison
-
-            facts = "; ".join([*self.about, self._pairing()])
-            return draw_comparison(self.compared, self.answer.headline(), facts, self.answer.label)
+            return self._figure_of_scenarios()
         from ..plots.comparison import draw_effects
 
         means = self.answer.averages
@@ -103,6 +94,24 @@ class ComparisonReport(Report):
         return draw_effects(
             self.compared, means, self.answer.largest(means), facts, self.answer.label
         )
+
+    def _figure_of_scenarios(self) -> Figure:
+        from ..plots.comparison import draw_comparison, draw_in_rows
+        from ..plots.many_sides import MANY
+
+        compared, title = self.compared, self.answer.headline()
+        # Among curves and differences, a side without a leader would set the scale for all.
+        has_stuck = any(side.censored == side.trials for side in compared.sides)
+        if len(compared.sides) < (3 if has_stuck else MANY):
+            facts = "; ".join([*self.about, self._pairing()])
+            return draw_comparison(compared, title, facts, self.answer.label)
+        table = self.answer.sides(compared.pairs)
+        shown = [f"{compared.main_time}.mean", f"{compared.main_time}.p99"]
+        if compared.asked:
+            shown = table.metrics[:2] or shown
+        about = self.about if len(self.about) == 1 else []  # A line for each side would not fit.
+        facts = "; ".join([*about, self._pairing()])
+        return draw_in_rows(compared, table.order, shown, title, facts)
 
     def files(self) -> Mapping[str, str]:
         return {f"Scenario {x}": y.scenario.to_toml() for x, y in self.answer.results.items()}
@@ -169,12 +178,12 @@ class ComparisonReport(Report):
             rows.append((*start, *(f"{count[x]:,}" for x in verdicts), _ratios(own)))
         return Table(["groups", "", *verdicts, "ratio"], rows, (0, 1), 1)
 
-    def _facts(self, varied: Sequence[str]) -> list[str]:
+    def _facts(self) -> list[str]:
         """Describe the compared scenarios, in one line if they are alike or variants of one
         scenario."""
         names = [*self.answer.results]
         first, *others = described = [describe(x.scenario) for x in self.answer.results.values()]
-        if varied:
+        if varied := self.compared.varied:
             common = (fact for fact in first if all(fact in other for other in others))
             lines = [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
             if "strategy" in varied and not self.answer.is_ranking:

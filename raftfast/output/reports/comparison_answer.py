@@ -27,20 +27,17 @@ Pairs = Sequence["PairwiseResult"]
 
 
 class ComparisonAnswer:
-    """What a comparison has found. `labels` are shorter names of its sides."""
+    """What a comparison has found."""
 
-    def __init__(
-        self, compared: Compared, varied: Sequence[str], labels: Mapping[str, str]
-    ) -> None:
+    def __init__(self, compared: Compared) -> None:
         self.compared = compared
         self.results = {x.name: x.result for x in compared.sides if x.result is not None}
         self._is_lasting = compared.main_time == "unavailable_ms"
-        self.labels = labels
         self.groups: dict[str, list[PairwiseResult]] = {}
         for pair in compared.pairs:
             self.groups.setdefault(group_name(pair.group), []).append(pair)
         # It is easier to choose among many strategies if the fastest comes first.
-        self.is_ranking = [*varied] == ["strategy"] and len(compared.pairs) > DETAILED_MAX
+        self.is_ranking = compared.varied == ("strategy",) and len(compared.pairs) > DETAILED_MAX
 
     @cached_property
     def averages(self) -> Pairs:
@@ -54,7 +51,7 @@ class ComparisonAnswer:
 
     def label(self, name: str) -> str:
         by = self.compared.by
-        return self.labels.get(name, name) if by is None else f"{short_name(by)}={name}"
+        return self.compared._label(name) if by is None else f"{short_name(by)}={name}"
 
     def main_rows(self, pair: PairwiseResult) -> list[Comparison]:
         """Return the rows that the answer is about. The table has the others."""

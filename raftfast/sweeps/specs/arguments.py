@@ -92,14 +92,19 @@ def sorted_keywords(
     if not vary and not lists and isinstance(given, Scenario | None):
         Scenario.of(None, **keys)  # A mistyped argument gets its own error.
         raise InputError("is missing; pass a scenario and vary={'nodes': [3, 5]}", key="vary")
-    with of_preset(preset):
-        axes = [
-            replace(axis, source="vary", name=name)
-            for name, values in (*plain_data(vary).items(), *lists.items())
-            for key in [as_parameter(name, formulas)]
-            for axis in read_axes({key: _values(key, values)}, [], None)
-        ]
+    axes = axes_of(vary, preset, formulas) + axes_of(lists, preset, formulas)
     return {"given": given, "axes": axes, "preset": preset, "under": under, "keys": keys}
+
+
+def axes_of(vary: Mapping[str, Any], preset: str | None, formulas: Sequence[object]) -> list[Axis]:
+    """Return the axes of `vary`, which may name settings and the parameters of formulas."""
+    axes = []
+    with of_preset(preset):
+        for name, values in plain_data(vary).items():
+            key = as_parameter(name, formulas)
+            for axis in read_axes({key: _values(key, values)}, [], None):
+                axes.append(replace(axis, source="vary", name=name))
+    return axes
 
 
 def _values(key: str, values: object) -> object:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from operator import itemgetter
 
 from ..._util.aliases import FilePath
-from ..._util.arguments import naming_arguments, reworded
+from ..._util.arguments import for_caller, naming_arguments
 from ...errors import InputError, Notice, RunError
 from ...scenarios.schema import TIME_UNIT
 from ...statistics.histograms import rows
@@ -106,7 +106,7 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
         keys = ", ".join(change.key for change in changed)
         problem = f"a preset has changed since the sweep began ({keys})"
         remedy = "continuing with the old preset. To use the current one, give a new file with -o"
-        warnings.warn(f"{store.path}: {problem}; {reworded(remedy)}", Notice, stacklevel=2)
+        warnings.warn(f"{store.path}: {problem}; {for_caller(remedy)}", Notice, stacklevel=2)
     return begun_spec
 
 

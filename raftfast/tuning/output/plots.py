@@ -7,7 +7,15 @@ from matplotlib.figure import Figure
 
 from ..._util.units import DAY_S
 from ...output.plots.readouts import explain
-from ...output.plots.style import COLOURS, FAINT, new_figure, plain_log_axis, style, with_unit
+from ...output.plots.style import (
+    COLOURS,
+    FAINT,
+    new_figure,
+    new_panels,
+    plain_log_axis,
+    style,
+    with_unit,
+)
 from ...output.plots.trade_off import LEAST, LEAST_NOTE, readout
 from ..clusters.cluster_data import ClusterData
 from ..recommendation import Option, Recommendation
@@ -40,7 +48,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         facts += "; thin line: 95 % interval"
     lowest = min([*x, *(advice.counted_per_month or ())])
     figure = new_figure(title, facts + (LEAST_NOTE if lowest <= LEAST else ""))
-    axes = figure.subplots()
+    axes = new_panels(figure)
     plain_log_axis(axes)
     axes.plot(x[:known], y[:known], color=COLOURS[0])
     axes.plot(x[max(0, known - 1) :], y[max(0, known - 1) :], color=COLOURS[0], linestyle="--")
@@ -107,7 +115,7 @@ def draw_events(data: ClusterData | None, title: str, facts: str) -> Figure:
             rows["change of leader"] = [(x.at_s, x.at_s) for x in changes]
             rows["stall"] = [(x.start_s, x.end_s) for x in data.stalls]
     figure = new_figure(title, facts, height_in=3.0, made="Read")
-    axes = figure.subplots()
+    axes = new_panels(figure)
     days = [at_s / DAY_S for spans in rows.values() for span in spans for at_s in span]
     if not days:
         axes.set(xticks=[], yticks=[], title="The data show no event with a known time")

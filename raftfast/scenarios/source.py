@@ -1,0 +1,72 @@
+"""`Source`: the arguments that describe a scenario, from a command line or from Python."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from . import builtin, preset as presets
+
+if TYPE_CHECKING:
+    from .description import Description
+    from .scenario import Scenario
+
+
+@dataclass(frozen=True)
+class Source:
+    """The arguments, which nothing has checked yet.
+
+    Attributes:
+        overrides: The values of -p.
+        given: Anything that `Scenario.of` accepts. It takes the place of a missing `path`.
+        keys: Keyword arguments, as for `Scenario.replace`.
+    """
+
+    path: str | None = None
+    preset: str | None = None
+    overrides: tuple[str, ...] = ()
+    builtin: str | None = None
+    strategy: Any = None
+    given: Any = field(default=None, kw_only=True, hash=False)
+    keys: Mapping[str, Any] = field(default_factory=dict, kw_only=True, hash=False)
+
+    def describe(self) -> Description:
+        from .description import Description
+        from .scenario import description_of
+
+        path, preset, fault = sort_argument(self.path, self.preset, self.builtin)
+        if path is None:
+            description = description_of(self.given, preset, fault)
+        else:
+            description = Description.of_file(path, preset).under(fault)
+        return description.with_keys(self.overrides, self.keys, self.strategy)
+
+    def build(self) -> Scenario:
+        """Return the scenario. A given scenario that no argument changes is returned itself."""
+        from .description import blaming
+        from .scenario import Scenario
+
+        if isinstance(self.given, Scenario) and self == Source(given=self.given):
+            return self.given
+        with blaming(self.strategy):
+            return Scenario.described(self.describe(), self.given)
+
+
+def sort_argument(
+    word: str | None, preset: str | None, fault: str | None
+) -> tuple[str | None, str | None, str | None]:
+    """Return the file, the preset and the built-in scenario. `word` can be any of the three."""
+    if preset is None and is_preset_name(word):
+        return None, word, fault
+    if fault is None and builtin.is_name(word):
+        return None, preset, word
+    return word, preset, fault
+
+
+def is_preset_name(argument: str | None) -> bool:
+    """Return whether an argument names a preset. A file of the same name takes precedence."""
+    if argument is None or os.path.isfile(argument):  # Listing the presets would slow startup.
+        return False
+    return presets.full_name(argument) in presets.names()

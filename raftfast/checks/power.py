@@ -21,7 +21,7 @@ from .thresholds import (
     limits_slowdown,
 )
 
-_BLIND = 0.2
+_INSENSITIVE = 0.2
 """An interval that passes its limit by this share of the baseline can hide a large regression."""
 
 
@@ -63,7 +63,7 @@ class AlarmBudget(NamedTuple):
         return interval_factor(tests / 2 if result and _has_both_tails(result) else tests)
 
     def settled(self, pending: Sequence[CheckResult]) -> list[CheckResult]:
-        """Give each result of one part its status, and keep the stand-ins that add something."""
+        """Give each result of one part its status, and keep the useful fallback limits."""
         results = [x.settled(self.factor(x), self.of_ranks) for x in pending]
         breached = limits_by_column(
             [x for x in results if x.status == BREACHED and not x.is_stand_in]
@@ -89,8 +89,8 @@ def _has_both_tails(result: CheckResult) -> bool:
 def _is_counted(result: CheckResult) -> bool:
     """Return whether a result takes a share of the false alarms.
 
-    A stand-in uses the share of its blind limit. An event that the baseline never had is so rare
-    that its test raises hardly any false alarm.
+    A fallback limit uses the share of its insensitive limit. An event that the baseline never
+    had is so rare that its test raises hardly any false alarm.
     """
     limit = result.threshold
     if not limit or not result.has_own_threshold or result.status == UNCHECKED:
@@ -146,9 +146,9 @@ def is_censored(result: CheckResult) -> bool:
     return result.status == UNDECIDED and result.has_own_threshold and is_open
 
 
-def is_blind(result: CheckResult) -> bool:
+def is_insensitive(result: CheckResult) -> bool:
     """Return whether the interval of a change is unknown, or reaches far beyond its limit."""
     (low, high), most = result.evidence.ends, result.evidence.high
     if low is None or high is None or most is None or result.reference is None:
         return True
-    return high > most + _BLIND * result.reference
+    return high > most + _INSENSITIVE * result.reference

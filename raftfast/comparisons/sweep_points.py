@@ -23,7 +23,7 @@ from .._util.error_messages import Origin, hint
 from .._util.processes import each_result
 from .._util.toml import inline
 from ..errors import InputError
-from ..runs.meaning import warn_of_voids
+from ..runs.meaning import warn_of_inapplicable_metrics
 from ..scenarios.layers import parse_value
 from ..scenarios.preset import full_name
 from ..scenarios.short_keys import key_among
@@ -139,7 +139,7 @@ def compare_points(
     pairs = judged(unjudged, band, correction)
     if not any(pair.rows for pair in pairs):
         raise known.no_metrics_error(metrics)
-    warn_of_voids(metrics, result.spec.kinds)
+    warn_of_inapplicable_metrics(metrics, result.spec.kinds)
     tests = sum(compared.tests for *_, compared in unjudged)
     compared = Compared(
         first,

@@ -233,7 +233,7 @@ class Injector:
         return True
 
     def _await_lasting(self) -> None:
-        """Wait until the latest claim can no longer turn out to be void."""
+        """Wait until the latest claim can no longer turn out to be short-lived."""
         for _ in range(_SETTLINGS_MAX):
             left_s = self.cluster.elected_s + self.history.hold_s - time.monotonic()
             if not self._has_change(left_s):

@@ -15,7 +15,7 @@ _OVERTAKEN_S = 0.1
 
 
 class ClusterHistory:
-    """Infers the elections from the entries. A claim is void if it ends within `hold_s`.
+    """Infers the elections from the entries. A claim is short-lived if it ends within `hold_s`.
 
     Attributes:
         episodes: The episodes of the current row.
@@ -69,7 +69,7 @@ class ClusterHistory:
         self.episodes[-1].rivals = self._rivals()
 
     def lasting(self, claims: list[Claim]) -> Claim:
-        """Return the first of some consecutive claims that is not void."""
+        """Return the first of some consecutive claims that is not short-lived."""
         for claim, successor in pairwise(claims):
             if any(claim in episode.rivals for episode in self.episodes):
                 return claim  # A rival has not given up.
@@ -181,8 +181,8 @@ class ClusterHistory:
         if not self.habits.echoes:  # Only a calm cluster shows what a healthy leader prints.
             return False
         given_up_s = self.habits.given_up_s(own)
-        is_void, vacancy_s = given_up_s - own.at_s <= self.hold_s, entry.at_s - given_up_s
-        return vacancy_s > AT_ONCE_S and (is_void or vacancy_s < self.habits.vacancy_max_s)
+        is_short_lived, vacancy_s = given_up_s - own.at_s <= self.hold_s, entry.at_s - given_up_s
+        return vacancy_s > AT_ONCE_S and (is_short_lived or vacancy_s < self.habits.vacancy_max_s)
 
     def _rivals(self) -> tuple[Claim, ...]:
         """Return an earlier claim that should have been given up by now, and the latest claim."""

@@ -83,10 +83,11 @@ def caveats(measured: Failovers) -> Iterator[str]:
         if measured.elections.hits(CENSORED):
             yield "If a slow reconnection may explain the missing leaders, raise limit_s."
     name, rows = measured.name, measured.failovers
-    if void := sum(row.failover_ms not in (None, row.election_ms) for row in rows):
+    if short_lived := sum(row.failover_ms not in (None, row.election_ms) for row in rows):
         yield (
-            f"In {counted(void, noun_of(measured.method))} of {name}, the first new leader lasted "
-            f"less than {measured.method.hold_ms:g} ms. election_ms ends at that leader, and "
+            f"In {counted(short_lived, noun_of(measured.method))} of {name}, the first new "
+            f"leader lasted less than {measured.method.hold_ms:g} ms. election_ms ends at that "
+            "leader, and "
             "failover_ms at the first leader that lasted."
         )
     if (followed := measured.elections.columns.get("followed_ms")) and followed.size < len(rows):

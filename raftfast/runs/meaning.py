@@ -12,7 +12,7 @@ from ..scenarios.simulated import Simulated
 from ..statistics.metric import Metric
 
 
-class Void(NamedTuple):
+class Inapplicable(NamedTuple):
     """A kind of trial in which some metrics say nothing.
 
     Attributes:
@@ -27,35 +27,35 @@ class Void(NamedTuple):
     has_value: bool = True
 
 
-_VOIDS = (
-    Void(
+_INAPPLICABLE = (
+    Inapplicable(
         ("election_ms", "rate.censored"),
         lambda x: x.scenario.kind == "steady",
         "is always 0 if trials begin with a leader; use longest_outage_ms",
     ),
-    Void(
+    Inapplicable(
         ("leader_changes", "needless_campaigns"),
         lambda x: x.stop.on == "leader",
         "cannot grow if trials end with the first leader; use terms or campaigns",
     ),
-    Void(
+    Inapplicable(
         ("lost_leases", "leaseless_ms"),
         lambda x: x.clients.lease == "none",
         "needs clients.lease; otherwise, use longest_outage_ms",
     ),
-    Void(
+    Inapplicable(
         ("followed_ms",),
         lambda x: x.stop.on != "followed",
         'needs stop.on = "followed"; otherwise, use longest_outage_ms',
         has_value=False,
     ),
-    Void(
+    Inapplicable(
         ("committed_ms",),
         lambda x: x.stop.on != "committed",
         'needs stop.on = "committed"; otherwise, use longest_outage_ms',
         has_value=False,
     ),
-    Void(
+    Inapplicable(
         ("rate.availability",),
         lambda x: x.stop.on != "duration",
         'needs stop.on = "duration"; otherwise, use unavailable_ms',
@@ -64,16 +64,20 @@ _VOIDS = (
 )
 
 
-def void_of(metric: str, scenario: Simulated) -> Void | None:
+def inapplicability(metric: str, scenario: Simulated) -> Inapplicable | None:
     """Return why a metric says nothing about a scenario, or None if it means something."""
     named, cluster = Metric.of(metric), scenario.cluster
     unable = (*cluster.down, *cluster.witnesses, *cluster.learners)
     if named.winner is not None and (named.winner >= cluster.nodes or named.winner in unable):
-        return Void((metric,), bool, f"is always 0, because server {named.winner} cannot lead")
+        return Inapplicable(
+            (metric,), bool, f"is always 0, because server {named.winner} cannot lead"
+        )
     if named.over_ms is not None and _is_beyond_trial(named.column, named.over_ms, scenario):
-        return Void((metric,), bool, "is always 0, because trials end before that deadline")
+        return Inapplicable((metric,), bool, "is always 0, because trials end before that deadline")
     names = {named.column, f"{named.column}.{named.statistic}"}
-    return next((x for x in _VOIDS if not names.isdisjoint(x.names) and x.applies(scenario)), None)
+    return next(
+        (x for x in _INAPPLICABLE if not names.isdisjoint(x.names) and x.applies(scenario)), None
+    )
 
 
 def _is_beyond_trial(column: str, time_ms: float, scenario: Simulated) -> bool:
@@ -99,8 +103,12 @@ def main_time(scenarios: Iterable[Simulated]) -> str:
     return times.pop() if len(times) == 1 else "unavailable_ms"
 
 
-def warn_of_voids(metrics: Iterable[str], scenarios: Sequence[Simulated]) -> None:
+def warn_of_inapplicable_metrics(metrics: Iterable[str], scenarios: Sequence[Simulated]) -> None:
     """Warn about each metric that a user has named, but that says nothing about a scenario."""
     for metric in metrics:
-        for reason in {void.reason: None for x in scenarios if (void := void_of(metric, x))}:
+        for reason in {
+            inapplicable.reason: None
+            for x in scenarios
+            if (inapplicable := inapplicability(metric, x))
+        }:
             warnings.warn(f"{metric} {reason}", Notice, stacklevel=4)

@@ -37,7 +37,7 @@ from . import sample_files
 from .batch import Batch, run_batch
 from .capacity import need_samples
 from .engine_config import engine_config
-from .meaning import warn_of_voids
+from .meaning import warn_of_inapplicable_metrics
 from .worker import Worker
 
 if TYPE_CHECKING:
@@ -126,7 +126,9 @@ class Result(Displayed):
         """Return a metric such as "election_ms.p99", with nan if it is unknown, or the `samples` of
         a measurement such as "election_ms". Raises KeyError for any other name."""
         if isinstance(name, str):
-            warn_of_voids([full_metric(name, self.scenario.stop.main_time)], [self.scenario])
+            warn_of_inapplicable_metrics(
+                [full_metric(name, self.scenario.stop.main_time)], [self.scenario]
+            )
         for column in {name, f"{name}_ms"}.intersection(COLUMNS):
             return self.samples[column]
         try:

@@ -461,5 +461,7 @@ CHECKS: Mapping[Callable[[Given, Mapping[str, Any]], None], tuple[str, ...]] = {
 }  # fmt: skip
 """The checks in the order in which they run, each with the tables and keys that it reads."""
 
-DIAL_CHECKS = [x for x in CHECKS if x not in (_check_parameters, _check_formula, _check_events)]
-"""The checks that may depend on the value of a dial (see `dials`)."""
+INDEPENDENT_CHECKS = [
+    x for x in CHECKS if x not in (_check_parameters, _check_formula, _check_events)
+]
+"""The checks that may depend on the value of an independent key (see `independent_keys`)."""

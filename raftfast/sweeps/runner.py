@@ -13,7 +13,7 @@ from .._util.aliases import FilePath
 from .._util.arguments import naming_arguments, warn_unused
 from .._util.error_messages import Origin, refuse_given
 from ..errors import InputError, Notice
-from ..runs.meaning import warn_of_voids
+from ..runs.meaning import warn_of_inapplicable_metrics
 from ..runs.repeatable import warn_if_unrepeatable
 from ..runs.strategy_config import check_loaded
 from ..scenarios.description import blaming
@@ -128,7 +128,7 @@ def sweep(
         spec = spec.replace(trials=trials, seed=seed)
     with blaming(strategy):
         spec = _validated(spec, may_leave_out)
-    _warn_of_idle_words(spec)
+    _warn_of_unused_words(spec)
     for text in rounding_notes(spec) if vary or keys else ():
         warnings.warn(text, Notice, stacklevel=3)
     if warning := round_trip_warning(spec):
@@ -166,9 +166,9 @@ def _validated(spec: Spec, may_leave_out: bool) -> Spec:
     return valid
 
 
-def _warn_of_idle_words(spec: Spec) -> None:
+def _warn_of_unused_words(spec: Spec) -> None:
     if spec.adaptive is not None:
-        warn_of_voids([spec.adaptive.metric], spec.kinds)
+        warn_of_inapplicable_metrics([spec.adaptive.metric], spec.kinds)
     some = random.Random(0).sample(range(spec.size), min(spec.size, _EXAMINED_MAX))
     with suppress(InputError):  # The workers report an invalid point of a large sweep.
         warn_if_never_used(map(spec.scenario, some))

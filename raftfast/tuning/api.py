@@ -121,8 +121,8 @@ def tune(
         *with_parameters(overrides, [strategy]),
     ]
     refuse_given("does not apply, because tune chooses its own", trials=keys.get("trials"))
-    is_idle = not prometheus and since_days != SINCE_DAYS and not is_command()
-    warn_unused("applies only to prometheus", since_days=since_days if is_idle else None)
+    is_unused = not prometheus and since_days != SINCE_DAYS and not is_command()
+    warn_unused("applies only to prometheus", since_days=since_days if is_unused else None)
     name, codes = (None, {}) if strategy is None else loaded(strategy)
     given += as_overrides(keys if name is None else {**keys, "strategy": name}, name)
     overrides = [key for text in given for key in _with_lease_of_pd(text)]

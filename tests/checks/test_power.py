@@ -212,7 +212,7 @@ def test_one_sharp_limit_on_a_time_suffices_to_show_a_doubling():
     budget = power.AlarmBudget(1, 0, 0, 1)
     assert power.is_too_small([limited(90)], budget)
     assert not power.is_too_small([limited(90), limited(10)], budget)
-    assert [power.is_blind(limited(reach)) for reach in (20, 20.1)] == [False, True]
+    assert [power.is_insensitive(limited(reach)) for reach in (20, 20.1)] == [False, True]
 
 
 @pytest.mark.parametrize(("size", "is_far"), [(4, False), (5, True)])

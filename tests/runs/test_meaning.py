@@ -9,7 +9,7 @@ import raftfast
 from raftfast import Notice, Scenario
 from raftfast.comparisons.metrics import names
 from raftfast.comparisons.sweep_points import averages
-from raftfast.runs.meaning import void_of
+from raftfast.runs.meaning import inapplicability
 from raftfast.scenarios import builtin
 
 from ..support.command import raftfast as command
@@ -36,7 +36,11 @@ def test_every_threshold_can_be_breached_or_is_unchecked(under):
     keys = {"duration": 20_000} if under in ("member-down", "slow-member") else {}
     check = partial(raftfast.check, "paper", under=under, n=100, **keys)
     check(save="b.json")
-    measured = [x for x in METRICS if not (void := void_of(x, scenario)) or void.has_value]
+    measured = [
+        x
+        for x in METRICS
+        if not (inapplicable := inapplicability(x, scenario)) or inapplicable.has_value
+    ]
     for metric in {*METRICS} - {*measured}:
         with pytest.raises(raftfast.InputError, match=r"needs stop\.on .* use "):
             check(against="b.json", thresholds={metric: "<= +0"})
@@ -46,9 +50,9 @@ def test_every_threshold_can_be_breached_or_is_unchecked(under):
         for x in check(against="b.json", thresholds=limits, allow_changed=True, **changes).results:
             statuses.get(x.metric, set()).add(x.status)
     for metric, seen in statuses.items():
-        assert seen == {"unchecked"} or ("breached" in seen and not void_of(metric, scenario)), (
-            metric
-        )
+        assert seen == {"unchecked"} or (
+            "breached" in seen and not inapplicability(metric, scenario)
+        ), metric
     assert "breached" in statuses["unavailable_ms.mean"] & statuses["rate.split_first_term"]
 
 

@@ -31,7 +31,7 @@ from .style import (
 _POSITIONS = 600
 """The number of points on a curve. They are about a hundredth of an inch apart."""
 
-_STAND_INS = 1_000_000
+_RANKS = 1_000_000
 """The number of evenly spaced ranks that stand for a run without samples."""
 
 _TEXT_SHARE = 0.5
@@ -52,8 +52,8 @@ def sample_of(result: Result, column: str) -> Sample:
     unless no trial has one."""
     if not result.has_samples:
         ended = result.histograms().both(column)[0]
-        ranks = np.linspace(1, max(1, ended.size + result.censored), _STAND_INS).astype(np.int64)
-        times = np.full(_STAND_INS, np.nan)
+        ranks = np.linspace(1, max(1, ended.size + result.censored), _RANKS).astype(np.int64)
+        times = np.full(_RANKS, np.nan)
         if ended.size:
             times[ranks <= ended.size] = ended.ordered().pick(ranks[ranks <= ended.size])
         return Sample.of(times, limit_ms(column, result.scenario.stop))

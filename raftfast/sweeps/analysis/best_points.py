@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..._util.error_messages import Origin, hint, refuse_given
-from ...runs.meaning import warn_of_voids
+from ...runs.meaning import warn_of_inapplicable_metrics
 from ...scenarios.range_parts import PART_KEYS
 from ...scenarios.short_keys import key_among
 from ...statistics.intervals import trials_for
@@ -227,7 +227,7 @@ def best_points(
     frontier = None if frontier is None else _second_column(result, frontier, by)
     compared = [condition.column for condition in result.conditions(where)]
     named = (by, *filter(None, [frontier]), *compared, *map(result.column, more or ()))
-    warn_of_voids(dict.fromkeys(named), result.spec.kinds)
+    warn_of_inapplicable_metrics(dict.fromkeys(named), result.spec.kinds)
     is_named = bool(more)
     if more is None and result.table.added:
         more = [*compared, *_MORE_STALLING]

@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass
 
 from ..._util.error_messages import Origin
-from ...runs.meaning import void_of
+from ...runs.meaning import inapplicability
 from ...scenarios.schema import checked
 from ...scenarios.simulated import Simulated
 from ...statistics.metric import single_metric
@@ -69,8 +69,8 @@ class Adaptive:
 
     def check_scenario(self, scenario: Simulated) -> None:
         """Raise InputError if the metric has no value in a scenario."""
-        if (void := void_of(self.metric, scenario)) and not void.has_value:
-            raise Origin("adaptive.metric", self.source).wrong(self.metric, void.reason)
+        if (inapplicable := inapplicability(self.metric, scenario)) and not inapplicable.has_value:
+            raise Origin("adaptive.metric", self.source).wrong(self.metric, inapplicable.reason)
 
     @property
     def columns(self) -> tuple[str, str, str]:

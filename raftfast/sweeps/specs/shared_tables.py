@@ -1,7 +1,8 @@
 """Finds the scenario tables of a grid's points without building the scenario of each point.
 
 Points share a table if they agree in the keys on which the table depends. If they differ only in
-dials (see `scenarios.dials`), they have the same *shape*, and share a template for the table.
+independent keys (see `scenarios.independent_keys`), they have the same *shape*, and share a
+template for the table.
 """
 
 from __future__ import annotations
@@ -15,10 +16,10 @@ from typing import Any, NamedTuple
 
 from ...errors import InputError
 from ...scenarios import builtin
-from ...scenarios.consistency import CHECKS, DIAL_CHECKS
+from ...scenarios.consistency import CHECKS, INDEPENDENT_CHECKS
 from ...scenarios.description import TIMEOUT_KEYS
-from ...scenarios.dials import Template, is_dial
 from ...scenarios.given import Given
+from ...scenarios.independent_keys import Template, is_independent
 from ...scenarios.rules import DEPENDENT
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, TIME_UNIT
@@ -45,10 +46,10 @@ class _Column(NamedTuple):
 class _Cache:
     """The variants of one table by their positions on the axes, and its templates by shape."""
 
-    def __init__(self, name: str, columns: list[_Column], dials: set[str]) -> None:
+    def __init__(self, name: str, columns: list[_Column], independent: set[str]) -> None:
         self.name = name
-        self.dials = [column for column in columns if column.key in dials]
-        self.others = [column for column in columns if column.key not in dials]
+        self.independent = [column for column in columns if column.key in independent]
+        self.others = [column for column in columns if column.key not in independent]
         self.place: Callable[[Sequence[int]], object] = (
             itemgetter(*{column.axis for column in columns}) if columns else len
         )
@@ -74,16 +75,18 @@ class SharedTables:
         fixed = {
             scenario_key(key)
             for key, _, values in self._columns
-            if "under" in self._names(key) or not is_dial(scenario_key(key), key, values)
+            if "under" in self._names(key) or not is_independent(scenario_key(key), key, values)
         }
-        dials = {key for key in grid.keys if scenario_key(key) not in fixed}
+        independent = {key for key in grid.keys if scenario_key(key) not in fixed}
         self._caches = {
-            name: _Cache(name, self._deciding([name, _SOURCES.get(name, name)]), dials)
+            name: _Cache(name, self._deciding([name, _SOURCES.get(name, name)]), independent)
             for name in TABLES
         }
-        self._others = [column for column in self._columns if column.key not in dials]
-        turned = {name for key in dials for name in self._names(key)}
-        self._checks = [check for check in DIAL_CHECKS if not turned.isdisjoint(CHECKS[check])]
+        self._others = [column for column in self._columns if column.key not in independent]
+        changed = {name for key in independent for name in self._names(key)}
+        self._checks = [
+            check for check in INDEPENDENT_CHECKS if not changed.isdisjoint(CHECKS[check])
+        ]
         self._valid_shapes: dict[str, Given] = {}
 
     def tables(self, point: int) -> list[Any]:
@@ -123,12 +126,12 @@ class SharedTables:
             if cache.name == "network" and table.places:
                 return table  # Its latency matrix can take megabytes.
             _keep(cache.templates, shape, template)
-        elif not cache.dials:
+        elif not cache.independent:
             table = template.table
         else:
             with suppress(InputError):  # `build` raises an error that names the point.
-                own = {key: values[at[axis]] for key, axis, values in cache.dials}
-                table = template.turned(self._base.layer_of(own))
+                own = {key: values[at[axis]] for key, axis, values in cache.independent}
+                table = template.changed(self._base.layer_of(own))
         table = table or getattr(self._build(point), cache.name)
         _keep(cache.tables, cache.place(at), table)
         return table

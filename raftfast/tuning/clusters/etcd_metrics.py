@@ -245,7 +245,11 @@ def _series(result: dict[str, Any]) -> MetricSeries:
 def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
     """Group series into a page for each set of added labels. A member can have several."""
     pages: dict[frozenset[tuple[str, str]], Page] = {}
-    used = [sery for sery in series if sery.points and sery.name.startswith(_NAMES)]
+    used = [
+        one_series
+        for one_series in series
+        if one_series.points and one_series.name.startswith(_NAMES)
+    ]
     # Add the newest series last. If a member was replaced at the same address, the page then gets
     # the id of the new member.
     for metric in sorted(used, key=lambda metric: max(0.0, metric.points[-1][0])):

@@ -110,7 +110,7 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
         raise server.refused("has no etcd metrics; check that it scrapes the members' /metrics")
     reads = _READS.replace("STEP", f"{math.ceil(_step_s(since_s))}")
     for name in ("job", "instance"):
-        known = sorted({re.escape(sery.labels.get(name, "")) for sery in series})
+        known = sorted({re.escape(one_series.labels.get(name, "")) for one_series in series})
         reads = reads.replace(f"{name.upper()}S", _quoted("|".join(known)))
     series += server.ask_range(reads, end_s, since_s)
     series += server.ask_range(_PINGS, end_s, since_s, _PINGS_EVERY)

@@ -52,7 +52,7 @@ def random_sweep(rng):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seeds", [40, pytest.param(500, marks=pytest.mark.slow)])
-def test_dials_give_the_same_tables_errors_and_configurations_as_whole_scenarios(seeds):
+def test_independent_keys_give_the_same_tables_errors_and_configurations_as_whole_scenarios(seeds):
     compared = 0
     for rng in map(random.Random, range(seeds)):
         try:

@@ -1,6 +1,6 @@
-"""Changes the *dials* of a scenario: the times and probabilities from which no key is derived.
+"""Changes *independent keys*: the times and probabilities from which no other key is derived.
 
-Turning a dial parses one value, which is more than ten times as fast as merging the layers again.
+Only the new value is parsed, which is more than ten times as fast as merging the layers again.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from .scenario import Scenario
 from .schema import DISTRIBUTIONS, PARAMETERS, checked
 
 _ELECTION = "timeouts.election_ms"
-_DIALS = {
+_INDEPENDENT = {
     _ELECTION,
     "timeouts.heartbeat_ms",
     "timeouts.scale",
@@ -33,27 +33,27 @@ _DIALS = {
 }
 
 
-def is_dial(whole: str, key: str, values: Sequence[Any]) -> bool:
-    """Return whether `key`, which is the key `whole` or a part of it, can be turned to `values`."""
+def is_independent(whole: str, key: str, values: Sequence[Any]) -> bool:
+    """Return whether `key`, which is the key `whole` or a part of it, can be set to `values`."""
     kinds = {*map(type, values)} - {int, float}
     if whole == PARAMETERS:
         return not kinds and all(abs(number) < 1e300 for number in values)
-    # A file is no dial, because a ping file also sets the loss.
+    # A file is not independent, because a ping file also sets the loss.
     if key in DISTRIBUTIONS and kinds and not any(names_file(key, x) for x in values):
         kinds -= {dict, str}
-    return whole in _DIALS and kinds <= ({list} if key == _ELECTION else set())
+    return whole in _INDEPENDENT and kinds <= ({list} if key == _ELECTION else set())
 
 
 class Template:
-    """One table of a scenario whose highest layer sets the dials."""
+    """One table of a scenario whose highest layer sets the independent keys."""
 
     def __init__(self, scenario: Scenario, name: str) -> None:
         self.table = getattr(scenario, name)
         self._name = name
         self._layers = scenario._resolved.given.layers[1:]
 
-    def turned(self, layer: Layer) -> Any:
-        """Return the table with other values of its dials, or None if other keys depend on them.
+    def changed(self, layer: Layer) -> Any:
+        """Return the table with other values of these keys, or None if other keys depend on them.
 
         Raises InputError if a value is invalid. The rules across keys are left to the caller.
         """
@@ -61,7 +61,7 @@ class Template:
         fields = {
             key.partition(".")[2]: parse_value(key, value, layer, {})
             for key, value in values.items()
-            if key in _DIALS
+            if key in _INDEPENDENT
         }
         if self._name != "timeouts":
             return replace(self.table, **fields)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from functools import cache
 from itertools import chain
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from msgspec.msgpack import encode
 from msgspec.structs import replace
@@ -26,6 +26,7 @@ from .engine_config import (
 )
 
 Label = TypeVar("Label")
+Member = TypeVar("Member")
 
 _NUMBERS_MAX = 1 << 20
 """The maximum number of samples and link latencies to hold before the groups are yielded.
@@ -44,32 +45,56 @@ def config_groups(
     """
     # Group by kind and then by the server fields, because changing only the network is fastest.
     groups: dict[object, dict[int, list[tuple[Label, Simulated, EngineConfig]]]] = {}
-    kinds: dict[object, dict[str, Any]] = {}
+    fields_by_kind: dict[object, dict[str, Any]] = {}
     servers: dict[object, tuple[dict[str, Any], dict[str, Any]]] = {}
-    firsts: dict[object, EngineConfig] = {}
-    environments, numbers = cache(_environment), 0
+    first_configs: dict[object, EngineConfig] = {}
+    environments = cache(_environment)
+    numbers = 0
     for label, scenario in scenarios:
-        if (inputs := server_inputs(scenario)) not in servers:
-            if (fields := kinds.get(kind := server_kind(*inputs))) is None:
-                fields = kinds[kind] = server_fields(*inputs)
+        inputs = server_inputs(scenario)
+        if inputs not in servers:
+            kind = server_kind(*inputs)
+            fields = fields_by_kind.get(kind)
+            if fields is None:
+                fields = fields_by_kind[kind] = server_fields(*inputs)
             servers[inputs] = fields, retimed(fields, scenario)
         fields, times = servers[inputs]
         fixed, network, environment_kind = environments(*environment_inputs(scenario))
-        if (kind := (id(fields), environment_kind)) not in groups:
-            groups[kind], firsts[kind] = {}, EngineConfig(**fields, **fixed, **network)
-        config = replace(firsts[kind], **times, **network)
-        groups[kind].setdefault(id(times), []).append((label, scenario, config))
+
+        group_key = (id(fields), environment_kind)
+        if group_key not in groups:
+            groups[group_key] = {}
+            first_configs[group_key] = EngineConfig(**fields, **fixed, **network)
+        config = replace(first_configs[group_key], **times, **network)
+        groups[group_key].setdefault(id(times), []).append((label, scenario, config))
+
         numbers += len(config.pool) + len(config.link_latencies or ())
         if numbers > _NUMBERS_MAX:
-            yield from ([*chain(*group.values())] for group in groups.values())
-            groups, firsts, numbers = {}, {}, 0
+            yield from _flattened(groups)
+            groups = {}
+            first_configs = {}
+            numbers = 0
             environments.cache_clear()
-    yield from ([*chain(*group.values())] for group in groups.values())
+    yield from _flattened(groups)
 
 
-def _environment(*inputs: Any) -> tuple[dict[str, Any], dict[str, Any], object]:
-    """Return an environment's fixed fields, its NETWORK_FIELDS, and its kind."""
+def _flattened(groups: dict[object, dict[int, list[Member]]]) -> Iterator[list[Member]]:
+    for group in groups.values():
+        yield list(chain.from_iterable(group.values()))
+
+
+class _Environment(NamedTuple):
+    """The `environment_fields`, split into the NETWORK_FIELDS and the fixed fields."""
+
+    fixed: dict[str, Any]
+    network: dict[str, Any]
+    kind: object
+
+
+def _environment(*inputs: Any) -> _Environment:
     fields = environment_fields(*inputs)
     network = {name: fields.pop(name) for name in NETWORK_FIELDS}
-    # An ensemble reads the links only once.
-    return fields, network, encode(fields) if fields["link_latencies"] is None else object()
+    if fields["link_latencies"] is not None:
+        # An ensemble reads the links only once, so this environment is a kind of its own.
+        return _Environment(fields, network, kind=object())
+    return _Environment(fields, network, kind=encode(fields))

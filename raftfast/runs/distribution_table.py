@@ -12,6 +12,7 @@ from ..core.config import DistributionRow
 from ..scenarios.distributions import Distribution, normal_below_zero, share_above
 
 _UNBOUNDED = ("normal", "exponential", "lognormal", "pareto")
+_EMPTY_ROW = (0, 0, 0.0, 0.0, 0.0, 0, 0, 0)
 
 
 @dataclass
@@ -33,58 +34,80 @@ class DistributionTable:
         """
         key = distribution, above_ms
         if key not in self.row_of:
-            self.rows.append((0, 0, 0.0, 0.0, 0.0, 0, 0, 0))
+            self.rows.append(_EMPTY_ROW)
             self.row_of[key] = len(self.rows) - 1
             self._fill(self.row_of[key], distribution, above_ms)
         return self.row_of[key]
 
-    def _fill(self, row: int, d: Distribution, above_ms: float = 0.0) -> None:
-        kind = getattr(constants, f"DIST_{d.kind.upper()}")
-        base = ns(d.plus_ms)
+    def _fill(self, row: int, distribution: Distribution, above_ms: float = 0.0) -> None:
+        kind = distribution.kind
+        kind_number = getattr(constants, f"DIST_{kind.upper()}")
+        parameters = distribution.parameters
+        plus_ms = distribution.plus_ms
+        base = ns(plus_ms)
         a = b = c = 0.0
         first = start = count = 0
-        if d.kind == "mixture":
-            left_ms = above_ms - d.plus_ms if above_ms else -1.0  # Negative keeps all values.
-            shares = [share_above(component, left_ms) for component in d.components]
-            parts = [
-                (weight * share, component)
-                for weight, share, component in zip(d.parameters, shares, d.components, strict=True)
-                if share > 0.0
+        if kind == "mixture":
+            first = len(self.rows)
+            start = len(self.pool)
+            count = self._add_components(distribution, above_ms)
+        elif kind == "samples":
+            values = [
+                ms for ms in distribution.values_ms if ms + plus_ms > above_ms or not above_ms
             ]
-            start, count, first = len(self.pool), len(parts), len(self.rows)
-            whole = sum(weight for weight, _ in parts) if above_ms > 0.0 else 1.0
-            total = 0.0
-            for weight, _ in parts:
-                total += weight / whole
-                self.pool.append(total)
-            # Reserve adjacent rows for the components: a nested mixture appends rows of its own.
-            self.rows.extend([(0, 0, 0.0, 0.0, 0.0, 0, 0, 0)] * count)
-            for i, (_, component) in enumerate(parts):
-                self._fill(first + i, component, max(left_ms, 0.0))
-        elif d.kind == "samples":
-            values = [ms for ms in d.values_ms if ms + d.plus_ms > above_ms or not above_ms]
-            start, count = len(self.pool), len(values)
+            start = len(self.pool)
+            count = len(values)
             self.pool.extend(float(ns(value)) for value in values)
-        elif d.kind == "constant":
-            base += ns(d.parameters[0])
-        elif d.kind == "uniform":
-            low = ns(max(d.parameters[0], above_ms - d.plus_ms) if above_ms else d.parameters[0])
-            a, b = float(low), float(ns(d.parameters[1]) - low)
-        elif d.kind == "exponential":
-            a = d.parameters[0] * NS_PER_MS
-        elif d.kind in ("lognormal", "pareto"):
-            a, b = d.parameters[0] * NS_PER_MS, d.parameters[1]
+        elif kind == "constant":
+            base += ns(parameters[0])
+        elif kind == "uniform":
+            low_ms = parameters[0]
+            if above_ms:
+                low_ms = max(low_ms, above_ms - plus_ms)
+            a = float(ns(low_ms))
+            b = float(ns(parameters[1]) - ns(low_ms))
+        elif kind == "exponential":
+            a = parameters[0] * NS_PER_MS
+        elif kind in ("lognormal", "pareto"):
+            a = parameters[0] * NS_PER_MS
+            b = parameters[1]
         else:
-            a, b = d.parameters[0] * NS_PER_MS, d.parameters[1] * NS_PER_MS
-            c = normal_below_zero(*d.parameters) if d.below == "redraw" else -1.0
-        if above_ms > 0.0 and d.kind in _UNBOUNDED:
-            c = max(c, 1.0 - (1.0 - max(c, 0.0)) * share_above(d, above_ms))
-        self.rows[row] = (kind, base, a, b, c, first, start, count)
+            a = parameters[0] * NS_PER_MS
+            b = parameters[1] * NS_PER_MS
+            c = normal_below_zero(*parameters) if distribution.below == "redraw" else -1.0
+        if above_ms > 0.0 and kind in _UNBOUNDED:
+            c = max(c, 1.0 - (1.0 - max(c, 0.0)) * share_above(distribution, above_ms))
+        self.rows[row] = (kind_number, base, a, b, c, first, start, count)
+
+    def _add_components(self, mixture: Distribution, above_ms: float) -> int:
+        """Append the rows and cumulative weights of a mixture's components, and count them."""
+        left_ms = above_ms - mixture.plus_ms if above_ms else -1.0  # Negative keeps all values.
+        weights = []
+        components = []
+        for weight, component in zip(mixture.parameters, mixture.components, strict=True):
+            share = share_above(component, left_ms)
+            if share > 0.0:
+                weights.append(weight * share)
+                components.append(component)
+
+        whole = sum(weights) if above_ms > 0.0 else 1.0
+        total = 0.0
+        for weight in weights:
+            total += weight / whole
+            self.pool.append(total)
+
+        # Reserve adjacent rows for the components: a nested mixture appends rows of its own.
+        first = len(self.rows)
+        self.rows.extend([_EMPTY_ROW] * len(components))
+        for row, component in enumerate(components, first):
+            self._fill(row, component, max(left_ms, 0.0))
+        return len(components)
 
 
-def median(d: Distribution) -> float:
+def median(distribution: Distribution) -> float:
     """Return the median of a distribution in ms, to the nanosecond."""
-    times_ns = range(ns(MS_MAX))
-    return (
-        bisect_left(times_ns, True, key=lambda x: share_above(d, x / NS_PER_MS) <= 0.5) / NS_PER_MS
-    )
+
+    def reaches_median(time_ns: int) -> bool:
+        return share_above(distribution, time_ns / NS_PER_MS) <= 0.5
+
+    return bisect_left(range(ns(MS_MAX)), True, key=reaches_median) / NS_PER_MS

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from array import array
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
@@ -82,24 +82,36 @@ def engine_config(scenario: Simulated) -> EngineConfig:
 def server_inputs(
     scenario: Simulated,
 ) -> tuple[Timeouts, Protocol, Cluster, Start, Clients, tuple[float, ...]]:
-    x = scenario
-    return x.timeouts, x.protocol, x.cluster, x.scenario, x.clients, round_trips_ms(x)
+    """Return the arguments for `server_fields`."""
+    return (
+        scenario.timeouts,
+        scenario.protocol,
+        scenario.cluster,
+        scenario.scenario,
+        scenario.clients,
+        round_trips_ms(scenario),
+    )
 
 
 def environment_inputs(
     scenario: Simulated,
 ) -> tuple[Network, Node, Start, Stop, int, float, bool, Distribution | None]:
     """Return the arguments for `environment_fields`, with 0 for any that the scenario ignores."""
-    timeouts, start, network = scenario.timeouts, scenario.scenario, scenario.network
+    timeouts = scenario.timeouts
+    start = scenario.scenario
+    network = scenario.network
     names_servers = start.event or network.link or network.matrix is not None
+    nodes = scenario.cluster.nodes if names_servers else 0
+    heartbeat_ms = timeouts.heartbeat_ms if start.writes_per_s else 0.0
+    has_ticks = timeouts.tick_ms > 0
     return (
         network,
         scenario.node,
         start,
         scenario.stop,
-        scenario.cluster.nodes if names_servers else 0,
-        timeouts.heartbeat_ms if start.writes_per_s else 0.0,
-        timeouts.tick_ms > 0,
+        nodes,
+        heartbeat_ms,
+        has_ticks,
         scenario.protocol.recheck_ms,
     )
 
@@ -107,7 +119,8 @@ def environment_inputs(
 def _lease(clients: Clients, timeouts: Timeouts) -> LeaseConfig:
     if clients.lease == "none":
         return LeaseConfig()
-    lease, (low_ms, high_ms) = clients.in_force, timeouts.election_ms
+    lease = clients.in_force
+    low_ms, high_ms = timeouts.election_ms
     # etcd's minimum lease is 1.5 election timeouts, rounded up to seconds (etcdserver/server.go).
     granted_ms = max(lease.expires_ms, 1000 * math.ceil(1.5 * low_ms / 1000))
     renewed_ms = {"nothing": 0.0, "renews": lease.expires_ms, "extends": granted_ms + low_ms}
@@ -126,8 +139,10 @@ def _lease(clients: Clients, timeouts: Timeouts) -> LeaseConfig:
 
 def _constant(prefix: str, choice: str) -> int:
     """Return the simulator's constant PREFIX_CHOICE for a key's value, or 0 for "none"."""
+    if choice == "none":
+        return 0
     name = f"{prefix}_{choice.upper().replace('-', '_')}"
-    return 0 if choice == "none" else int(getattr(constants, name))
+    return int(getattr(constants, name))
 
 
 def environment_fields(
@@ -148,7 +163,11 @@ def environment_fields(
     writes = _writes(node, start.writes_per_s / 1000.0, heartbeat_ms, has_ticks, table)
     delays = _node_distributions(node, table)
     can_stall = any(event.do in _BLOCKING for event in start.event)
-    can_lose = bool(faults) or network.loss > 0 or any(link.loss for link in network.link)
+    can_be_busy = can_stall or max(*delays, writes.slow_write) >= 0
+    has_lossy_link = any(link.loss for link in network.link)
+    can_lose = bool(faults) or network.loss > 0 or has_lossy_link
+    # A server can restart only if the scenario has fault events.
+    loses_state = node.persistence == "none" and len(faults) > 0
     return {
         "drift_ppm": node.drift_ppm,
         "writes": writes,
@@ -162,20 +181,19 @@ def environment_fields(
         "recheck": _row(recheck_ms, table),
         "faults": faults,
         "groups": groups,
-        "can_be_busy": can_stall or max(*delays, writes.slow_write) >= 0,
+        "can_be_busy": can_be_busy,
         "overlapped_writes": node.candidacy == "overlapped",
         "timer_before_write": node.candidacy != "before",
-        # A server can restart only if the scenario has fault events.
-        "loses_state": node.persistence == "none" and len(faults) > 0,
+        "loses_state": loses_state,
         "stop_on": _constant("STOP_ON", stop.on),
         "stable_ns": ns(stop.stable_ms),
         "duration_ns": ns(stop.duration_ms),
         "limit_ns": ns(stop.limit_ms),
         "distributions": table.rows,
         "pool": table.pool,
-        "link_latencies": links[0] if links else None,
-        "link_losses": links[1] if links else None,
-        "link_duplicates": links[2] if links else None,
+        "link_latencies": links.latencies,
+        "link_losses": links.losses,
+        "link_duplicates": links.duplicates,
     }
 
 
@@ -192,12 +210,16 @@ def server_fields(
     nodes = cluster.nodes
     down = set(cluster.down)
     passive = {*cluster.witnesses, *cluster.learners}
-    leader = None if start.kind == "cold-start" else cluster.leader
+    up = [server not in down for server in range(nodes)]
+    eligible = [up[server] and server not in passive for server in range(nodes)]
+    leader = constants.NONE
+    if start.kind != "cold-start" and cluster.leader is not None:
+        leader = cluster.leader
     has_loop = timeouts.polled_by == "loop" and timeouts.poll_ms[1] > 0
     return {
         "nodes": nodes,
-        "up": [i not in down for i in range(nodes)],
-        "eligible": [i not in down | passive for i in range(nodes)],
+        "up": up,
+        "eligible": eligible,
         "logs": _ranks(cluster.log, nodes),
         "distinct_logs": cluster.log == "distinct",
         "timeout_ranges": _timeout_ranges(timeouts, protocol, nodes),
@@ -217,7 +239,7 @@ def server_fields(
         "crash": start.kind == "leader-crash",
         "steady": start.kind == "steady",
         "synchronised": start.crash_phase == "synchronised",
-        "leader": constants.NONE if leader is None else leader,
+        "leader": leader,
         "terms": list(cluster.terms or ()),
         "strategy": strategy_config(timeouts, _priorities(protocol, nodes), rtts_ms),
         "lease": _lease(clients, timeouts),
@@ -231,12 +253,16 @@ def server_kind(timeouts: Timeouts, protocol: Protocol, *others: Any) -> object:
     # A detector reads the heartbeat interval only once, and leases depend on the timeouts.
     if timeouts.detector != "none" or timeouts.code is not None or clients.lease != "none":
         return timeouts, protocol, *others
-    has_own = timeouts.candidate_ms is not None
+    has_candidate_range = timeouts.candidate_ms is not None
     timeouts = replace(
-        timeouts, election_ms=None, heartbeat_ms=None, candidate_ms=has_own, parameters=None
+        timeouts,
+        election_ms=None,
+        heartbeat_ms=None,
+        candidate_ms=has_candidate_range,
+        parameters=None,
     )
     if protocol.check_quorum_ms or not isinstance(protocol.sticky, str):
-        sticky = isinstance(protocol.sticky, str) and protocol.sticky
+        sticky = protocol.sticky if isinstance(protocol.sticky, str) else False
         protocol = replace(protocol, check_quorum_ms=None, sticky=sticky)
     return timeouts, protocol, cluster, start, clients
 
@@ -244,7 +270,8 @@ def server_kind(timeouts: Timeouts, protocol: Protocol, *others: Any) -> object:
 def retimed(fields: dict[str, Any], scenario: Simulated) -> dict[str, Any]:
     """Return the `server_fields` that change for another scenario of the same `server_kind`."""
     timeouts, protocol = scaled(scenario.timeouts, scenario.protocol)
-    nodes, strategy = fields["nodes"], fields["strategy"]
+    nodes = fields["nodes"]
+    strategy = fields["strategy"]
     if timeouts.formula is not None:
         strategy = strategy_config(timeouts, _priorities(protocol, nodes), round_trips_ms(scenario))
     return {
@@ -278,12 +305,18 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
     )
     # With Dynatune, check the quorum by the age of the latest responses. Periodic checks are
     # counted in heartbeats, and Dynatune changes the heartbeat interval.
-    by_age = protocol.check_quorum and timeouts.detector == "dynatune"
+    check_quorum = protocol.check_quorum
+    if check_quorum and timeouts.detector == "dynatune":
+        check_quorum = True
+    checks_again = protocol.recheck_ms is not None and protocol.check_quorum is True
     # With these options, a server in a higher term can rejoin only by responding to the old leader
     # (raft-rs, `step`).
     needs_response = protocol.pre_vote != "off" or protocol.check_quorum
+    ignores_old_leaders = "ignore-old-leader" in protocol.quirks and not needs_response
+    transfers = any(event.do == "transfer" for event in start.event)
+    term_steps = priorities if protocol.priority == "escape" else [1] * nodes
     return VotingConfig(
-        voters=[i in voters for i in range(nodes)],
+        voters=[server in voters for server in range(nodes)],
         quorum=cluster.votes_needed,
         pre_vote=_PRE_VOTES[protocol.pre_vote],
         sticky=_STICKIES.get(str(protocol.sticky), constants.STICKY_BY_AGE),
@@ -294,7 +327,7 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
         ignores_responses="deaf-to-responses" in protocol.quirks,
         votes_for_leader="vote-for-leader" in protocol.quirks,
         persists_pre_votes="persist-pre-vote" in protocol.quirks,
-        checks_again=protocol.recheck_ms is not None and protocol.check_quorum is True,
+        checks_again=checks_again,
         counts_refusals=counts_refusals,
         steps_down_on_rejection=protocol.on_rejection == "follower",
         wait_for=_WAITS[protocol.wait_for],
@@ -303,28 +336,34 @@ def _voting(timeouts: Timeouts, protocol: Protocol, cluster: Cluster, start: Sta
         ignores_shorter_logs="ignore-shorter-log" in protocol.quirks,
         waits_after_start="wait-after-start" in protocol.quirks,
         remembers_leader="remember-leader" in protocol.quirks,
-        ignores_old_leaders="ignore-old-leader" in protocol.quirks and not needs_response,
+        ignores_old_leaders=ignores_old_leaders,
         rechecks_only_late="recheck-if-late" in protocol.quirks,
         repeats_no_vote="no-repeated-vote" in protocol.quirks,
         reports_outdated_log=protocol.outdated_wait_ms > 0,
-        checks_quorum=_QUORUM_CHECKS[True if by_age else protocol.check_quorum],
+        checks_quorum=_QUORUM_CHECKS[check_quorum],
         **_voting_times(timeouts, protocol, nodes),
         own_intervals=timeouts.detector == "dynatune",
-        transfers=any(event.do == "transfer" for event in start.event),
+        transfers=transfers,
         tie_break=protocol.priority == "tie-break",
         priorities=priorities,
-        term_steps=priorities if protocol.priority == "escape" else [1] * nodes,
+        term_steps=term_steps,
     )
 
 
 def _voting_times(timeouts: Timeouts, protocol: Protocol, nodes: int) -> dict[str, Any]:
-    has_leases = protocol.pre_vote != "off" or protocol.sticky != "off" or protocol.check_quorum
-    has_leases = has_leases or "wait-after-start" in protocol.quirks
+    has_leases = (
+        protocol.pre_vote != "off"
+        or protocol.sticky != "off"
+        or protocol.check_quorum
+        or "wait-after-start" in protocol.quirks
+    )
 
     # Each server uses its own election timeout, as each is configured separately
     # (hashicorp/consul#9135).
     def times(server: Server) -> dict[str, int]:
-        low_ms, high_ms = (server.election_ms or timeouts.election_ms) if has_leases else (0.0, 0.0)
+        low_ms = high_ms = 0.0
+        if has_leases:
+            low_ms, high_ms = server.election_ms or timeouts.election_ms
         by_name = {"off": 0.0, "min": low_ms, "max": high_ms, "until-own-timer": 0.0}
         sticky = protocol.sticky
         sticky_ms = by_name[sticky] if isinstance(sticky, str) else sticky
@@ -349,7 +388,7 @@ def _backoff(timeouts: Timeouts, protocol: Protocol, cluster: Cluster) -> Backof
     passive = {*cluster.witnesses, *cluster.learners}
     return BackoffConfig(
         kind=_constant("BACKOFF", timeouts.backoff),
-        passive=[i in passive for i in range(cluster.nodes)],
+        passive=[server in passive for server in range(cluster.nodes)],
         top_priority=max(priorities[voter] for voter in cluster.voters),
         decay=_DECAYS.get(protocol.priority, 0),
         factor=timeouts.backoff_factor,
@@ -371,9 +410,10 @@ def _priorities(protocol: Protocol, nodes: int) -> list[int]:
 def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
     timers = policy(timeouts.timer, protocol.step_down_timer, protocol.redraw_on_precandidate)
     if timeouts.restart_on is not None or timeouts.redraw_on is not None:
-        asks = protocol.redraw_on_precandidate is not None
-        adjusted = mask(["candidate-step-down", *(["pre-campaign"] if asks else [])])
-        timers = with_events(timers, timeouts.restart_on, timeouts.redraw_on, adjusted)
+        adjusted = ["candidate-step-down"]
+        if protocol.redraw_on_precandidate is not None:
+            adjusted.append("pre-campaign")
+        timers = with_events(timers, timeouts.restart_on, timeouts.redraw_on, mask(adjusted))
     return replace(
         timers,
         own_candidate_range=timeouts.candidate_ms is not None,
@@ -389,8 +429,11 @@ def _timers(timeouts: Timeouts, protocol: Protocol, nodes: int) -> TimersConfig:
 
 def heartbeat_interval_ns(timeouts: Timeouts) -> int:
     """Return the heartbeat interval in ns, rounded up to whole ticks if ticks are used."""
-    heartbeat, tick = ns(timeouts.heartbeat_ms), ns(timeouts.tick_ms)
-    return -(-heartbeat // tick) * tick if tick else heartbeat
+    heartbeat_ns = ns(timeouts.heartbeat_ms)
+    tick_ns = ns(timeouts.tick_ms)
+    if not tick_ns:
+        return heartbeat_ns
+    return -(-heartbeat_ns // tick_ns) * tick_ns
 
 
 def _per_server(timeouts: Timeouts, nodes: int, make: Callable[[Server], T]) -> list[T]:
@@ -418,10 +461,13 @@ def drawn_range_ms(timeouts: Timeouts) -> tuple[float, float]:
 
 def _timeout_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
     if not timeouts.server and protocol.priority != "escape":
-        return [*_server_ranges(timeouts, Server(id=0))] * nodes
+        return list(_server_ranges(timeouts, Server(id=0))) * nodes
     of_servers = _per_server(timeouts, nodes, lambda server: _server_ranges(timeouts, server))
     delays = _escape_delays(timeouts, protocol, nodes)
-    return [end + delay for ends, delay in zip(of_servers, delays, strict=True) for end in ends]
+    delayed_ends = []
+    for ends, delay in zip(of_servers, delays, strict=True):
+        delayed_ends += [end + delay for end in ends]
+    return delayed_ends
 
 
 def _server_ranges(timeouts: Timeouts, server: Server) -> tuple[int, ...]:
@@ -430,19 +476,25 @@ def _server_ranges(timeouts: Timeouts, server: Server) -> tuple[int, ...]:
     candidate = server.candidate_ms or timeouts.candidate_ms
     if timeouts.tick_ms > 0 and timeouts.timer == "fixed":
         # The largest whole number of ticks below the end of the range.
-        longest = _ticks(election, timeouts.tick_ms)[1] - (election[0] != election[1])
-        own = (longest, longest) if candidate is None else _ticks(candidate, timeouts.tick_ms)
-        return (longest, longest, *own)
-    pairs = ranges(timeouts.timer, election, candidate)
-    return _range(pairs[0], timeouts) + _range(pairs[1], timeouts)
+        _, longest = _ticks(election, timeouts.tick_ms)
+        if election[0] != election[1]:
+            longest -= 1
+        if candidate is None:
+            return (longest, longest, longest, longest)
+        return (longest, longest, *_ticks(candidate, timeouts.tick_ms))
+    follower_ms, candidate_ms = ranges(timeouts.timer, election, candidate)
+    return _range(follower_ms, timeouts) + _range(candidate_ms, timeouts)
 
 
 def _first_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
     """Return the bounds of each server's first timeout, or [] if `first_ms` is unset."""
     if timeouts.first_ms is None:
         return []
-    ends = _range(timeouts.first_ms, timeouts)
-    return [end + delay for delay in _escape_delays(timeouts, protocol, nodes) for end in ends]
+    low, high = _range(timeouts.first_ms, timeouts)
+    ends = []
+    for delay in _escape_delays(timeouts, protocol, nodes):
+        ends += [low + delay, high + delay]
+    return ends
 
 
 def _escape_delays(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
@@ -474,7 +526,9 @@ def _ticks(range_ms: tuple[float, float], tick_ms: float) -> tuple[int, int]:
     """
     low = math.ceil(range_ms[0] / tick_ms - 1e-9)
     high = math.ceil(range_ms[1] / tick_ms - 1e-9)
-    return (low, low) if range_ms[0] == range_ms[1] else (low, max(high, low + 1))
+    if range_ms[0] == range_ms[1]:
+        return low, low
+    return low, max(high, low + 1)
 
 
 # Distributions of latencies and delays.
@@ -486,24 +540,31 @@ def _writes(
     interval = slow_interval = slow_write = constants.NONE
     if rate > 0:
         interval = table.add(Distribution("exponential", (1.0 / rate,)))
+    if rate > 0 and node.persist_ms is not None:
         slow_ms = _SLOW_WRITE * heartbeat_ms
-        share = 0.0 if node.persist_ms is None else share_above(node.persist_ms, slow_ms)
-        if node.persist_ms is not None and share > 0.0:
+        share = share_above(node.persist_ms, slow_ms)
+        if share > 0.0:
             slow_interval = table.add(Distribution("exponential", (1.0 / (rate * share),)))
             slow_write = table.add(node.persist_ms, slow_ms)
     # Blocked sending is simulated as missed ticks. Without ticks, block the whole server instead.
-    waits = "everything" if node.writes_block == "sending" and not has_ticks else node.writes_block
-    return WritesConfig(interval, slow_interval, slow_write, _constant("WRITES_BLOCK", waits))
+    blocks = node.writes_block
+    if blocks == "sending" and not has_ticks:
+        blocks = "everything"
+    return WritesConfig(interval, slow_interval, slow_write, _constant("WRITES_BLOCK", blocks))
 
 
 def _node_distributions(node: Node, table: DistributionTable) -> list[int]:
     writes: list[Distribution | None] = [None] * 4
-    if (persist := node.persist) is not None:
+    persist = node.persist
+    if persist is not None:
         writes = [persist.candidate, persist.term, persist.vote, persist.lead]
-    return [
-        _row(None if delay is None or delay.is_nothing else delay, table)
-        for delay in (node.process_ms, node.persist_ms, *writes)
-    ]
+    rows = []
+    for delay in (node.process_ms, node.persist_ms, *writes):
+        if delay is None or delay.is_nothing:
+            rows.append(constants.NONE)
+        else:
+            rows.append(table.add(delay))
+    return rows
 
 
 def _row(distribution: Distribution | None, table: DistributionTable) -> int:
@@ -516,23 +577,25 @@ def _latency(latency: Distribution, network: Network, table: DistributionTable) 
     return table.add(latency)
 
 
-def _links(
-    network: Network, nodes: int, distribution: int, table: DistributionTable
-) -> tuple[array[int], array[float], array[float]] | None:
-    """Return the latency, loss and duplication of each link, or None if all links are alike.
+class _Links(NamedTuple):
+    """Arrays that are indexed by sender * nodes + receiver, or None if all links are alike."""
 
-    Each array is indexed by sender * nodes + receiver.
-    """
+    latencies: array[int] | None = None
+    losses: array[float] | None = None
+    duplicates: array[float] | None = None
+
+
+def _links(network: Network, nodes: int, distribution: int, table: DistributionTable) -> _Links:
+    """Return the latency, loss and duplication of each link."""
     if network.matrix is None and not network.link:
-        return None
+        return _Links()
     distributions = array("q", [distribution]) * (nodes * nodes)
     losses = array("d", [network.loss]) * (nodes * nodes)
     duplicates = array("d", [network.duplicate]) * (nodes * nodes)
-    for i, delays in enumerate(network.matrix or ()):
-        for j, delay_ms in enumerate(delays):
-            distributions[i * nodes + j] = _latency(
-                Distribution("constant", (delay_ms,)), network, table
-            )
+    for sender, delays in enumerate(network.matrix or ()):
+        for to, delay_ms in enumerate(delays):
+            latency = Distribution("constant", (delay_ms,))
+            distributions[sender * nodes + to] = _latency(latency, network, table)
     for link in network.link:
         own = None if link.latency_ms is None else _latency(link.latency_ms, network, table)
         for sender, to in link.pairs():
@@ -543,4 +606,4 @@ def _links(
                 losses[pair] = link.loss
             if link.duplicate is not None:
                 duplicates[pair] = link.duplicate
-    return distributions, losses, duplicates
+    return _Links(distributions, losses, duplicates)

@@ -30,34 +30,34 @@ class Inapplicable(NamedTuple):
 _INAPPLICABLE = (
     Inapplicable(
         ("election_ms", "rate.censored"),
-        lambda x: x.scenario.kind == "steady",
+        lambda scenario: scenario.scenario.kind == "steady",
         "is always 0 if trials begin with a leader; use longest_outage_ms",
     ),
     Inapplicable(
         ("leader_changes", "needless_campaigns"),
-        lambda x: x.stop.on == "leader",
+        lambda scenario: scenario.stop.on == "leader",
         "cannot grow if trials end with the first leader; use terms or campaigns",
     ),
     Inapplicable(
         ("lost_leases", "leaseless_ms"),
-        lambda x: x.clients.lease == "none",
+        lambda scenario: scenario.clients.lease == "none",
         "needs clients.lease; otherwise, use longest_outage_ms",
     ),
     Inapplicable(
         ("followed_ms",),
-        lambda x: x.stop.on != "followed",
+        lambda scenario: scenario.stop.on != "followed",
         'needs stop.on = "followed"; otherwise, use longest_outage_ms',
         has_value=False,
     ),
     Inapplicable(
         ("committed_ms",),
-        lambda x: x.stop.on != "committed",
+        lambda scenario: scenario.stop.on != "committed",
         'needs stop.on = "committed"; otherwise, use longest_outage_ms',
         has_value=False,
     ),
     Inapplicable(
         ("rate.availability",),
-        lambda x: x.stop.on != "duration",
+        lambda scenario: scenario.stop.on != "duration",
         'needs stop.on = "duration"; otherwise, use unavailable_ms',
         has_value=False,
     ),
@@ -66,18 +66,19 @@ _INAPPLICABLE = (
 
 def inapplicability(metric: str, scenario: Simulated) -> Inapplicable | None:
     """Return why a metric says nothing about a scenario, or None if it means something."""
-    named, cluster = Metric.of(metric), scenario.cluster
-    unable = (*cluster.down, *cluster.witnesses, *cluster.learners)
-    if named.winner is not None and (named.winner >= cluster.nodes or named.winner in unable):
-        return Inapplicable(
-            (metric,), bool, f"is always 0, because server {named.winner} cannot lead"
-        )
+    named = Metric.of(metric)
+    cluster = scenario.cluster
+    unable = {*cluster.down, *cluster.witnesses, *cluster.learners}
+    winner = named.winner
+    if winner is not None and (winner >= cluster.nodes or winner in unable):
+        return Inapplicable((metric,), bool, f"is always 0, because server {winner} cannot lead")
     if named.over_ms is not None and _is_beyond_trial(named.column, named.over_ms, scenario):
         return Inapplicable((metric,), bool, "is always 0, because trials end before that deadline")
     names = {named.column, f"{named.column}.{named.statistic}"}
-    return next(
-        (x for x in _INAPPLICABLE if not names.isdisjoint(x.names) and x.applies(scenario)), None
-    )
+    for case in _INAPPLICABLE:
+        if not names.isdisjoint(case.names) and case.applies(scenario):
+            return case
+    return None
 
 
 def _is_beyond_trial(column: str, time_ms: float, scenario: Simulated) -> bool:
@@ -89,8 +90,10 @@ def _is_beyond_trial(column: str, time_ms: float, scenario: Simulated) -> bool:
 
 def watched_ms(scenario: Simulated) -> float:
     """Return the longest outage that a trial of fixed duration can show after its first fault."""
-    begins_ms = [event.at_ms[0] if event.at_ms else 0.0 for event in scenario.scenario.event]
-    calm_ms = min(begins_ms, default=0.0) if scenario.scenario.kind == "steady" else 0.0
+    calm_ms = 0.0
+    if scenario.scenario.kind == "steady":
+        begins_ms = [event.at_ms[0] if event.at_ms else 0.0 for event in scenario.scenario.event]
+        calm_ms = min(begins_ms, default=0.0)
     lasting_ms = scenario.stop.lasting_ms or math.inf
     return lasting_ms - calm_ms if calm_ms < lasting_ms else lasting_ms
 
@@ -106,9 +109,10 @@ def main_time(scenarios: Iterable[Simulated]) -> str:
 def warn_of_inapplicable_metrics(metrics: Iterable[str], scenarios: Sequence[Simulated]) -> None:
     """Warn about each metric that a user has named, but that says nothing about a scenario."""
     for metric in metrics:
-        for reason in {
-            inapplicable.reason: None
-            for x in scenarios
-            if (inapplicable := inapplicability(metric, x))
-        }:
+        reasons = []
+        for scenario in scenarios:
+            inapplicable = inapplicability(metric, scenario)
+            if inapplicable and inapplicable.reason not in reasons:
+                reasons.append(inapplicable.reason)
+        for reason in reasons:
             warnings.warn(f"{metric} {reason}", Notice, stacklevel=4)

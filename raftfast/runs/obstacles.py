@@ -89,17 +89,26 @@ def obstacle_of(scenario: Scenario) -> Obstacle | None:
     worker = Worker(config, engines.name())
     if config.stop_on not in (constants.STOP_ON_STABLE, constants.STOP_ON_DURATION):
         field = _for_lanes(worker)
-        return None if field is None else Obstacle("lanes", _setting(field, scenario))
-    if (field := worker.ensemble.quiet_time.obstacle) is not None:
+        if field is None:
+            return None
+        return Obstacle("lanes", _setting(field, scenario))
+    return _for_quiet_time(worker, scenario)
+
+
+def _for_quiet_time(worker: Worker, scenario: Scenario) -> Obstacle | None:
+    config = worker.config
+    field = worker.ensemble.quiet_time.obstacle
+    if field is not None:
         return Obstacle("quiet time", _setting(field, scenario))
-    if (setting := _against_heartbeats(scenario, config)) is not None:
+    setting = _against_heartbeats(scenario, config)
+    if setting is not None:
         return Obstacle("quiet time", setting)
     if any(config.link_losses or config.probabilities):
-        return Obstacle(
-            "quiet time", "network.loss" if scenario.network.loss else "network.link", True
-        )
+        key = "network.loss" if scenario.network.loss else "network.link"
+        return Obstacle("quiet time", key, is_partial=True)
     if any(event.do in _CUTS for event in scenario.scenario.event):
-        return Obstacle("quiet time", "scenario.event, which pauses or cuts off a server,", True)
+        setting = "scenario.event, which pauses or cuts off a server,"
+        return Obstacle("quiet time", setting, is_partial=True)
     return None
 
 
@@ -112,11 +121,13 @@ def _for_lanes(worker: Worker) -> str | None:
 
 def _against_heartbeats(scenario: Scenario, config: EngineConfig) -> str | None:
     """Return the setting for which `QuietTime` would refuse every skip during a trial, or None."""
-    engine, network = engines.load(), scenario.network
+    engine = engines.load()
+    network = scenario.network
     if network.duplicate or any(config.link_duplicates or ()):
         return "network.duplicate" if network.duplicate else "network.link"
     longest = engine.Distributions(engine.Rng(), config.distributions, config.pool).longest
-    latency_ns = max(longest[row] for row in config.link_latencies or [config.latency])
+    latency_rows = config.link_latencies or [config.latency]
+    latency_ns = max(longest[row] for row in latency_rows)
     latency = f"the longest latency of network.{'link' if network.link else 'latency_ms'}"
     unit_ns = max(config.tick_ns, 1)
     shortest_ns = (min(config.timeout_ranges[::4]) - 1) * unit_ns
@@ -125,7 +136,8 @@ def _against_heartbeats(scenario: Scenario, config: EngineConfig) -> str | None:
         bounds.set_range(constants.INPUT_SERVER, 0, config.nodes - 1)
         bounds.set_range(constants.INPUT_TERM, 1, 1)
         bounds.set_times(constants.INPUT_GAP_MS, config.heartbeat_ns, config.heartbeat_ns)
-        shortest_ns = bounds.shortest_ns(0, *(end * unit_ns for end in config.timeout_ranges[:2]))
+        low, high = config.timeout_ranges[:2]
+        shortest_ns = bounds.shortest_ns(0, low * unit_ns, high * unit_ns)
         if shortest_ns <= config.heartbeat_ns:
             return _setting("strategy.formula", scenario)
     if config.heartbeat_ns + latency_ns > shortest_ns:
@@ -138,23 +150,32 @@ def _against_heartbeats(scenario: Scenario, config: EngineConfig) -> str | None:
     if is_lossy and 2 * latency_ns >= config.heartbeat_ns:
         return f"network.loss together with {latency}"
     # After the first event, some message is then always in flight.
-    half_ms, usual = scenario.timeouts.heartbeat_ms / 2, network.latency_ms
+    half_ms = scenario.timeouts.heartbeat_ms / 2
+    usual = network.latency_ms
     overlaps = usual is not None and share_above(usual, half_ms) > _NEARLY_ALWAYS
     setting = f"network.latency_ms above half the heartbeat interval ({half_ms:g} ms)"
     return setting if overlaps and scenario.scenario.event else None
 
 
 def _setting(field: str, scenario: Scenario) -> str:
-    """Return the first of a field's keys that differs from its default."""
+    """Return the setting that the user has to change for a field of `EngineConfig`."""
     if field == "every_event":
         return "RAFTFAST_EVERY_EVENT"
-    keys = KEYS.get(field, field).split()
-    default = Scenario.from_dict({})
-    key = next(
-        (x for x in keys[:-1] if attrgetter(x)(scenario) != attrgetter(x)(default)), keys[-1]
-    )
+    key = _first_changed(KEYS.get(field, field).split(), scenario)
     strategy = named().get(scenario.strategy or "")
-    of_strategy = {"timeouts.strategy", "timeouts.formula", *(strategy.keys if strategy else ())}
-    if key in of_strategy:
+    strategy_keys = {"timeouts.strategy", "timeouts.formula"}
+    if strategy:
+        strategy_keys.update(strategy.keys)
+    if key in strategy_keys:
         return f"the strategy {scenario.strategy}"
     return key
+
+
+def _first_changed(keys: list[str], scenario: Scenario) -> str:
+    """Return the first key that differs from its default, and otherwise the last key."""
+    default = Scenario.from_dict({})
+    for key in keys[:-1]:
+        value_in = attrgetter(key)
+        if value_in(scenario) != value_in(default):
+            return key
+    return keys[-1]

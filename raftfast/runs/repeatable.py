@@ -19,7 +19,9 @@ from ..scenarios.simulated import Simulated
 from .engine_config import engine_config
 from .worker import Worker
 
-_TRIALS, _CALLS, _HEARTBEATS = 20, 2000, 200
+_TRIALS = 20
+_CALLS = 2000
+_HEARTBEATS = 200
 _checked: WeakSet[object] = WeakSet()
 
 
@@ -58,11 +60,12 @@ def _seed_generators(instance: Any) -> None:
         vars(type(instance)),
         getattr(method, "__globals__", {}),
     )
-    for value in (value for namespace in namespaces for value in namespace.values()):
-        if isinstance(value, random.Random | np.random.RandomState):
-            value.seed(0)
-        elif isinstance(value, np.random.Generator):
-            value.bit_generator.state = type(value.bit_generator)(0).state
+    for namespace in namespaces:
+        for value in namespace.values():
+            if isinstance(value, random.Random | np.random.RandomState):
+                value.seed(0)
+            elif isinstance(value, np.random.Generator):
+                value.bit_generator.state = type(value.bit_generator)(0).state
 
 
 class _Difference(NamedTuple):
@@ -77,7 +80,8 @@ def warn_if_unrepeatable(scenario: Simulated) -> None:
     if code is None or not code.is_class_or_function or code in _checked:
         return
     _checked.add(code)
-    if difference := _replay(scenario, fixes_randomness=False):
+    difference = _replay(scenario, fixes_randomness=False)
+    if difference:
         server, first_ms, second_ms = difference
         problem = f"gave server {server} {first_ms:g} ms and then {second_ms:g} ms for one draw"
         remedy = "take random numbers from draw.u, and share no state between the servers"
@@ -92,7 +96,8 @@ def shares_state(scenario: Simulated) -> bool:
         return False
     if _replay(scenario, fixes_randomness=False) is None:
         return False
-    python_state, numpy_state = random.getstate(), np.random.get_state()
+    python_state = random.getstate()
+    numpy_state = np.random.get_state()
     try:
         return _replay(scenario, fixes_randomness=True) is not None
     finally:
@@ -110,7 +115,8 @@ def _replay(scenario: Simulated, *, fixes_randomness: bool) -> _Difference | Non
     recorder = _Recorder(config.strategy.function(), fixes_randomness)
     replayer = _Recorder(config.strategy.function(), fixes_randomness)
     callback = config.strategy.function()
-    callback.makers, callback.select = [lambda: recorder] * config.nodes, tuple
+    callback.makers = [lambda: recorder] * config.nodes
+    callback.select = tuple
     strategy = replace(config.strategy, function=lambda: callback)
     worker = Worker(replace(config, strategy=strategy), engine.name())
     # The real run shows the prints and reports the errors.
@@ -121,7 +127,8 @@ def _replay(scenario: Simulated, *, fixes_randomness: bool) -> _Difference | Non
                     recorder.trial = trial
                     worker.run(scenario.seed, trial, 1)
         # Replaying one server after another also reveals state that the servers share.
-        for trial, fields, first_ms in sorted(recorder.calls, key=lambda call: call[1][0]):
+        by_server = sorted(recorder.calls, key=lambda call: call[1][0])
+        for trial, fields, first_ms in by_server:
             replayer.trial = trial
             second_ms = replayer.timeout_ms(*fields)
             if repr(second_ms) != repr(first_ms):  # Unlike the numbers, two texts "nan" are equal.

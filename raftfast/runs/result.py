@@ -62,7 +62,17 @@ def checked_metrics(names: Iterable[str], main_time: str, key: str) -> list[str]
         if name not in known and not Metric.of(name).is_computable:
             examples = "use a name such as p99.99, over_3s, messages.mean or rate.won_by_0"
             raise Origin(key).wrong(name, f"unknown metric; {hint(name, known, examples)}")
-    return [*names]
+    return list(names)
+
+
+def _add_statistic(entry: dict[str, Any], statistic: str, estimated: Estimate) -> None:
+    """Add a statistic to the summary's entry for one measurement."""
+    value, *ends = estimated
+    entry[statistic] = value
+    if estimated.at_least is not None:
+        entry["at_least"][statistic] = estimated.at_least
+    if statistic != "max":
+        entry["ci95"][statistic] = None if ends == [None, None] else ends
 
 
 class Result(Displayed):
@@ -88,13 +98,17 @@ class Result(Displayed):
         self.elapsed_s = batch.elapsed_s
         self.events = batch.events
         self._config = config
-        columns, counted = batch.columns, None
+        columns = batch.columns
+        counted = None
         if isinstance(columns, CountedTrials) and columns.kept is not None:
-            counted, columns = columns, columns.kept
+            counted = columns
+            columns = columns.kept
         self._columns = columns
-        self._exact = (
-            ExactSummary(columns, batch.jobs, counted) if isinstance(columns, Columns) else columns
-        )
+        self._exact: ExactSummary | CountedTrials
+        if isinstance(columns, Columns):
+            self._exact = ExactSummary(columns, batch.jobs, counted)
+        else:
+            self._exact = columns
         self._summary_s = 0.0
 
     def __setstate__(self, state: dict[str, Any]) -> None:
@@ -109,7 +123,8 @@ class Result(Displayed):
         """Return one line with the number of trials, the seed and the main metric."""
         name = f" of {self.scenario.name!r}" if self.scenario.name else ""
         parts = [f"{self.trials} trials", f"seed {self.seed}", self._main_metric()]
-        name += f" with {self.strategy}" if self.strategy else ""
+        if self.strategy:
+            name += f" with {self.strategy}"
         if self.violations:
             parts.append(f"{self.violations} violations")
         return f"<Result{name}: {', '.join(parts)}>"
@@ -126,13 +141,13 @@ class Result(Displayed):
         """Return a metric such as "election_ms.p99", with nan if it is unknown, or the `samples` of
         a measurement such as "election_ms". Raises KeyError for any other name."""
         if isinstance(name, str):
-            warn_of_inapplicable_metrics(
-                [full_metric(name, self.scenario.stop.main_time)], [self.scenario]
-            )
+            metric = full_metric(name, self.scenario.stop.main_time)
+            warn_of_inapplicable_metrics([metric], [self.scenario])
         for column in {name, f"{name}_ms"}.intersection(COLUMNS):
             return self.samples[column]
         try:
-            estimated, end = self.estimate(name), Metric.of(full_metric(name)).end
+            estimated = self.estimate(name)
+            end = Metric.of(full_metric(name)).end
         except (InputError, TypeError):
             raise missing_item(name, 'use a metric such as "p99", "sd" or "over_2s"') from None
         value = getattr(estimated, end or "value")
@@ -157,8 +172,9 @@ class Result(Displayed):
         Raises:
             InputError: The metric is unknown.
         """
-        (metric,) = checked_metrics([metric], self.scenario.stop.main_time, "metric")
-        named, stop = Metric.of(metric), self.scenario.stop
+        stop = self.scenario.stop
+        (metric,) = checked_metrics([metric], stop.main_time, "metric")
+        named = Metric.of(metric)
         if named.can_be_open:
             return estimate(named, self.histograms(), stop)
         if named.column == RATE:
@@ -207,11 +223,14 @@ class Result(Displayed):
             problem = f"{trials}: must be at least {self.trials}, the trials already run"
             raise InputError(problem, key="trials")
         need_samples(trials, jobs)
-        config, engine, columns = self._config, self.backend, self._kept.copy()
+        config = self._config
+        engine = self.backend
+        columns = self._kept.copy()
         batch = run_batch(
             config, self.seed, trials, jobs=jobs, engine=engine, progress=progress, onto=columns
         )
-        elapsed_s, events = self.elapsed_s + batch.elapsed_s, self.events + batch.events
+        elapsed_s = self.elapsed_s + batch.elapsed_s
+        events = self.events + batch.events
         whole = Batch(batch.columns, elapsed_s, events, jobs)
         return Result(self.scenario.replace(trials=trials), config, whole, engine)
 
@@ -260,7 +279,9 @@ class Result(Displayed):
         return self._unsafe[0] if self.violations else None
 
     def _total(self, name: str) -> int:
-        return (self._kept if self.has_samples else self.histograms()).total(name)
+        if self.has_samples:
+            return self._kept.total(name)
+        return self.histograms().total(name)
 
     @cached_property
     def _unsafe(self) -> list[int]:
@@ -283,14 +304,14 @@ class Result(Displayed):
         """The numbers of the five slowest trials, beginning with `worst_trial`."""
         if isinstance(self._columns, CountedTrials):
             return self._columns.slowest
-        is_lasting = self.scenario.stop.lasting_ms is not None
         times_ms = self.samples[self.scenario.stop.main_time]
-        if not is_lasting:
+        if self.scenario.stop.lasting_ms is None:
             times_ms[self.samples["censored"] > 0] = math.inf
         slowest = []
         for _ in range(min(SLOWEST, self.trials)):
-            slowest.append(int(times_ms.argmax()))
-            times_ms[slowest[-1]] = -1
+            trial = int(times_ms.argmax())
+            slowest.append(trial)
+            times_ms[trial] = -1
         return slowest
 
     @cached_property
@@ -346,23 +367,19 @@ class Result(Displayed):
         if stop.lasting_ms is not None:
             outages = entries["unavailable_ms"]
             rates["availability"] = summary.availability(outages, stop.lasting_ms)
-        named = (Metric.of(single_metric(name, stop.main_time)) for name in metrics)
-        for metric in (x for x in named if x.is_computable):
-            value, *ends = estimated = self.estimate(metric.name)
+        for name in metrics:
+            metric = Metric.of(single_metric(name, stop.main_time))
+            if not metric.is_computable:
+                continue
+            estimated = self.estimate(metric.name)
             if metric.winner is not None:
                 rates[metric.statistic] = entry_of(estimated)
-                continue
-            entries[metric.column][metric.statistic] = value
-            if estimated.at_least is not None:
-                entries[metric.column]["at_least"][metric.statistic] = estimated.at_least
-            if metric.statistic != "max":
-                entries[metric.column]["ci95"][metric.statistic] = (
-                    None if ends == [None, None] else ends
-                )
+            else:
+                _add_statistic(entries[metric.column], metric.statistic, estimated)
         # Keep the time of the first call, because later calls reuse most of its work.
         self._summary_s = self._summary_s or time.perf_counter() - began
         elapsed_s = self.elapsed_s + self._summary_s
-        return {
+        content: dict[str, Any] = {
             "raftfast": {"version": VERSION, "backend": self.backend},
             "scenario": self.scenario.to_dict(),
             "strategy": self.strategy,
@@ -378,8 +395,10 @@ class Result(Displayed):
             "elapsed_s": elapsed_s,
             "trials_per_s": self.trials / elapsed_s,
             "events": self.events,
-            **({} if self.has_samples else {"slowest_trials": self.slowest_trials}),
         }
+        if not self.has_samples:
+            content["slowest_trials"] = self.slowest_trials
+        return content
 
     @cached_property
     def _statistics(self) -> tuple[dict[str, Any], dict[str, Any]]:
@@ -388,10 +407,12 @@ class Result(Displayed):
 
     def _frame(self, pandas: Any) -> Any:
         columns = {name: self.samples[name] for name in COLUMNS}
-        whole = [
-            x for x, values in columns.items() if x not in TIMES and not np.isnan(values).any()
-        ]
-        return pandas.DataFrame(columns | {name: columns[name].astype(np.int64) for name in whole})
+        integers = {
+            name: values.astype(np.int64)
+            for name, values in columns.items()
+            if name not in TIMES and not np.isnan(values).any()
+        }
+        return pandas.DataFrame(columns | integers)
 
     def write_samples(self, path: str | Path) -> None:
         """Write the measurements of all trials to a file.

@@ -37,7 +37,8 @@ def _write_csv(samples: Columns, file: BinaryIO) -> None:
     file.write(("trial," + ",".join(COLUMNS) + "\n").encode())
     columns = [samples[name] for name in COLUMNS]
     for first in range(0, samples.trials, _ROWS):
-        cells = [np.char.mod("%d", np.arange(first, min(first + _ROWS, samples.trials)))]
+        trials = np.arange(first, min(first + _ROWS, samples.trials))
+        cells = [np.char.mod("%d", trials)]
         for name, column in zip(COLUMNS, columns, strict=True):
             values = column[first : first + _ROWS]
             text = np.char.mod("%.6f" if name in TIMES else "%.0f", values)
@@ -52,7 +53,8 @@ def _write_npz(samples: Columns, file: BinaryIO) -> None:
 
 
 def _write_parquet(samples: Columns, file: BinaryIO) -> None:
-    pa, pq = extras.load("pyarrow", _KEY), extras.load("pyarrow.parquet", _KEY)
+    pa = extras.load("pyarrow", _KEY)
+    pq = extras.load("pyarrow.parquet", _KEY)
     table = pa.table({name: pa.array(samples[name], from_pandas=True) for name in COLUMNS})
     pq.write_table(table, file)
 

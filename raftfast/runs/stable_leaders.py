@@ -16,15 +16,18 @@ _REPLAYS_MAX = 200  # The report must not take much longer than the run.
 
 def without_quorum(result: Result) -> int:
     """Return a lower bound on the number of such trials in a run that stops on a stable leader."""
-    count, doubtful = 0, np.arange(min(result.trials, _REPLAYS_MAX))
+    count = 0
+    doubtful = np.arange(min(result.trials, _REPLAYS_MAX))
     if result.has_samples:
         # The cluster is unavailable until the election, unless an earlier leader worked for a
         # while. Only a replay shows whether that time hides a later outage.
         excess_ms = result.samples["unavailable_ms"] - result.samples["election_ms"]
-        count, doubtful = int((excess_ms > 0).sum()), np.flatnonzero(excess_ms < 0)[:_REPLAYS_MAX]
+        count = int((excess_ms > 0).sum())
+        doubtful = np.flatnonzero(excess_ms < 0)[:_REPLAYS_MAX]
     worker = Worker(result.configure(result.scenario), result.backend)
     for trial in doubtful.tolist():
         values, _ = interruptible(partial(worker.run, result.seed, trial, 1), worker.stop)
         elected_ns = int(values[COLUMNS.index("election_ms"), 0])
-        count += 0 <= elected_ns < worker.ensemble.availability.available_since_ns
+        if 0 <= elected_ns < worker.ensemble.availability.available_since_ns:
+            count += 1
     return count

@@ -131,7 +131,7 @@ def _check_supported(scenario: Scenario) -> None:
         table, name = key.split(".")
         value = getattr(getattr(scenario, table), name)
         if value not in supported:
-            right = " or ".join(map(show, supported))
+            right = " or ".join(show(choice) for choice in supported)
             problem = f"value {show(value)}: not supported on the real clock; must be {right}"
             raise InputError(problem, key=key)
     if scenario.timeouts.poll_ms[1] and scenario.timeouts.polled_by != "loop":
@@ -163,8 +163,10 @@ class Links:
         return float(self.rng.draw(random_key(purpose, link), ordinal) * constants.UNIT_SCALE)
 
     def latency_ns(self, sender: int, to: int, purpose: int, ordinal: int) -> int:
-        p = self.config
-        latency = p.latency if p.link_latencies is None else p.link_latencies[sender * p.nodes + to]
+        config = self.config
+        latency = config.latency
+        if config.link_latencies is not None:
+            latency = config.link_latencies[sender * config.nodes + to]
         key = random_key(purpose, make_packet(0, sender, to, 0))
         return int(self.distributions.sample(latency, key, ordinal))
 
@@ -173,19 +175,22 @@ class Links:
 
         A lost message has no arrival time, and a duplicated message has two.
         """
-        p = self.config
-        pair, link = sender * p.nodes + to, make_packet(0, sender, to, 0)
-        ordinal = self.sent[pair] = self.sent.get(pair, -1) + 1
-        loss, duplicate = p.probabilities
-        if p.link_losses is not None and p.link_duplicates is not None:
-            loss, duplicate = p.link_losses[pair], p.link_duplicates[pair]
+        config = self.config
+        pair = sender * config.nodes + to
+        link = make_packet(0, sender, to, 0)
+        ordinal = self.sent.get(pair, 0)
+        self.sent[pair] = ordinal + 1
+        loss, duplicate = config.probabilities
+        if config.link_losses is not None and config.link_duplicates is not None:
+            loss = config.link_losses[pair]
+            duplicate = config.link_duplicates[pair]
         if self.random(constants.DRAW_LOSS, link, ordinal) < loss:
             return []
         copies = [constants.DRAW_LATENCY]
         if self.random(constants.DRAW_DUPLICATE, link, ordinal) < duplicate:
             copies.append(constants.DRAW_DUPLICATE_LATENCY)
         arrivals = [now_ns + self.latency_ns(sender, to, purpose, ordinal) for purpose in copies]
-        if p.ordered:
+        if config.ordered:
             for i, arrival in enumerate(arrivals):
                 arrivals[i] = self.latest[pair] = max(arrival, self.latest.get(pair, arrival))
         return arrivals
@@ -218,7 +223,7 @@ class _Server:
     requests: dict[int, Message] = field(default_factory=dict)
 
     def leads(self, term: int) -> bool:
-        return self.raft is not None and (self.raft.role, self.raft.term) == (Role.LEADER, term)
+        return self.raft is not None and self.raft.role == Role.LEADER and self.raft.term == term
 
 
 class _Cluster:
@@ -275,7 +280,8 @@ class _Cluster:
         """
         while (now := time.monotonic_ns()) < until:
             if self.agenda and self.agenda[0][0] <= now:
-                heappop(self.agenda)[2](now)
+                _, _, action = heappop(self.agenda)
+                action(now)
                 continue
             deadline, server = self.next_timer()
             if self.config.polled_by_loop:
@@ -298,18 +304,22 @@ class _Cluster:
                 self.expire(server, time.monotonic_ns())
             # Messages without latency arrive before the next server has its turn.
             while self.agenda and self.agenda[0][0] <= (now := time.monotonic_ns()):
-                heappop(self.agenda)[2](now)
-        (low_ns, high_ns), step_ns = self.config.poll_range, max(1, self.config.poll_step_ns)
+                _, _, action = heappop(self.agenda)
+                action(now)
+        low_ns, high_ns = self.config.poll_range
+        step_ns = max(1, self.config.poll_step_ns)
         extra_ns = int(self.links.random(constants.DRAW_POLL, 0, self.passes) * (high_ns - low_ns))
         self.next_pass_ns = time.monotonic_ns() + low_ns + extra_ns // step_ns * step_ns
 
     def next_timer(self) -> tuple[int, _Server]:
         """Return the earliest deadline and its server. The deadline is NEVER if no timer runs."""
-        first, due = next(iter(self.servers.values())), constants.NEVER
+        first = next(iter(self.servers.values()))
+        due = constants.NEVER
         for server in self.servers.values():
             deadline = server.raft.deadline_ns if server.raft is not None else None
             if deadline is not None and deadline < due:
-                first, due = server, deadline
+                first = server
+                due = deadline
         return due, first
 
     def schedule(self, at_ns: int, action: Callable[[int], None]) -> None:
@@ -364,23 +374,26 @@ class _Cluster:
 
     def boot(self, server: _Server, now: int) -> None:
         """Start a server with its persisted term and vote. Each start uses a new seed."""
-        timeouts, protocol = self.scenario.timeouts, self.scenario.protocol
+        timeouts = self.scenario.timeouts
+        protocol = self.scenario.protocol
+        term, voted_for = server.persisted
+        # Skip `first_ms` for the followers in a leader-crash scenario, because they are assumed to
+        # have been running for a long time.
+        has_been_running = term > 0 and not server.has_crashed
         server.raft = Raft(
             server=server.id,
             nodes=self.scenario.cluster.nodes,
             election_ms=timeouts.election_ms,
             candidate_ms=timeouts.candidate_ms,
-            # Skip `first_ms` for the followers in a leader-crash scenario, because they are assumed
-            # to have been running for a long time.
-            first_ms=None if server.persisted[0] and not server.has_crashed else timeouts.first_ms,
+            first_ms=None if has_been_running else timeouts.first_ms,
             heartbeat_ms=timeouts.heartbeat_ms,
             pre_vote=protocol.pre_vote == "on",
             timer=timeouts.timer,
             step_down_timer=protocol.step_down_timer,
             quorum=self.scenario.cluster.votes_needed,
             log=self.logs[server.id],
-            term=server.persisted[0],
-            voted_for=server.persisted[1],
+            term=term,
+            voted_for=voted_for,
             seed=(self.seed + server.starts) & SEED_MAX,
             now_ns=now,
             engine=self.engine,
@@ -398,7 +411,8 @@ class _Cluster:
     def crash(self, server: _Server, line: str, now: int) -> None:
         if server.raft is not None:
             server.persisted = (server.raft.term, server.raft.voted_for)
-        server.raft, server.has_crashed = None, True
+        server.raft = None
+        server.has_crashed = True
         self.log(server, line)
         self.schedule(now + self.absence_ns, partial(self.restart, server, server.starts))
 
@@ -453,9 +467,13 @@ class _Cluster:
             self.log(server, f"timed out, asks for pre-votes for term {raft.term + 1}")
         if ready.became is Role.LEADER:
             self.on_elected(server, raft, now)
-        requests = {x.to: x for x in ready.messages if isinstance(x, VoteRequest | PreVoteRequest)}
+        requests = {
+            message.to: message
+            for message in ready.messages
+            if isinstance(message, VoteRequest | PreVoteRequest)
+        }
         if requests or ready.became is not None:
-            server.requests = {**requests}
+            server.requests = dict(requests)
         if requests and self.config.repoll_ns:
             repoll = partial(self.repoll, server, server.requests)
             self.schedule(now + self.config.repoll_ns, repoll)
@@ -485,11 +503,14 @@ class _Cluster:
         votes = f"{raft.votes} of {raft.nodes} votes"
         took = f"{took_ms:.0f} ms after its campaign began"
         self.log(server, f"elected with {votes} in term {term}, {took}")
-        if others := [leader for elected_in, leader in self.leaders if elected_in == term]:
+        others = [leader for elected_in, leader in self.leaders if elected_in == term]
+        if others:
             self.violations += 1
             self.log(None, f"SAFETY VIOLATED: server {others[0]} was elected in term {term}, too")
         self.leaders.append([term, server.id])
-        server.elected_ns, server.followed, server.reported = now, 0, 0
+        server.elected_ns = now
+        server.followed = 0
+        server.reported = 0
         self.schedule(now + _REPORT_NS, partial(self.report, server, term))
         if self.kill_ns is not None:
             self.schedule(now + self.kill_ns, partial(self.kill, server, term))

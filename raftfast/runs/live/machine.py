@@ -181,33 +181,39 @@ class Raft:
         election = bounds("election_ms", election_ms)
         candidate = None if candidate_ms is None else bounds("candidate_ms", candidate_ms)
         heartbeat_ns = ns(milliseconds("heartbeat_ms", heartbeat_ms))
-        asks = flag("pre_vote", pre_vote)
+        pre_vote = flag("pre_vote", pre_vote)
         options = replace(policy(timer, step_down_timer), own_candidate_range=int(bool(candidate)))
         if first_ms is not None:
-            first_ns = [*map(ns, bounds("first_ms", first_ms))]
+            first_ns = [ns(end) for end in bounds("first_ms", first_ms)]
             options = replace(options, first_ranges=first_ns * self._nodes)
         if timer not in SIMPLE_POLICIES:
             raise ValueError(f"timer: must be one of {', '.join(SIMPLE_POLICIES)}, not {timer!r}")
-        drawn = [ns(end) for pair in ranges(timer, election, candidate) for end in pair]
+        follower_range, candidate_range = ranges(timer, election, candidate)
+        ends_ns = [ns(end) for end in (*follower_range, *candidate_range)]
         if engine not in (None, "compiled", "python"):
             raise ValueError(f"engine: must be 'compiled', 'python' or None, not {engine!r}")
-        chosen = load(engine)
-        rng = chosen.Rng()
+        classes = load(engine)
+        rng = classes.Rng()
         rng.start_trial(whole("seed", seed, 0, SEED_MAX), 0)
-        voters = [True] * self._nodes
-        ones, leases_ns = [1] * self._nodes, [ns(election[0])] * self._nodes
-        self._raft = chosen.RaftServers(
-            VotingConfig(voters, needed, pre_vote=int(asks), term_steps=ones, lease_ns=leases_ns)
+        voting = VotingConfig(
+            voters=[True] * self._nodes,
+            quorum=needed,
+            pre_vote=int(pre_vote),
+            term_steps=[1] * self._nodes,
+            lease_ns=[ns(election[0])] * self._nodes,
         )
+        self._raft = classes.RaftServers(voting)
         up = [i == self._server for i in range(self._nodes)]
-        clock = chosen.Clock(rng, self._nodes)
-        detector = chosen.Detector(self._nodes, 0, heartbeat_ns, 1)
-        plain = chosen.CustomTimeouts(self._raft, StrategyConfig(), 0)
-        self._timeouts = chosen.Timeouts(clock, detector, drawn * self._nodes, up, options, plain)
+        clock = classes.Clock(rng, self._nodes)
+        detector = classes.Detector(self._nodes, 0, heartbeat_ns, 1)
+        no_strategy = classes.CustomTimeouts(self._raft, StrategyConfig(), 0)
+        self._timeouts = classes.Timeouts(
+            clock, detector, ends_ns * self._nodes, up, options, no_strategy
+        )
         self._timeouts.clear(0)
         self._raft.set_follower(self._server, term, first_vote, constants.NONE, self._now_ns)
         self._raft.set_log(self._server, length)
-        first = chosen.FirstTimers(chosen.FreeRunning(self._timeouts, options), options)
+        first = classes.FirstTimers(classes.FreeRunning(self._timeouts, options), options)
         first.start(self._server, self._now_ns, 1)
         self._role = Role.FOLLOWER
 
@@ -397,8 +403,10 @@ class Raft:
         """
         raft = self._raft
         became = None
-        if timer_events := raft.timer_events:
-            if unknown := timer_events & ~_TIMER_EVENTS:
+        timer_events = raft.timer_events
+        if timer_events:
+            unknown = timer_events & ~_TIMER_EVENTS
+            if unknown:
                 raise NotImplementedError(f"timer events {unknown:#x}: unknown to raftfast.live")
             self._timeouts.apply(self._server, timer_events, now_ns)
             role = Role(raft.role[self._server])
@@ -408,7 +416,8 @@ class Raft:
                 self._timeouts.stop(self._server)
         # Ignore PERSIST_LEAD, because `Ready` does not cover a new leader's first log entry.
         must_persist = (raft.to_persist & ~constants.PERSIST_LEAD) > 0
-        return Ready(self._outbox() if raft.has_message else (), must_persist, became)
+        messages = self._outbox() if raft.has_message else ()
+        return Ready(messages, must_persist, became)
 
     def _outbox(self) -> tuple[Message, ...]:
         raft = self._raft

@@ -96,13 +96,16 @@ def from_packet(packet: int, to: int, term: int) -> Message:
 
     Raises NotImplementedError if the packet is of a kind that only simulated servers send.
     """
-    kind, payload = kind_of(packet), payload_of(packet)
+    kind = kind_of(packet)
+    payload = payload_of(packet)
     if kind not in _KINDS:
         raise NotImplementedError(f"packet of kind {kind}: has no message in raftfast.runs.live")
     message = _KINDS[kind]
-    _, name, judge = FORMATS[message]
-    last = {name: bool(payload) if judge is flag else payload} if name else {}
-    return message(sender_of(packet), to, term, **last)
+    _, name, validate = FORMATS[message]
+    extra_field = {}
+    if name:
+        extra_field[name] = bool(payload) if validate is flag else payload
+    return message(sender_of(packet), to, term, **extra_field)
 
 
 def to_packet(message: Message, kind: type[Message]) -> int:
@@ -128,9 +131,9 @@ def check(message: Message, kind: type[Message], server: int, nodes: int) -> Non
     # Only the answer to a pre-vote can come from a server in term 0.
     lowest = 0 if kind is PreVoteResponse else 1
     whole("message.term", message.term, lowest, COUNT_MAX)
-    _, name, judge = FORMATS[kind]
+    _, name, validate = FORMATS[kind]
     if name:
-        judge(f"message.{name}", getattr(message, name))
+        validate(f"message.{name}", getattr(message, name))
 
 
 def count(name: str, value: object) -> int:

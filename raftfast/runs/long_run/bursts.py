@@ -44,10 +44,13 @@ _EXTRAS = np.array([0.5, 0.3, 0.14, 0.06])
 _LINKS_WITH_EXTRAS = 8
 """The extras of all links share one integer, in which `_SHIFTS[i]` locates a_i and b_i."""
 _SHIFTS = c.EXTRA_BITS * np.arange(2 * _LINKS_WITH_EXTRAS).reshape(-1, 2)
-_SHORT, _LONG = 150, 40
-"""The number of bursts in a trial, for each of the two shortest lengths and for each longer one.
-The shortest bursts have the greatest weight, and seldom do harm."""
-_DRAWS_PER_BURST, _SPARE_DRAWS = 4, 20
+_SHORT = 150
+"""The number of bursts in a trial for each of the two shortest lengths, which have the greatest
+weight and seldom do harm."""
+_LONG = 40
+"""The number of bursts in a trial for each longer length."""
+_DRAWS_PER_BURST = 4
+_SPARE_DRAWS = 20
 """Over half of all draws of extras are accepted, so this many draws are almost always enough."""
 
 
@@ -71,8 +74,10 @@ class Bursts:
     def __init__(
         self, config: EngineConfig, play: Callable[[Episodes], Episodes], share: float = 1.0
     ) -> None:
-        nodes, voting = config.nodes, config.voting
-        self._nodes, self._share = nodes, share
+        nodes = config.nodes
+        voting = config.voting
+        self._nodes = nodes
+        self._share = share
         self._heartbeats = MONTH_MS * NS_PER_MS / config.heartbeat_ns
         losses = np.array(config.link_losses or config.probabilities[:1] * nodes**2)
         requests = losses.reshape(nodes, nodes) * (1 - np.eye(nodes))
@@ -84,7 +89,8 @@ class Bursts:
             return
         # One follower can depose a leader, unless voters protect it. Then it takes a quorum.
         is_protected = voting.pre_vote in _PROTECTING or (voting.sticky and voting.pre_vote)
-        self._choose(c.LOST_REQUESTS, min(voting.quorum, nodes - 1) if is_protected else 1, play)
+        links = min(voting.quorum, nodes - 1) if is_protected else 1
+        self._choose(c.LOST_REQUESTS, links, play)
         if is_protected and voting.checks_quorum:
             links = min(sum(voting.voters) - voting.quorum + 1, nodes - 1)
             self._choose(c.LOST_RESPONSES, links, play)
@@ -102,7 +108,8 @@ class Bursts:
                     if chance ** (n - length) >= _NEGLIGIBLE:
                         self._counts[Burst(kind, links, n)] = _SHORT if n <= length else _LONG
                 return
-        self._counts |= {Burst(kind, links, n): _LONG for n in lengths[-1:]}
+        if lengths:
+            self._counts[Burst(kind, links, lengths[-1])] = _LONG
 
     def episodes(self, at_ns: int, trial: int) -> Episodes:
         """Return the bursts of one trial."""
@@ -110,12 +117,13 @@ class Bursts:
         return self._episodes(counts, at_ns, trial)
 
     def _episodes(self, counts: dict[Burst, int], at_ns: int, trial: int = 0) -> Episodes:
-        kinds, links, lengths = np.repeat(np.reshape([*counts], (-1, 3)), [*counts.values()], 0).T
+        bursts = np.reshape(list(counts), (-1, 3))
+        kinds, links, lengths = np.repeat(bursts, list(counts.values()), axis=0).T
         rows = episodes(kinds, np.full(kinds.size, at_ns), lengths)
         rows[:, c.EPISODE_LINKS] = links
         rng = np.random.default_rng(trial)
         rows[:, c.EPISODE_FIRST_LINK] = rng.integers(max(self._nodes - 1, 1), size=kinds.size)
-        for count in {*links[links > 1].tolist()}:
+        for count in set(links[links > 1].tolist()):
             own = np.flatnonzero(links == count)
             rows[own, c.EPISODE_EXTRAS] = _draw_extras(rng, own.size, count)
         # Shuffle, because with timers that keep their timeouts, each term must meet all lengths.
@@ -134,7 +142,8 @@ class Bursts:
 
     def _chances(self, burst: Burst, rows: Episodes) -> Floats:
         """Return the products in the formula of the weight, for each episode of a burst."""
-        leader, first = rows[:, [c.EPISODE_LEADER]], rows[:, [c.EPISODE_FIRST_LINK]]
+        leader = rows[:, [c.EPISODE_LEADER]]
+        first = rows[:, [c.EPISODE_FIRST_LINK]]
         offsets = 1 + (first + np.arange(burst.links)) % (self._nodes - 1)
         losses = self._losses[burst.kind][leader, (leader + offsets) % self._nodes]
         # A burst has exactly its length, so a message gets through before it and after it.

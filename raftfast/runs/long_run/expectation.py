@@ -79,7 +79,7 @@ def failover_figures(of_trials: Sequence[Floats]) -> dict[str, float]:
     its timeouts. The intervals therefore come from the differences between trials.
     """
     times_ms = np.concatenate(of_trials)
-    trial = np.repeat(np.arange(len(of_trials)), [*map(len, of_trials)])
+    trial = np.repeat(np.arange(len(of_trials)), [len(times) for times in of_trials])
 
     def mean_and_margin(values: Floats) -> tuple[float, float]:
         mean = float(values.mean())
@@ -87,12 +87,14 @@ def failover_figures(of_trials: Sequence[Floats]) -> dict[str, float]:
         return mean, margin(sums.astype(np.float64)) * len(of_trials) / values.size
 
     start_ms, p99_ms = np.quantile(times_ms, (1 - TAIL, 0.99)).tolist()
-    mean_ms, off_ms = mean_and_margin(times_ms)
-    tail_ms, tail_off_ms = mean_and_margin(start_ms + np.maximum(times_ms - start_ms, 0) / TAIL)
-    _, off = mean_and_margin(1.0 * (times_ms > p99_ms))
-    ends_ms = np.quantile(times_ms, (max(0.99 - off, 0), min(0.99 + off, 1))).tolist()
+    mean_ms, margin_ms = mean_and_margin(times_ms)
+    tail_ms, tail_margin_ms = mean_and_margin(start_ms + np.maximum(times_ms - start_ms, 0) / TAIL)
+    _, share_margin = mean_and_margin(1.0 * (times_ms > p99_ms))
+    shares = max(0.99 - share_margin, 0), min(0.99 + share_margin, 1)
+    ends_ms = np.quantile(times_ms, shares).tolist()
+    tail_ends_ms = tail_ms - tail_margin_ms, tail_ms + tail_margin_ms
     return {
-        **with_interval("failover_ms", mean_ms, mean_ms - off_ms, mean_ms + off_ms),
-        **with_interval("failover_tail_ms", tail_ms, tail_ms - tail_off_ms, tail_ms + tail_off_ms),
+        **with_interval("failover_ms", mean_ms, mean_ms - margin_ms, mean_ms + margin_ms),
+        **with_interval("failover_tail_ms", tail_ms, *tail_ends_ms),
         **with_interval("failover_p99_ms", p99_ms, *ends_ms),
     }

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-ROUGH, EXACT = 240, 4000
-"""The numbers of crashes and of months for rough figures, and for figures within about 2 %."""
+ROUGH = 240
+"""The number of crashes and of months for rough figures."""
+EXACT = 4000
+"""The number of crashes and of months for figures within about 2 %."""
 
 
 class Precision(NamedTuple):

@@ -61,11 +61,13 @@ class StallRate:
         ahead = [(ms, self.per_day(ms)) for ms in reversed(lengths_ms)]
         table = [ahead.pop()]
         while ahead:
-            (low_ms, most), (high_ms, least) = table[-1], ahead[-1]
+            low_ms, most = table[-1]
+            high_ms, least = ahead[-1]
             ms = (low_ms + high_ms) / 2
             rate = self.per_day(ms)
             is_straight = abs(most + least - 2 * rate) <= _BENT * most and least >= most / 2
-            if is_straight or high_ms - low_ms < 1e-5 * high_ms + 1e-6 or most < _NEVER_PER_DAY:
+            is_narrow = high_ms - low_ms < 1e-5 * high_ms + 1e-6
+            if is_straight or is_narrow or most < _NEVER_PER_DAY:
                 table.append(ahead.pop())
             else:
                 ahead.append((ms, rate))
@@ -75,7 +77,8 @@ class StallRate:
     def total_below(self, ms: float) -> float:
         """Return the total duration of the stalls that are shorter than `ms`, in ms per day."""
         grid = np.linspace(0.0, ms, _GRID)
-        rates = np.array([self.per_day(x) for x in grid.tolist()]) - self.per_day(ms)
+        longer_per_day = [self.per_day(length_ms) for length_ms in grid.tolist()]
+        rates = np.array(longer_per_day) - self.per_day(ms)
         return float((rates[1:] + rates[:-1]).sum() / 2 * (grid[1] - grid[0]))
 
     def event(self, low_ms: float, high_ms: float, groups: int = _GROUPS) -> dict[str, Any]:
@@ -90,11 +93,14 @@ class StallRate:
         Stalls that are longer than `high_ms` are shortened to `high_ms`.
         """
         grid = np.geomspace(max(low_ms, 1.0), high_ms, groups + 1)[1:].tolist()
-        ends = [low_ms, *(float(f"{ms:.4g}") for ms in grid)]
-        rates = [self.per_day(low_ms), *(self.per_day(ms) for ms in ends[1:])]
+        rounded = [float(f"{ms:.4g}") for ms in grid]
+        ends = [low_ms, *rounded]
+        rates = [self.per_day(ms) for ms in ends]
         shares = -np.diff([*rates, 0.0]) / rates[0]
         parts = zip(shares.tolist(), ends, [*ends[1:], high_ms], strict=True)
-        mixture = [[round(share, 12), {"uniform": [a, b]}] for share, a, b in parts if share > 0]
+        mixture = [
+            [round(share, 12), {"uniform": [low, high]}] for share, low, high in parts if share > 0
+        ]
         return {"mixture": mixture}
 
 
@@ -142,7 +148,7 @@ def stall_event(stalls: Stalls) -> dict[str, Any]:
         raise Origin("stalls").wrong(per_day, "must be a finite number of stalls a day, above 0")
     if isinstance(lengths, int | float):
         lengths = (lengths, lengths)
-    for_ms = dict(lengths) if isinstance(lengths, Mapping) else {"uniform": [*lengths]}
+    for_ms = dict(lengths) if isinstance(lengths, Mapping) else {"uniform": list(lengths)}
     parse(for_ms, Origin("stall_ms"), Path())
     return {"do": "pause", "who": "leader", "every_ms": DAY_MS / per_day, "for_ms": for_ms}
 
@@ -166,17 +172,22 @@ def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: flo
     If an event stalls a disk, the scenario includes writes, because the stall would otherwise have
     no effect.
     """
-    writes = any(event["do"] == "disk-stall" for event in events)
-    running = scenario.replace(
-        **({"stop.on": "duration"} if "stop.on" in scenario.stated_keys else {}),
-        **{
-            "scenario.kind": "steady",
-            "scenario.event": events,
-            "scenario.writes_per_s": (scenario.scenario.writes_per_s or 1.0) if writes else 0.0,
-            "stop.duration_ms": duration_ms,
-            "stop.limit_ms": duration_ms,
-        },
-    )
+    writes_per_s = 0.0
+    if any(event["do"] == "disk-stall" for event in events):
+        writes_per_s = scenario.scenario.writes_per_s or 1.0
+    keys: dict[str, Any] = {}
+    if "stop.on" in scenario.stated_keys:
+        keys["stop.on"] = "duration"
+    keys |= {
+        "scenario.kind": "steady",
+        "scenario.event": events,
+        "scenario.writes_per_s": writes_per_s,
+        "stop.duration_ms": duration_ms,
+        "stop.limit_ms": duration_ms,
+    }
+    running = scenario.replace(**keys)
     # Set stop.on only if necessary, so that a saved cluster also works with other kinds of
     # scenario.
-    return running if running.stop.on == "duration" else running.replace(**{"stop.on": "duration"})
+    if running.stop.on == "duration":
+        return running
+    return running.replace(**{"stop.on": "duration"})

@@ -52,8 +52,11 @@ def trace(
     if loaded is not given:
         warn_of_unused_keys({"": loaded})
     if isinstance(trial, str) and trial == "worst":
-        is_run = isinstance(scenario, Result) and loaded is given and seed in (None, loaded.seed)
-        result: Any = scenario if is_run else run(loaded, seed=seed)
+        is_unchanged = loaded is given and seed in (None, loaded.seed)
+        if isinstance(scenario, Result) and is_unchanged:
+            result = scenario
+        else:
+            result = run(loaded, seed=seed)
         return replace(replay(loaded, result.worst_trial, seed), slowest_of=result.trials)
     if not hasattr(trial, "__index__"):
         raise Origin("trial").mismatch(trial, 'a whole number or "worst"')

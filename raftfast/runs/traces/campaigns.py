@@ -105,7 +105,8 @@ class _TracedServer:
         if self.role == "leader":
             return "leading"
         # A server can refuse a pre-vote even if the last leader it heard from had an older term.
-        if self.role != "follower" or not (is_pre or self.leader_term == self.term):
+        may_protect = is_pre or self.leader_term == self.term
+        if self.role != "follower" or not may_protect:
             return ""
         return "just started" if self.leader_term is None else "heard from the leader too recently"
 
@@ -142,7 +143,8 @@ class _CampaignReader:
         if event.message is not None:
             self._read_message(event, server)
         elif event.event == "adopt":
-            server.term, server.voted_for = event.term, None
+            server.term = event.term
+            server.voted_for = None
             self._will_answer(server)
         elif event.event == "vote":
             server.voted_for = event.peer
@@ -151,11 +153,14 @@ class _CampaignReader:
             self._change_role(event, server)
         elif event.event == "crash":
             self._end(server, "crashed", event.at_ms)
-            server.alive, server.role = False, "follower"
+            server.alive = False
+            server.role = "follower"
         elif event.event == "restart":
             if event.term < server.term:
                 server.voted_for = None
-            server.alive, server.term, server.leader_term = True, event.term, None
+            server.alive = True
+            server.term = event.term
+            server.leader_term = None
 
     def _change_role(self, event: TraceEvent, server: _TracedServer) -> None:
         assert event.server is not None and event.term is not None
@@ -174,13 +179,14 @@ class _CampaignReader:
                 self._end(server, "stopped", event.at_ms)
         if event.role in ("candidate", "pre-candidate"):
             is_pre = event.role == "pre-candidate"
-            term = event.term + is_pre
+            term = event.term + 1 if is_pre else event.term
             server.campaign = Campaign(event.server, term, event.at_ms, is_pre, [event.server])
             self.campaigns.append(server.campaign)
 
     def _end(self, server: _TracedServer, end: str, at_ms: float) -> None:
         if server.campaign is not None:
-            server.campaign.end, server.campaign.end_ms = end, at_ms
+            server.campaign.end = end
+            server.campaign.end_ms = at_ms
             server.campaign = None
 
     # Requests and answers.
@@ -212,21 +218,29 @@ class _CampaignReader:
         campaign.term = event.term  # With priorities, the term can rise by more than 1.
         answer = campaign.answers.setdefault(event.peer, Answer())
         if answer.state in _ON_THE_WAY:
-            lost = "lost" if peer.alive else "down"
-            answer.state = "sent" if event.event == "send" else lost
+            if event.event == "send":
+                answer.state = "sent"
+            else:
+                answer.state = "lost" if peer.alive else "down"
 
     def _receive_request(
         self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
     ) -> None:
         assert event.peer is not None and event.term is not None
-        reasons = server.refusal(event, is_pre, self.protocol), server.protection(is_pre)
-        request = server.asked[event.peer, is_pre] = _Request(event.term, *reasons)
-        server.handling = answer = _answer(campaign, event.server, event.term)
+        refusal = server.refusal(event, is_pre, self.protocol)
+        protection = server.protection(is_pre)
+        server.asked[event.peer, is_pre] = _Request(event.term, refusal, protection)
+        answer = _answer(campaign, event.server, event.term)
+        server.handling = answer
         if answer is not None and answer.state in _ON_THE_WAY:
             # This state is provisional. A response may follow at once, or after a disk write.
-            reason = request.refusal if event.term < server.term else request.protection
-            is_ignored = reason and self.protocol.refusals == "silent"
-            answer.state, answer.reason = ("ignored", reason) if is_ignored else ("received", "")
+            reason = refusal if event.term < server.term else protection
+            if reason and self.protocol.refusals == "silent":
+                answer.state = "ignored"
+                answer.reason = reason
+            else:
+                answer.state = "received"
+                answer.reason = ""
 
     def _send_response(
         self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
@@ -257,14 +271,16 @@ class _CampaignReader:
         self, event: TraceEvent, campaign: Campaign | None, peer: _TracedServer, is_pre: bool
     ) -> None:
         assert event.peer is not None and event.server is not None
-        answer = campaign.answers.get(event.peer) if campaign is not None else None
-        if campaign is None or answer is None:
+        if campaign is None or event.peer not in campaign.answers:
             return
+        answer = campaign.answers[event.peer]
         if event.granted:
             term = peer.pre_votes.get(event.server) if is_pre else event.term
             if term == campaign.term and event.peer not in campaign.votes:
                 campaign.votes.append(event.peer)
-                answer.state, answer.reason, answer.counted = "granted", "", True
+                answer.state = "granted"
+                answer.reason = ""
+                answer.counted = True
         elif answer.state == "refused":
             answer.counted = True
 
@@ -274,13 +290,16 @@ class _CampaignReader:
         The server responds once the change has been written to disk.
         """
         if server.handling is not None and server.handling.state == "ignored":
-            server.handling.state, server.handling.reason = "received", ""
+            server.handling.state = "received"
+            server.handling.reason = ""
 
 
 def _current(candidate: _TracedServer, is_pre: bool) -> Campaign | None:
     """Return the server's current campaign if it matches `is_pre`, and otherwise None."""
     campaign = candidate.campaign
-    return campaign if campaign is not None and campaign.is_pre == is_pre else None
+    if campaign is None or campaign.is_pre != is_pre:
+        return None
+    return campaign
 
 
 def _answer(campaign: Campaign | None, voter: int | None, term: int) -> Answer | None:

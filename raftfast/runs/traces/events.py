@@ -184,7 +184,8 @@ def link_fault_text(events: Sequence[TraceEvent]) -> str:
     event = events[0]
     if event.groups is not None:
         verb = "partition" if event.event == "partition" else "partition ends"
-        return f"{verb}: {' | '.join(map(servers_text, event.groups))}"
+        sides = " | ".join(servers_text(group) for group in event.groups)
+        return f"{verb}: {sides}"
     if event.event == "heal":
         return "all links healed"
     if event.peer is None:
@@ -203,7 +204,8 @@ def events_of(
     `group_of_each` is `EngineConfig.groups`, which holds each server's group for each partition.
     """
     for i in range(0, len(rows), 8):
-        at_ns, event, server, peer, kind, term, payload, arrival_ns = rows[i : i + 8]
+        row = rows[i : i + 8]
+        at_ns, event, server, peer, kind, term, payload, arrival_ns = row
         at_ms = at_ns / NS_PER_MS
         if event == constants.TRACE_TIMER:
             continue
@@ -215,19 +217,7 @@ def events_of(
             continue
         name = _EVENTS[event]
         if name in ("send", "lose", "receive"):
-            asked = name == "receive" and kind in _REQUESTS
-            yield TraceEvent(
-                at_ms,
-                server,
-                name,
-                term,
-                peer=peer,
-                message=constants.MESSAGES[kind],
-                granted=bool(payload) if kind in _ANSWERS else None,
-                arrives_ms=arrival_ns / NS_PER_MS if name == "send" else None,
-                repeated_ms=arrival_ns / NS_PER_MS if name == "lose" and arrival_ns else None,
-                longer_log=arrival_ns > payload & ~constants.TRANSFER_FLAG if asked else None,
-            )
+            yield _message_event(name, row)
         elif name == "become":
             yield TraceEvent(at_ms, server, name, term, role=_ROLES[kind], before=_ROLES[peer])
         elif name == "vote":
@@ -240,6 +230,32 @@ def events_of(
             yield TraceEvent(at_ms, server, name, term, broadcast_ms=arrival_ns / NS_PER_MS)
         else:
             yield TraceEvent(at_ms, server, name, term)
+
+
+def _message_event(name: str, row: Sequence[int]) -> TraceEvent:
+    """Return the event for a row in which a message is sent, lost or received."""
+    at_ns, _, server, peer, kind, term, payload, arrival_ns = row
+    arrives_ms = repeated_ms = longer_log = None
+    if name == "send":
+        arrives_ms = arrival_ns / NS_PER_MS
+    elif name == "lose" and arrival_ns:
+        repeated_ms = arrival_ns / NS_PER_MS
+    elif name == "receive" and kind in _REQUESTS:
+        own_log = arrival_ns  # In these rows, the last column holds the receiver's log.
+        candidate_log = payload & ~constants.TRANSFER_FLAG
+        longer_log = own_log > candidate_log
+    return TraceEvent(
+        at_ns / NS_PER_MS,
+        server,
+        name,
+        term,
+        peer=peer,
+        message=constants.MESSAGES[kind],
+        granted=bool(payload) if kind in _ANSWERS else None,
+        arrives_ms=arrives_ms,
+        repeated_ms=repeated_ms,
+        longer_log=longer_log,
+    )
 
 
 def _link_fault(

@@ -38,7 +38,7 @@ class Term:
 
         It is infinite if a campaign was still running when the trial ended.
         """
-        ends = [campaign.end_ms for campaign in (*self.campaigns, *self.pre_campaigns)]
+        ends = [campaign.end_ms for campaign in campaigns_in([self])]
         return max(math.inf if end_ms is None else end_ms for end_ms in ends)
 
     @property
@@ -73,12 +73,16 @@ class Term:
 
     def to_dict(self) -> dict[str, Any]:
         winner = self.winner
+        leader = leader_at_ms = None
+        if winner is not None:
+            leader = winner.server
+            leader_at_ms = winner.end_ms
         return {
             "term": self.number,
             "at_ms": self.at_ms,
             "votes_needed": self.needed,
-            "leader": None if winner is None else winner.server,
-            "leader_at_ms": None if winner is None else winner.end_ms,
+            "leader": leader,
+            "leader_at_ms": leader_at_ms,
             "campaigns": [_campaign_dict(campaign) for campaign in self.campaigns],
             "pre_campaigns": [_campaign_dict(pre_campaign) for pre_campaign in self.pre_campaigns],
             "text": self.words(),
@@ -104,8 +108,11 @@ class Term:
         for pre_campaign in self.pre_campaigns:
             if pre_campaign.end != "won":
                 failed.setdefault(pre_campaign.server, []).append(pre_campaign)
-        ends = {server: [x.end for x in failures] for server, failures in failed.items()}
-        overtaken = [server for server in ends if ends[server] == ["overtaken"]]
+        overtaken = [
+            server
+            for server, failures in failed.items()
+            if len(failures) == 1 and failures[0].end == "overtaken"
+        ]
         if overtaken:
             yield f"{_all(overtaken)} only pre-campaigned"
         for server, failures in failed.items():
@@ -123,7 +130,10 @@ def summary(scenario: Scenario, events: Sequence[TraceEvent]) -> list[Term]:
     terms: dict[int, Term] = {}
     for campaign in campaigns(scenario, events):
         term = terms.setdefault(campaign.term, Term(campaign.term, needed))
-        (term.pre_campaigns if campaign.is_pre else term.campaigns).append(campaign)
+        if campaign.is_pre:
+            term.pre_campaigns.append(campaign)
+        else:
+            term.campaigns.append(campaign)
     return list(terms.values())
 
 
@@ -134,15 +144,18 @@ def summary_lines(terms: Iterable[Term], events: Iterable[TraceEvent]) -> list[s
     entries.sort(key=lambda entry: entry[0])
     indent = " " * (_TERM_COLUMN + 9)
     wrapper = textwrap.TextWrapper(_WIDTH, subsequent_indent=indent, break_on_hyphens=False)
-    return [line for at_ms, text in entries for line in wrapper.wrap(f"{at_ms:9.1f}  {text}")]
+    lines = []
+    for at_ms, text in entries:
+        lines += wrapper.wrap(f"{at_ms:9.1f}  {text}")
+    return lines
 
 
 def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
     """Yield the time and description of each fault, commit, and leader that steps down."""
     led: dict[int | None, int | None] = {}
     for (at_ms, _, _, _), group in groupby(events, _fault_key):
-        event, *_ = same = list(group)
-        if event.is_link_fault:
+        same = list(group)
+        if same[0].is_link_fault:
             yield at_ms, link_fault_text(same)
             continue
         for event in same:
@@ -181,16 +194,15 @@ def missing_votes(campaigns: Sequence[Campaign], is_split: bool = False) -> Iter
     """
     candidates: dict[tuple[str, tuple[int, ...]], list[int]] = {}
     for campaign in campaigns:
-        voters: dict[str, tuple[int, ...]] = {}
+        voters: dict[str, list[int]] = {}
         for server, answer in campaign.answers.items():
             explained = answer.state == "down" or answer.reason.startswith("voted for")
             if server not in campaign.votes and not (is_split and explained):
-                reason = _reason(campaign, answer)
-                voters[reason] = (*voters.get(reason, ()), server)
-        for ids in voters.items():
-            candidates.setdefault(ids, []).append(campaign.server)
+                voters.setdefault(_reason(campaign, answer), []).append(server)
+        for reason, missing in voters.items():
+            candidates.setdefault((reason, tuple(missing)), []).append(campaign.server)
+    alone = len(campaigns) == 1
     for (reason, servers), asking in candidates.items():
-        alone = len(campaigns) == 1
         yield reason.format(
             voters=_all(servers),
             candidate="it" if alone else _all(asking),
@@ -221,6 +233,11 @@ def _reason(campaign: Campaign, answer: Answer) -> str:
 
 
 def _campaign_dict(campaign: Campaign) -> dict[str, Any]:
+    no_votes = [
+        {"server": server, "state": answer.state, "reason": answer.reason or None}
+        for server, answer in campaign.answers.items()
+        if server not in campaign.votes
+    ]
     return {
         "server": campaign.server,
         "at_ms": campaign.at_ms,
@@ -228,11 +245,7 @@ def _campaign_dict(campaign: Campaign) -> dict[str, Any]:
         "end": campaign.end or None,
         "end_ms": campaign.end_ms,
         "overtaken_by": campaign.overtaken_by,
-        "no_votes": [
-            {"server": server, "state": answer.state, "reason": answer.reason or None}
-            for server, answer in campaign.answers.items()
-            if server not in campaign.votes
-        ],
+        "no_votes": no_votes,
     }
 
 
@@ -264,15 +277,8 @@ def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: fl
         result = f"S{leader} led all the time"
     else:
         result = f"No leader within {took_ms:,.0f} ms"
-    failures: dict[str, list[str]] = {}
-    for term in terms:
-        if term.failure:
-            failures.setdefault(term.failure, []).append(str(term.number))
-    if failures:
-        reasons = [
-            f"{why if len(numbers) == 1 else why.replace('vote', 'votes')} in {_terms(numbers)}"
-            for why, numbers in failures.items()
-        ]
+    reasons = _failure_reasons(terms)
+    if reasons:
         return f"{result}: {'; '.join(reasons)}."
     if not terms:
         return f"{result}." if leader is not None else f"{result}: no election timer expired."
@@ -288,15 +294,35 @@ def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: fl
     return f"{result}: no election timer expired for {waited_ms:,.0f} ms{slowness}."
 
 
+def _failure_reasons(terms: Iterable[Term]) -> list[str]:
+    """Return why terms had no leader, as in "split votes in terms 2 and 3"."""
+    failures: dict[str, list[str]] = {}
+    for term in terms:
+        if term.failure:
+            failures.setdefault(term.failure, []).append(str(term.number))
+    reasons = []
+    for failure, numbers in failures.items():
+        why = failure if len(numbers) == 1 else failure.replace("vote", "votes")
+        reasons.append(f"{why} in {_terms(numbers)}")
+    return reasons
+
+
+def campaigns_in(terms: Iterable[Term]) -> Iterator[Campaign]:
+    """Yield the pre-campaigns and campaigns of some terms."""
+    for term in terms:
+        yield from term.pre_campaigns
+        yield from term.campaigns
+
+
 def _first_campaign(terms: Iterable[Term]) -> Campaign:
-    tried = [campaign for term in terms for campaign in (*term.pre_campaigns, *term.campaigns)]
-    return min(tried, key=lambda campaign: campaign.at_ms)
+    return min(campaigns_in(terms), key=lambda campaign: campaign.at_ms)
 
 
 def _in_vain(campaign: Campaign) -> str:
     """Return a description of why a campaign or pre-campaign failed."""
     reasons = [text for text in missing_votes([campaign]) if not text.endswith(" down")]
-    return f"S{campaign.server} campaigned in vain{': ' if reasons else ''}{', '.join(reasons)}"
+    because = f": {', '.join(reasons)}" if reasons else ""
+    return f"S{campaign.server} campaigned in vain{because}"
 
 
 def _terms(numbers: Sequence[str]) -> str:

@@ -9,7 +9,7 @@ from itertools import groupby
 
 from .campaigns import Answer, campaigns
 from .events import TraceEvent
-from .term_summary import Term, caption, faults, finding
+from .term_summary import Term, campaigns_in, caption, faults, finding
 from .trace import Transcript
 
 _BEGINS = {"pause": "paused", "partition": "cut off", "block": "cut off", "isolate": "cut off"}
@@ -105,15 +105,16 @@ def timeline(transcript: Transcript) -> Timeline:
     failed_ms, to_ms = _longest_election(transcript, terms)
     shown = [term for term in terms if term.at_ms <= to_ms and term.end_ms >= failed_ms]
     # If a campaign deposed the leader, start the plot where that campaign began.
-    tried = [campaign for term in shown for campaign in (*term.pre_campaigns, *term.campaigns)]
-    earlier_ms = [campaign.at_ms for campaign in tried if campaign.at_ms <= failed_ms]
+    earlier_ms = [campaign.at_ms for campaign in campaigns_in(shown) if campaign.at_ms <= failed_ms]
     from_ms = max(earlier_ms, default=failed_ms)
     captions = [
         Caption(max(term.at_ms, from_ms), f"Term {term.number}", caption(term)) for term in shown
     ]
     captions += [Caption(at_ms, "", text) for at_ms, text in faults(transcript.events)]
     # After a failure, a server that still takes itself for the leader has not led all the time.
-    leader = transcript.final_leader[0] if transcript.final_leader and not failed_ms else None
+    leader = None
+    if transcript.final_leader and not failed_ms:
+        leader, _ = transcript.final_leader
     return Timeline(
         finding(shown, leader, failed_ms, to_ms),
         transcript.scenario.cluster.nodes,
@@ -135,8 +136,9 @@ def _longest_election(transcript: Transcript, terms: Iterable[Term]) -> tuple[fl
     """
     stop = transcript.scenario.stop
     if stop.lasting_ms is None:
-        last_ms = max((event.at_ms for event in transcript.events), default=0.0)
-        return 0.0, stop.limit_ms if transcript.outcome["censored"] else last_ms
+        if transcript.outcome["censored"]:
+            return 0.0, stop.limit_ms
+        return 0.0, max((event.at_ms for event in transcript.events), default=0.0)
     campaigned_ms = {term.number: term.at_ms for term in terms}
     elections = []
     leader: TraceEvent | None = None
@@ -148,7 +150,8 @@ def _longest_election(transcript: Transcript, terms: Iterable[Term]) -> tuple[fl
             if leader is not None:  # The old leader has not heard of the new leader yet.
                 failed_ms = _fault_ms(transcript, leader, campaigned_ms[event.term])
             elections.append((max(won_ms, failed_ms), event.at_ms))
-            leader, won_ms = event, event.at_ms
+            leader = event
+            won_ms = event.at_ms
         elif leader is not None and leader.server == event.server:
             resigned = event.event == "become" and event.term == leader.term
             failed_ms = _fault_ms(transcript, leader, event.at_ms) if resigned else event.at_ms
@@ -165,15 +168,14 @@ def _fault_ms(transcript: Transcript, leader: TraceEvent, noticed_ms: float) -> 
     longest_ms = max((timer.expires_ms - timer.at_ms for timer in transcript.timers), default=0.0)
     # Look back three timeouts, because check-quorum may need an extra timeout to depose the leader.
     # Older faults are not the cause.
-    faults_ms = [
-        event.at_ms
-        for event in transcript.events
-        if noticed_ms - 3 * longest_ms <= event.at_ms <= noticed_ms
-        and (
-            event.event in _BEGINS
-            or (event.server == leader.server and (event.written_ms or 0.0) > noticed_ms)
-        )
-    ]
+    earliest_ms = noticed_ms - 3 * longest_ms
+    faults_ms = []
+    for event in transcript.events:
+        if not earliest_ms <= event.at_ms <= noticed_ms:
+            continue
+        is_still_writing = (event.written_ms or 0.0) > noticed_ms
+        if event.event in _BEGINS or (event.server == leader.server and is_still_writing):
+            faults_ms.append(event.at_ms)
     return max(faults_ms, default=noticed_ms)
 
 
@@ -185,12 +187,15 @@ def _roles(transcript: Transcript) -> Iterator[Stretch]:
     cluster = transcript.scenario.cluster
     roles = [("down" if i in cluster.down else "follower", 0.0) for i in range(cluster.nodes)]
     for event, states in server_states(transcript):
-        if event.server is None or states[event.server].role == roles[event.server][0]:
+        if event.server is None:
             continue
+        role = states[event.server].role
         before, since_ms = roles[event.server]
+        if role == before:
+            continue
         if event.at_ms > since_ms:
             yield Stretch(event.server, before, since_ms, event.at_ms)
-        roles[event.server] = states[event.server].role, event.at_ms
+        roles[event.server] = role, event.at_ms
     for server, (role, since_ms) in enumerate(roles):
         yield Stretch(server, role, since_ms, math.inf)
 
@@ -205,7 +210,8 @@ def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
                 began.setdefault((server, _BEGINS[name]), at_ms)
         elif name in _ENDS:
             servers = {server for server, _ in began} if name == "heal" else _affected(troubles)
-            for server, state in {(server, _ENDS[name]) for server in servers} & began.keys():
+            ending = {(server, _ENDS[name]) for server in servers}
+            for server, state in ending & began.keys():
                 yield Stretch(server, state, began.pop((server, state)), at_ms)
         elif name == "write":
             for event in troubles:
@@ -218,7 +224,8 @@ def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
 def _affected(events: Sequence[TraceEvent]) -> set[int]:
     """Return the servers that these faults affect. For link faults, return the smaller side."""
     if events[0].groups is not None:
-        return set().union(*sorted(events[0].groups, key=len)[:-1])
+        smaller_groups = sorted(events[0].groups, key=len)[:-1]
+        return set().union(*smaller_groups)
     senders = {event.server for event in events if event.server is not None}
     receivers = {event.peer for event in events if event.peer is not None}
     return min(senders, receivers or senders, key=len)
@@ -226,11 +233,11 @@ def _affected(events: Sequence[TraceEvent]) -> set[int]:
 
 def _timers(transcript: Transcript) -> Iterator[RunningTimer]:
     """Yield the periods in which election timers ran, latest first."""
-    changes: list[tuple[float, int, float | None]] = [
-        (event.at_ms, event.server, None)
-        for event in transcript.events
-        if event.server is not None and (event.event == "crash" or event.role == "leader")
-    ]
+    changes: list[tuple[float, int, float | None]] = []
+    for event in transcript.events:
+        stops_timer = event.event == "crash" or event.role == "leader"
+        if stops_timer and event.server is not None:
+            changes.append((event.at_ms, event.server, None))
     changes += [(timer.at_ms, timer.server, timer.expires_ms) for timer in transcript.timers]
     next_ms: dict[int, float] = {}
     for at_ms, server, expires_ms in sorted(changes, key=lambda change: -change[0]):
@@ -255,7 +262,8 @@ def _messages(transcript: Transcript) -> Iterator[Arrow]:
             campaign = next(campaigning)
             answers[campaign.server] = campaign.answers
         kind = (event.message or "").replace("append request", "heartbeat")
-        if event.event == "receive" or not ("vote" in kind or kind == "heartbeat"):
+        is_drawn = "vote" in kind or kind == "heartbeat"
+        if event.event == "receive" or not is_drawn:
             continue
         assert event.server is not None and event.peer is not None
         if states[event.peer].role == "down":
@@ -266,7 +274,8 @@ def _messages(transcript: Transcript) -> Iterator[Arrow]:
                 yield Arrow(event.server, event.peer, kind, "lost", event.at_ms, event.at_ms)
         else:
             answer = answers[event.server].get(event.peer) if "request" in kind else None
-            fate = "ignored" if answer is not None and answer.state == "ignored" else "arrived"
+            is_ignored = answer is not None and answer.state == "ignored"
+            fate = "ignored" if is_ignored else "arrived"
             yield Arrow(event.server, event.peer, kind, fate, event.at_ms, event.arrives_ms)
 
 
@@ -300,10 +309,16 @@ class ServerState:
     def after(self, event: TraceEvent) -> ServerState:
         """Return the state that results from an event at this server."""
         kind = event.event
-        role = event.role if kind == "become" else _ROLES.get(kind)
-        role = role or self.role
-        term = event.term if kind in ("adopt", "restart") and event.term is not None else self.term
-        vote = event.peer if kind == "vote" else self.vote if term == self.term else None
+        new_role = event.role if kind == "become" else _ROLES.get(kind)
+        role = new_role or self.role
+        term = self.term
+        if kind in ("adopt", "restart") and event.term is not None:
+            term = event.term
+        vote = self.vote
+        if kind == "vote":
+            vote = event.peer
+        elif term != self.term:
+            vote = None
         expires_ms = None if role in ("leader", "down") else self.expires_ms
         return ServerState(role, term, vote, expires_ms)
 
@@ -311,16 +326,21 @@ class ServerState:
 def server_states(transcript: Transcript) -> Iterator[tuple[TraceEvent, list[ServerState]]]:
     cluster = transcript.scenario.cluster
     # If the trial starts with a leader, assume by default that it was elected in term 1.
-    term = int(any(event.broadcast_ms is not None for event in transcript.events[:1]))
-    terms = enumerate(cluster.terms or [term] * cluster.nodes)
-    states = [ServerState("down" if i in cluster.down else "follower", own) for i, own in terms]
+    starts_with_leader = any(event.broadcast_ms is not None for event in transcript.events[:1])
+    default_term = 1 if starts_with_leader else 0
+    states = []
+    for server, term in enumerate(cluster.terms or [default_term] * cluster.nodes):
+        role = "down" if server in cluster.down else "follower"
+        states.append(ServerState(role, term))
     timers = iter(sorted(transcript.timers, key=lambda timer: timer.at_ms))
     timer = next(timers, None)
     for event in transcript.events:
         if event.server is not None and not event.is_link_fault:
             states[event.server] = states[event.server].after(event)
         # An expired timer is reset at the same instant, so apply the reset after the timeout event.
-        while timer and (timer.at_ms, event.event == "timeout") < (event.at_ms, True):
+        while timer and timer.at_ms <= event.at_ms:
+            if timer.at_ms == event.at_ms and event.event == "timeout":
+                break
             states[timer.server] = replace(states[timer.server], expires_ms=timer.expires_ms)
             timer = next(timers, None)
-        yield event, [*states]
+        yield event, list(states)

@@ -66,7 +66,8 @@ class Transcript(Displayed):
     def heading(self) -> str:
         """A title that identifies the trial by its scenario, number and seed."""
         name = f"{self.scenario.name!r}, " if self.scenario.name else ""
-        name += f"strategy {self.scenario.strategy}, " if self.scenario.strategy else ""
+        if self.scenario.strategy:
+            name += f"strategy {self.scenario.strategy}, "
         rank = "" if self.slowest_of is None else f", the slowest of {self.slowest_of:,}"
         return f"{name}trial {self.trial} of seed {self.seed}{rank}"
 
@@ -92,38 +93,43 @@ class Transcript(Displayed):
         return max(terms.items(), key=lambda item: item[1], default=None)
 
     def _result(self) -> str:
-        o = self.outcome
-        campaigns, messages = o["campaigns"] or 0, o["messages"] or 0
+        outcome = self.outcome
+        campaigns = outcome["campaigns"] or 0
+        messages = outcome["messages"] or 0
         counts = f"{counted(campaigns, 'campaign')}, {counted(messages, 'message')}, "
-        counts += f"{o['lost']} lost"
-        if o["violations"]:
-            counts += f"; {counted(o['violations'], 'safety violation')}"
-        if o["censored"]:
+        counts += f"{outcome['lost']} lost"
+        if outcome["violations"]:
+            counts += f"; {counted(outcome['violations'], 'safety violation')}"
+        if outcome["censored"]:
             return f"censored at the limit of {self.scenario.stop.limit_ms:g} ms: {counts}"
         if self.scenario.scenario.kind == "steady":
-            return f"S{o['leader']} led at the beginning: {counts}"
-        end = f"S{o['leader']} became leader after {o['election_ms']:.6f} ms"
-        if o["followed_ms"] is not None:
-            end += f", followed by all after {o['followed_ms']:.6f} ms"
-        if o["committed_ms"] is not None:
-            end += f", and committed its first entry after {o['committed_ms']:.6f} ms"
+            return f"S{outcome['leader']} led at the beginning: {counts}"
+        end = f"S{outcome['leader']} became leader after {outcome['election_ms']:.6f} ms"
+        if outcome["followed_ms"] is not None:
+            end += f", followed by all after {outcome['followed_ms']:.6f} ms"
+        if outcome["committed_ms"] is not None:
+            end += f", and committed its first entry after {outcome['committed_ms']:.6f} ms"
         return f"{end}: {counts}"
 
     def to_dict(self) -> dict[str, Any]:
         """Return the trace as a dict for JSON, omitting event fields that are None."""
-        leader = self.final_leader
+        final_leader = None
+        if self.final_leader is not None:
+            server, term = self.final_leader
+            final_leader = {"server": server, "term": term}
+        events = [
+            {key: value for key, value in vars(event).items() if value is not None}
+            for event in self.events
+        ]
         return {
             "scenario": self.scenario.to_dict(),
             "seed": self.seed,
             "trial": self.trial,
             "slowest_of": self.slowest_of,
             "backend": self.backend,
-            "events": [
-                {key: value for key, value in vars(event).items() if value is not None}
-                for event in self.events
-            ],
+            "events": events,
             "outcome": self.outcome,
-            "final_leader": None if leader is None else {"server": leader[0], "term": leader[1]},
+            "final_leader": final_leader,
         }
 
 
@@ -147,9 +153,13 @@ def trace(
     buffer = worker.ensemble.trace_buffer
     rows = list(buffer.rows[: 8 * buffer.size])
     events = tuple(events_of(rows, config.nodes, config.groups))
-    outcome = {
-        name: None if value < 0 else value / NS_PER_MS if name in TIMES else value
-        for name, value in zip(COLUMNS, values[:, 0].tolist(), strict=True)
-    }
+    outcome: dict[str, float | int | None] = {}
+    for name, value in zip(COLUMNS, values[:, 0].tolist(), strict=True):
+        if value < 0:
+            outcome[name] = None
+        elif name in TIMES:
+            outcome[name] = value / NS_PER_MS
+        else:
+            outcome[name] = value
     timers = tuple(timers_of(rows))
     return Transcript(scenario, scenario.seed, trial, engine, events, outcome, timers=timers)

@@ -36,7 +36,8 @@ from .scheduler import run_together
 from .search import Attempt, Contest, SettingSearch
 from .verification import verified
 
-_AUDIT_FITS, _FAULTS_FITS = 15, 50
+_AUDIT_FITS = 15
+_FAULTS_FITS = 50
 """The checks of a class on five servers were measured to take as long as this many rough fits."""
 _METRICS = {
     spelling: figure
@@ -50,7 +51,8 @@ _METRICS = {
     )
 }
 GivenStalls = tuple[float, Lengths | None] | Literal["own"] | None
-_MEDIAN, _SIGMA = 0.25, 0.8
+_MEDIAN = 0.25
+_SIGMA = 0.8
 """The lognormal stalls that are assumed. The median is a share of the shortest timeout."""
 _OF_STRATEGIES = ("timeouts.parameters.", "protocol.priorities", "timeouts.escape_ms")
 """These keys may have an effect once a strategy is applied."""
@@ -132,9 +134,7 @@ def rank(
         raise Origin("by").wrong(by, f"must be {joined(FAILOVERS, 'or')}")
     if not 0 <= band < math.inf:
         raise Origin("band").wrong(band, "must be a fraction, 0 or above")
-    chosen: list[object] = (
-        [strategies] if isinstance(strategies, str) or callable(strategies) else [*strategies]
-    )
+    chosen = _as_list(strategies)
     refuse_given("does not apply, because a ranking has its own faults", under=keys.get("under"))
     remedy = "search a parameter with bounds={'step': (5, 50)}, or pass environments"
     refuse_given(f"unknown argument; {remedy}", vary=keys.get("vary"))
@@ -144,10 +144,10 @@ def rank(
     if not chosen and base.strategy not in (None, *named()):
         check_loaded(base.timeouts)
         chosen = [None, "all"]
-    chosen = [x for one in chosen or ["all"] for x in (named() if one == "all" else [one])]
+    chosen = _with_all_expanded(chosen or ["all"])
     formulas = [*chosen, base.timeouts.formula]
     bounds = {searched_key(key, formulas): ends for key, ends in (bounds or {}).items()}
-    field = entrants(chosen, [*scenarios.values()], bounds, not fixed_parameters)
+    field = entrants(chosen, list(scenarios.values()), bounds, not fixed_parameters)
     for entrant in field:
         warn_if_unrepeatable(entrant.scenarios[0])
     is_unfair = [shares_state(entrant.scenarios[0]) for entrant in field]
@@ -157,7 +157,7 @@ def rank(
     found: dict[int, Standing] = {}
 
     def board() -> Leaderboard:
-        missing = tuple(x.name for i, x in enumerate(field) if i not in found)
+        missing = tuple(entrant.name for i, entrant in enumerate(field) if i not in found)
         standings = tuple(found[i] for i in sorted(found))
         given = None if isinstance(stalls, tuple) and stalls[1] is None else stalls
         return placed(Leaderboard(standings, scenarios, given, missing, contest, band))  # type: ignore[arg-type]
@@ -179,6 +179,24 @@ def rank(
             raise
         raise RankingInterrupted(board()) from None
     return board()
+
+
+def _as_list(strategies: Iterable[object]) -> list[object]:
+    """Return the strategies as a list, even if the caller passed a single strategy."""
+    if isinstance(strategies, str) or callable(strategies):
+        return [strategies]
+    return list(strategies)
+
+
+def _with_all_expanded(strategies: Iterable[object]) -> list[object]:
+    """Replace "all" by the names of all named strategies."""
+    expanded: list[object] = []
+    for strategy in strategies:
+        if strategy == "all":
+            expanded.extend(named())
+        else:
+            expanded.append(strategy)
+    return expanded
 
 
 def _next_verified(board: Leaderboard, jobs: int | None) -> Standing | None:
@@ -212,7 +230,8 @@ def _estimated_s(contest: Contest, jobs: int | None, verify: bool) -> float:
             attempt = attempt._replace(guess=contest.run(attempt).scale)
             began_s = time.monotonic()
             contest.run(attempt)
-            search, fit_s = SettingSearch(contest, i), time.monotonic() - began_s
+            search = SettingSearch(contest, i)
+            fit_s = time.monotonic() - began_s
             workers = min(cores.workers(jobs), search.fits_at_most)
             total_s += fit_s * search.work_in_rough_fits() / workers
             total_s += fit_s * (_AUDIT_FITS + _FAULTS_FITS / cores.workers(jobs)) if verify else 0
@@ -231,10 +250,15 @@ def environments_of(
     stalls: GivenStalls,
 ) -> dict[str, Scenario]:
     """Return the environments by name, and warn about the input that they do not use."""
-    found = {k: x if isinstance(x, Scenario) else base.replace(**x) for k, x in variants.items()}
-    found = found or {"" if has_suite else base.name or "default": base}
+    found = {
+        name: variant if isinstance(variant, Scenario) else base.replace(**variant)
+        for name, variant in variants.items()
+    }
+    if not found:
+        base_name = base.name or "default"
+        found = {"" if has_suite else base_name: base}
     errors = (error for scenario in found.values() for error in scenario.without_effect())
-    notices = [str(x) for x in errors if not (x.key or "").startswith(_OF_STRATEGIES)]
+    notices = [str(error) for error in errors if not (error.key or "").startswith(_OF_STRATEGIES)]
     events = (event for scenario in found.values() for event in scenario.scenario.event)
     if stalls != "own" and any(map(is_stall, events)):
         notices.append("the scenario's stalls are ignored; to use them, add --stalls own")
@@ -260,7 +284,9 @@ def _with_suite(variants: Mapping[str, Scenario]) -> dict[str, Scenario]:
             if found.setdefault(full_name, scenario).to_dict() != scenario.to_dict():
                 found[f"{full_name} ({len(found) + 1})"] = scenario
     for key, names in overridden.items():
-        warnings.warn(f"{key}: the suite overrides it in {joined([*names])}", Notice, stacklevel=5)
+        warnings.warn(
+            f"{key}: the suite overrides it in {joined(list(names))}", Notice, stacklevel=5
+        )
     return found
 
 
@@ -268,12 +294,14 @@ def _parts_without(label: str, keys: Iterable[str]) -> list[str]:
     """Split a label such as "nodes=7, loss=0.1", and drop the parts that name one of the keys."""
     names = {key.rpartition(".")[2] for key in keys}
     parts = filter(None, re.split(r", (?=[\w.]+=)", label))
-    return [x for x in parts if names.isdisjoint(x.partition("=")[0].split("."))]
+    return [part for part in parts if names.isdisjoint(part.partition("=")[0].split("."))]
 
 
 def _stalling(scenario: Scenario, stalls: GivenStalls) -> Scenario:
     if stalls == "own":
         return with_stalls(scenario, "own")
-    per_day, lengths = (1.0, None) if stalls is None else as_pair(stalls)
+    if stalls is None:
+        stalls = (1.0, None)
+    per_day, lengths = as_pair(stalls)
     assumed = {"lognormal": [_MEDIAN * scenario.timeouts.election_ms[0], _SIGMA]}
     return with_stalls(scenario, (per_day, assumed if lengths is None else lengths))

@@ -15,15 +15,22 @@ SCALE_MIN, SCALE_MAX = 1e-3, 1e6  # The range of timeouts.scale.
 SLOPE = 3.0
 """Until two rates are known, the rate is assumed to fall with this power of the factor."""
 EXCESS_MAX = math.log(100)  # A rate further from the limit says no more about the root.
-_NEAR, CLIFF = 0.3, 0.9
-"""Between excesses within `_NEAR`, the curve is almost straight. Beyond `CLIFF`, it has a step."""
-_OVERSHOOT, _STRIDE_MAX = 0.1, 16
-"""Each try aims this far beyond the limit. Until a try lands on the other side, the distance
-doubles up to this multiple, which crosses the flat parts of the rate."""
-_CLIFF_STEP, _CLIFF_POWER = 0.02, 1.5
+_NEAR = 0.3
+"""Between excesses within this distance of 0, the curve is almost straight."""
+CLIFF = 0.9
+"""Beyond this excess, the curve has a step."""
+_OVERSHOOT = 0.1
+"""Each try aims this far beyond the limit."""
+_STRIDE_MAX = 16
+"""Until a try lands on the other side, the overshoot doubles up to this multiple, which crosses the
+flat parts of the rate."""
+_CLIFF_STEP = 0.02
 """Beside a cliff, the excess overstates the distance. The first step is then limited to this share
-of the factor, and the limit grows with this power of the stride."""
-_MARGIN, _CLIFF_MARGIN = 0.15, 0.4
+of the factor."""
+_CLIFF_POWER = 1.5
+"""The limit on a step beside a cliff grows with this power of the stride."""
+_MARGIN = 0.15
+_CLIFF_MARGIN = 0.4
 """Each try cuts off at least this share of the bracket. At a cliff, that is almost a bisection."""
 _TICKS_MIN = 4
 """With fewer ticks in a timeout, whole steps are too coarse to interpolate between."""
@@ -60,13 +67,16 @@ class Bracket:
 
     def add(self, scale: float, excess: float) -> None:
         if excess > 0:
-            self.low, self.too_many = scale, excess
+            self.low = scale
+            self.too_many = excess
         else:
-            self.high, self.too_few = scale, -excess
+            self.high = scale
+            self.too_few = -excess
 
     def widen(self, start: float, is_near_cliff: bool) -> Iterator[float]:
         """Walk with growing strides until the root is enclosed, or no factor is left."""
-        scale, stride = self.rounded(min(start, self.highest)), 1
+        scale = self.rounded(min(start, self.highest))
+        stride = 1
         while not self.is_closed and self.low < self.highest and self.low < scale < self.high:
             yield scale
             distance = ((self.too_many if self.low else self.too_few) + stride * _OVERSHOOT) / SLOPE

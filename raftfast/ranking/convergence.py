@@ -93,19 +93,24 @@ class Fault(NamedTuple):
         """Return whether a quorum is fully connected, and has a member that can win."""
         running = [i for i in cluster.voters if i not in self.down]
         for quorum in combinations(running, cluster.votes_needed):
-            current = {*quorum} - {*self.stale} or {*quorum}
-            if current - {*cluster.witnesses} and {*self.cut}.isdisjoint(combinations(quorum, 2)):
+            up_to_date = set(quorum) - set(self.stale) or set(quorum)
+            able = up_to_date - set(cluster.witnesses)
+            if able and set(self.cut).isdisjoint(combinations(quorum, 2)):
                 return True
         return False
 
     def __str__(self) -> str:
-        groups = {
-            "down": [f"S{i}" for i in self.down],
-            "behind": [f"S{i}" for i in self.stale],
-            "cut": [f"S{i}-S{j}" for i, j in self.cut],
-        }
-        parts = [f"{joined(x)} {'are' if x[1:] else 'is'} {how}" for how, x in groups.items() if x]
-        parts += ["the whole network fails for a while"] if self.has_blackout else []
+        down = [f"S{server}" for server in self.down]
+        behind = [f"S{server}" for server in self.stale]
+        cut = [f"S{first}-S{second}" for first, second in self.cut]
+        groups = {"down": down, "behind": behind, "cut": cut}
+        parts: list[str] = []
+        for how, names in groups.items():
+            if names:
+                verb = "are" if len(names) > 1 else "is"
+                parts.append(f"{joined(names)} {verb} {how}")
+        if self.has_blackout:
+            parts.append("the whole network fails for a while")
         writes = "clients write" if self.has_writes else "nobody writes"
         return f"S{self.leader} led; {', '.join(parts) or 'nothing fails'}; {writes}"
 
@@ -135,21 +140,24 @@ class Convergence:
 
     @property
     def counts(self) -> dict[Outcome, int]:
-        return {name: sum(x.outcome == name for x in self.findings) for name in OUTCOMES}
+        outcomes = [finding.outcome for finding in self.findings]
+        return {name: outcomes.count(name) for name in OUTCOMES}
 
     def smallest(self, outcome: Outcome) -> JudgedFault | None:
-        return next((x for x in self.findings if x.outcome == outcome), None)
+        return next((finding for finding in self.findings if finding.outcome == outcome), None)
 
 
 def search(scenario: Scenario, numberings: int = 3) -> Convergence:
     """Judge a cluster under its `Judge.faults`. A fault gets the outcome of its worst numbering."""
     judge = Judge(scenario)
     faults, scope = judge.faults(numberings)
-    findings = [
-        max(map(judge, forms), key=lambda x: (OUTCOMES.index(x.outcome), x.unavailable))
-        for forms in faults
-    ]
-    return Convergence(sorted(findings, key=lambda x: (x.fault.size, -x.share)), scope)
+
+    def severity(finding: JudgedFault) -> tuple[int, float]:
+        return OUTCOMES.index(finding.outcome), finding.unavailable
+
+    findings = [max(map(judge, forms), key=severity) for forms in faults]
+    findings.sort(key=lambda finding: (finding.fault.size, -finding.share))
+    return Convergence(findings, scope)
 
 
 class Judge:
@@ -162,18 +170,22 @@ class Judge:
         self._scenario = scenario
         self._parts: dict[str, Scenario] = {}
         links = scenario.to_dict()["network"].get("link", [])
+        lossless_links = [{**link, "loss": 0} if link.get("loss") else link for link in links]
         healthy = {
             "cluster.down": [],
             "cluster.log": "equal",
             "cluster.terms": scenario.cluster.terms and [1] * scenario.cluster.nodes,
             "network.loss": 0,
-            "network.link": [{**x, "loss": 0} if x.get("loss") else x for x in links],
+            "network.link": lossless_links,
             _EVENTS: [],
         }
-        self._healthy = {key: x for key, x in healthy.items() if scenario.value(key) != x}
+        self._healthy = {
+            key: value for key, value in healthy.items() if scenario.value(key) != value
+        }
         timeouts = scenario.timeouts
         scale = timeouts.scale or 1
-        longest_ms = scale * max(*timeouts.election_ms, *timeouts.candidate_ms or ())
+        candidate_ms = timeouts.candidate_ms or ()
+        longest_ms = scale * max(*timeouts.election_ms, *candidate_ms)
         crash = {"scenario.kind": "leader-crash", "stop.on": "leader"}
         crashing = scenario.replace(**self._healthy, **crash, stop={"limit_ms": 100 * longest_ms})
         values = self._run(engine_config(crashing), _CRASHES)
@@ -186,8 +198,10 @@ class Judge:
         Clusters of more than five servers get a sample of the faults. If the servers differ, a
         fault has a form for each of some `numberings`. The scenario's seed chooses the samples.
         """
-        cluster, rng = self._scenario.cluster, random.Random(self._scenario.seed)
-        is_sample, differ = cluster.nodes > _ENUMERATED_NODES_MAX, _servers_differ(self._scenario)
+        cluster = self._scenario.cluster
+        rng = random.Random(self._scenario.seed)
+        is_sample = cluster.nodes > _ENUMERATED_NODES_MAX
+        differ = _servers_differ(self._scenario)
         faults = []
         for fault in _sampled_faults(cluster, rng) if is_sample else _all_faults(cluster.nodes):
             forms = [fault]  # A sampled fault already has a random numbering.
@@ -215,18 +229,27 @@ class Judge:
         keys = self._keys(fault)
         scenario = self._scenario.replace(**keys)
         config = engine_config(scenario)
-        outcomes, unavailable = [CONVERGES], 0.0
-        if any(x != CONVERGES for window in _SCREENS for x in self._observe(config, window)[0]):
+        outcomes = [CONVERGES]
+        unavailable = 0.0
+        if self._fails_screen(config):
             outcomes, unavailable = self._observe(config, VERDICT)
         worst = max(outcomes, key=OUTCOMES.index)
         share = outcomes.count(worst) / len(outcomes)
         return JudgedFault(fault, worst, share, outcomes.index(worst), unavailable, scenario, keys)
 
+    def _fails_screen(self, config: EngineConfig) -> bool:
+        for window in _SCREENS:
+            outcomes, _ = self._observe(config, window)
+            if any(outcome != CONVERGES for outcome in outcomes):
+                return True
+        return False
+
     def _assembled(self, fault: Fault) -> Simulated:
         """Return the scenario of `_keys`, from parts that are validated once for all faults."""
         keys = self._keys(fault)
         events = [
-            self._part({**self._healthy, _EVENTS: [x]}).scenario.event[0] for x in keys[_EVENTS]
+            self._part({**self._healthy, _EVENTS: [event]}).scenario.event[0]
+            for event in keys[_EVENTS]
         ]
         base = self._part({**keys, _EVENTS: []})
         tables = {field.name: getattr(base, field.name) for field in fields(Simulated)}
@@ -272,10 +295,14 @@ class Judge:
             return [], 0.0
         added -= self._run(replace(config, duration_ns=start_ns), window.trials)
         shares = added[COLUMNS.index("unavailable_ms")] / (end_ns - start_ns)
-        outcomes = [
-            NO_LEADER if share >= _LEADERLESS_SHARE else FLAPS if share or changes else CONVERGES
-            for share, changes in zip(shares, added[COLUMNS.index("leader_changes")], strict=True)
-        ]
+        outcomes: list[Outcome] = []
+        for share, changes in zip(shares, added[COLUMNS.index("leader_changes")], strict=True):
+            if share >= _LEADERLESS_SHARE:
+                outcomes.append(NO_LEADER)
+            elif share or changes:
+                outcomes.append(FLAPS)
+            else:
+                outcomes.append(CONVERGES)
         return outcomes, float(shares.mean())
 
     def _run(self, config: EngineConfig, trials: int) -> NDArray[np.int64]:
@@ -283,7 +310,9 @@ class Judge:
 
 
 def _servers_differ(scenario: Scenario) -> bool:
-    cluster, timeouts, network = scenario.cluster, scenario.timeouts, scenario.network
+    cluster = scenario.cluster
+    timeouts = scenario.timeouts
+    network = scenario.network
     lists = (name for name, value in scenario.parameters.items() if isinstance(value, tuple))
     reads_id = {"server", "priority", *lists} & names_in(timeouts.formula or "0")
     has_roles = cluster.witnesses or cluster.learners or scenario.protocol.priority != "none"
@@ -302,7 +331,7 @@ def _all_faults(nodes: int) -> list[Fault]:
     minority = (nodes - 1) // 2
     for down in _subsets(range(nodes), minority):
         running = [i for i in range(nodes) if i not in down]
-        links = [*combinations(running, 2)]
+        links = list(combinations(running, 2))
         # A running leader overwrites stale logs, and its writes leave cut-off servers behind.
         stale_sets = _subsets(running, minority if 0 in down else 0)
         for cut, stale in product(_subsets(links, len(links)), stale_sets):
@@ -317,8 +346,10 @@ def _numberings(fault: Fault, cluster: Cluster, count: int, rng: random.Random) 
     passive = {*cluster.witnesses, *cluster.learners}
     own, *others = permutations(range(cluster.nodes))
     rng.shuffle(others)
+    if not passive and not fault.spares_quorum(cluster):
+        return []
     forms: list[Fault] = []
-    for ids in (own, *others) if passive or fault.spares_quorum(cluster) else ():
+    for ids in (own, *others):
         form = fault.renumbered(ids)
         if form not in forms and form.leader not in passive and form.spares_quorum(cluster):
             forms.append(form)
@@ -336,7 +367,8 @@ def _sampled_faults(cluster: Cluster, rng: random.Random) -> list[Fault]:
 
     faults = []
     for _ in range(_SAMPLED_FAULTS):
-        leader, winner = rng.choice(able), rng.choice(able)
+        leader = rng.choice(able)
+        winner = rng.choice(able)
         voters = rng.sample([i for i in cluster.voters if i != winner], cluster.votes_needed - 1)
         quorum = {winner, *voters}
         down = some(some([i for i in range(cluster.nodes) if i not in quorum]))
@@ -344,4 +376,4 @@ def _sampled_faults(cluster: Cluster, rng: random.Random) -> list[Fault]:
         cut = some([link for link in combinations(running, 2) if not quorum.issuperset(link)])
         stale = some(some([i for i in running if i != winner])) if leader in down else ()
         faults.append(Fault(down, cut, stale, leader=leader))
-    return [*dict.fromkeys(faults)]
+    return list(dict.fromkeys(faults))

@@ -68,8 +68,8 @@ def entrants(
     found: dict[str, Entrant] = {}
     for strategy in strategies:
         scenarios = tuple(
-            x if strategy is None else x.replace(**values).with_strategy(strategy)
-            for x in environments
+            given if strategy is None else given.replace(**values).with_strategy(strategy)
+            for given in environments
         )
         name = scenarios[0].strategy or "default"
         if name in found and found[name].scenarios != scenarios:
@@ -78,7 +78,7 @@ def entrants(
             warnings.warn(f"{key}: has no effect on {name}, which sets it", Notice, stacklevel=4)
         own = _bounds(scenarios[0], environments[0], bounds) if searches else {}
         for key, (low, high) in own.items():
-            if key in bounds and (low, high) != (*bounds[key],):
+            if key in bounds and (low, high) != tuple(bounds[key]):
                 problem = f"is searched from {low:g} to {high:g} for {name}"
                 reason = "given bounds only widen the usual range"
                 warnings.warn(f"{key}: {problem}, because {reason}", Notice, stacklevel=4)
@@ -90,7 +90,7 @@ def entrants(
         if name not in environments[0].parameters:
             problem = "has no effect, because none of the strategies uses it"
             warnings.warn(f"{PARAMETERS}.{name}: {problem}", Notice, stacklevel=4)
-    return [*found.values()]
+    return list(found.values())
 
 
 def _bounds(scenario: Scenario, given: Scenario, wanted: Bounds) -> Bounds:
@@ -107,7 +107,9 @@ def _bounds(scenario: Scenario, given: Scenario, wanted: Bounds) -> Bounds:
         used.insert(0, RATIO)
     bounds = {}
     for key in used:
-        ends = (*wanted.get(key, ()), *(() if given.is_given(key) else declared.get(key, ())))
-        if ends:
-            bounds[key] = min(ends), max(ends)
+        values = list(wanted.get(key, ()))
+        if not given.is_given(key):
+            values += declared.get(key, ())
+        if values:
+            bounds[key] = min(values), max(values)
     return bounds

@@ -21,7 +21,8 @@ from ..scenarios.scenario import Scenario
 from .bracket import Bracket
 from .fit import LEADERLESS_MAX, SCALE, Fitted, highest_scale, is_allowed
 
-_STEP, _LEADERLESS_STEP = 1.25, 2.0
+_STEP = 1.25
+_LEADERLESS_STEP = 2.0
 _LATTICE = 1.02
 """All probes are powers of this number, so that searches under different limits meet."""
 _PROBE = precision.DEFAULT._replace(trials_min=4, pilot_trials=2, bursts=0)
@@ -74,8 +75,12 @@ class _FactorSearch:
         size: int,
         resolution: float,
     ) -> None:
-        self._scenario, self._smallest, self._by = scenario, smallest, by
-        self._crashes, self._size, self._resolution = crashes, size, resolution
+        self._scenario = scenario
+        self._smallest = smallest
+        self._by = by
+        self._crashes = crashes
+        self._size = size
+        self._resolution = resolution
         self._points = [smallest]
         unit_ms = smallest.detections_ms[0]
         self._highest = highest_scale(scenario, smallest.scale, unit_ms)
@@ -92,7 +97,7 @@ class _FactorSearch:
 
     def faster(self) -> list[Fitted]:
         """Return the points that clearly beat the smallest factor, the fastest first."""
-        points = (x for x in self._points if self._cost(x) < self._low(self._smallest))
+        points = (point for point in self._points if self._cost(point) < self._low(self._smallest))
         return sorted(points, key=self._cost)
 
     def _bisect(self, side: int) -> bool:
@@ -118,10 +123,11 @@ class _FactorSearch:
         except InputError:  # The timeouts would exceed their upper limit.
             return False
         trials = LongTrials(scaled, of_scenario(scaled), self._crashes, _PROBE)
-        point, best = Fitted.of(scale, trials, min(self._size, ROUGH)), self._best()
+        point = Fitted.of(scale, trials, min(self._size, ROUGH))
+        best = self._best()
         if self._low(point) < min(self._cost(best), self._low(self._smallest)):
             point = Fitted.of(scale, trials, self._size)
-        self._points = sorted([*self._points, point], key=lambda x: x.scale)
+        self._points = sorted([*self._points, point], key=lambda fitted: fitted.scale)
         return True
 
     def _room(self, point: Fitted) -> float:

@@ -18,7 +18,8 @@ def draw_leaderboard(
     board: Leaderboard, curves: Curves, title: str, facts: str, what: str
 ) -> Figure:
     """Draw the ranked strategies. `what` names the figure; see `new_figure` for the other texts."""
-    if others := [shorten(x.strategy, _NAME_CHARACTERS) for x in board.standings if not x.place]:
+    others = [shorten(one.strategy, _NAME_CHARACTERS) for one in board.standings if not one.place]
+    if others:
         facts += f"; not ranked, and not drawn: {joined(others)}"
     figure = new_figure(title, facts, height_in=5.5)
     axes = new_panels(figure)

@@ -37,11 +37,12 @@ class LeaderboardReport(Report):
     """The ranking of strategies. Without `curves`, a plot first has to simulate them."""
 
     def __init__(self, board: Leaderboard, curves: Curves | None = None) -> None:
-        self.board, self.curves = board, curves
+        self.board = board
+        self.curves = curves
         self.ranked = [one for one in board.standings if one.place]
         self.failed = [one for one in board.standings if one.verdict == "failed"]
         self.is_single = len(board.environments) == 1
-        long = [x.strategy for x in board.standings if len(x.strategy) > _NAME_MAX]
+        long = [one.strategy for one in board.standings if len(one.strategy) > _NAME_MAX]
         self.labels = {name: f"strategy {i}" for i, name in enumerate(long, 1)}
 
     def document(self, width: int | None = None) -> Document:
@@ -64,7 +65,8 @@ class LeaderboardReport(Report):
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         rows = self.board.rows()
-        return [*rows[0]], [[*map(as_text, row.values())] for row in rows]
+        cells = [list(map(as_text, row.values())) for row in rows]
+        return list(rows[0]), cells
 
     def figure(self) -> Figure:
         from .plot import draw_leaderboard
@@ -82,13 +84,14 @@ class LeaderboardReport(Report):
 
     def _about(self) -> list[str]:
         board = self.board
-        scenarios = [*board.environments.values()]
+        scenarios = list(board.environments.values())
         stalls = {
             stalls_text(DAY_MS / event["every_ms"], _lengths(event["for_ms"]))
             for scenario in scenarios
             for event in own_stalls(scenario)
         }
-        systems = joined([*dict.fromkeys(x.name or "default" for x in scenarios)])
+        names = [scenario.name or "default" for scenario in scenarios]
+        systems = joined(list(dict.fromkeys(names)))
         where = counted(scenarios[0].cluster.nodes, "server")
         where = where if self.is_single else counted(len(scenarios), "environment")
         crashes = crashes_text(board.crashes_per_month)
@@ -96,7 +99,8 @@ class LeaderboardReport(Report):
 
     def _findings(self) -> list[str]:
         """Return the answer, and then sentences on where the winner does worst."""
-        board, by = self.board, self.board.by
+        board = self.board
+        by = board.by
         limit = often(board.needless_per_month, "needless election")
         checks = self.ranked[0].verification if self.ranked else None
         if checks and any(audit.has_spikes for audit in checks.audits):
@@ -111,9 +115,8 @@ class LeaderboardReport(Report):
         if not others:
             return [f"With {best.strategy} at {limit}, {figure}."]
         behind = [one for one in others if one.place != 1]
-        if rival := next(
-            (x for x in behind if x.strategy == _USUAL), behind[0] if behind else None
-        ):
+        if behind:
+            rival = next((one for one in behind if one.strategy == _USUAL), behind[0])
             gain = 100 * (1 - best.figure(by) / rival.figure(by))
             figure += f", {gain:.0f} % less than with {rival.strategy}"
         if len(winners) == 1:
@@ -125,11 +128,11 @@ class LeaderboardReport(Report):
         return [headline] if self.is_single else [headline, self._weakness(best)]
 
     def _caveats(self) -> list[str]:
-        board, texts = self.board, []
+        board = self.board
+        texts = []
         if self.failed:
-            texts.append(
-                f"{joined([x.strategy for x in self.failed])} failed the checks; see below."
-            )
+            names = [one.strategy for one in self.failed]
+            texts.append(f"{joined(names)} failed the checks; see below.")
         for one in self.ranked:
             if one.place == 1 and one.verification:
                 texts += passed(one, one.verification, board.scenario(one.strategy))
@@ -140,20 +143,18 @@ class LeaderboardReport(Report):
                     f"{one.strategy} is close behind, and was held at a bound of "
                     f"{joined(one.on_bounds)}. With a wider range (-P), it might win."
                 )
-        return [*dict.fromkeys(texts)]
+        return list(dict.fromkeys(texts))
 
     def _weakness(self, best: Standing) -> str:
-        board, by = self.board, self.board.by
-        rivals = {
-            name: min(
-                self.ranked[1:],
-                key=lambda x: x.figure(by, name),
-            )
-            for name in board.environments
+        board = self.board
+        by = board.by
+        rivals = {name: _fastest(self.ranked[1:], by, name) for name in board.environments}
+        ratios = {
+            name: best.figure(by, name) / one.figure(by, name) for name, one in rivals.items()
         }
-        ratios = {name: best.figure(by, name) / x.figure(by, name) for name, x in rivals.items()}
         worst = max(ratios, key=ratios.__getitem__)
-        rival, off = rivals[worst], abs(100 * (ratios[worst] - 1))
+        rival = rivals[worst]
+        off = abs(100 * (ratios[worst] - 1))
         start = f"{best.strategy} does worst in {worst}, where it"
         if not board.differ(best, rival, worst):
             return f"{start} ties with {rival.strategy} (a difference of {off:.0f} %)."
@@ -170,18 +171,18 @@ class LeaderboardReport(Report):
         for one in self.board.standings:
             cells = [number(one.figure(name)) for name in figures]
             cells.insert(1, f"{math.ceil(196 * one.error(by))} %")
-            if any(x.expectation.leaderless > 0.01 for x in one.fits.values()):
+            if _is_often_leaderless(one):
                 cells = [""] * len(cells)  # They would show the patience of the simulation.
             scales = []
             if self.is_single:
                 (fit,) = one.fits.values()
                 low_ms, high_ms = self.board.timeouts_ms(one.strategy)
                 scales = [number(fit.scale), f"{number(low_ms)} to {number(high_ms)}"]
-            rows.append(
-                [f"{one.place or '-':>2} {self._name(one)}", *cells, *scales, _setting(one)]
-            )
+            label = f"{one.place or '-':>2} {self._name(one)}"
+            rows.append([label, *cells, *scales, _setting(one)])
         has_settings = any(row[-1] for row in rows)
-        header = ["", headings[0], "+/-", *headings[1:], *factor, "setting" if has_settings else ""]
+        setting = "setting" if has_settings else ""
+        header = ["", headings[0], "+/-", *headings[1:], *factor, setting]
         return Table(header, rows, (0, -1), is_prose=has_settings)
 
     def _key(self) -> list[Item]:
@@ -198,11 +199,11 @@ class LeaderboardReport(Report):
 
     def _problem(self, one: Standing) -> str:
         text = f"{one.strategy} is not ranked, because it {one.problem}."
-        if any(x.expectation.leaderless > 0.01 for x in one.fits.values()):
+        if _is_often_leaderless(one):
             return text
         if one.problem == SHARES_STATE:
             return f"{text} It gave other timeouts when it got the same draws again."
-        rates = sorted(x.expectation.needless_per_month for x in one.fits.values())
+        rates = sorted(fit.expectation.needless_per_month for fit in one.fits.values())
         if rates[-1] <= self.board.needless_per_month:
             return text
         most = "" if self.is_single else "up to "
@@ -217,23 +218,20 @@ class LeaderboardReport(Report):
         return f"With {best}, the timeouts are {'; '.join(ranges)}."
 
     def _by_environment(self) -> list[Item]:
-        board, names = self.board, [*self.board.environments]
+        board = self.board
+        names = list(board.environments)
         if len(names) > _ENVIRONMENTS_MAX:
             return [f"To see each of the {len(names)} environments, use --format csv or json."]
         is_numbered = max(map(len, names)) > 10
         headings = [f"({i})" for i in range(1, len(names) + 1)] if is_numbered else names
-        best = {x: min(self.ranked, key=lambda one: one.figure(board.by, x)) for x in names}
-        rows = [
-            [
-                self._name(one),
-                *(
-                    ("*" if not board.differ(one, best[x], x) else "")
-                    + number(one.figure(board.by, x))
-                    for x in names
-                ),
-            ]
-            for one in self.ranked
-        ]
+        best = {name: _fastest(self.ranked, board.by, name) for name in names}
+        rows = []
+        for one in self.ranked:
+            row = [self._name(one)]
+            for name in names:
+                mark = "" if board.differ(one, best[name], name) else "*"
+                row.append(mark + number(one.figure(board.by, name)))
+            rows.append(row)
         legend = [Aside(f"({i}) {name}") for i, name in enumerate(names, 1) if is_numbered]
         return [
             f"The {_FIGURES[board.by][1]} in each environment, in ms:",
@@ -253,12 +251,16 @@ class LeaderboardReport(Report):
                     f"The best setting of {one.strategy} lies on a bound. To search further, add "
                     f"{keys}. Extreme settings can fail in environments that were not simulated."
                 )
-            if any(x.saved_scale > 1.002 * x.scale for x in one.fits.values()):
+            if any(fit.saved_scale > 1.002 * fit.scale for fit in one.fits.values()):
                 notes.append(
                     "Timeouts are whole ticks, so the figures are interpolated between two steps "
                     "of the factor. --save rounds up to the next step."
                 )
-        larger = [x.strategy for x in self.ranked if any(y.smallest_scale for y in x.fits.values())]
+        larger = [
+            one.strategy
+            for one in self.ranked
+            if any(fit.smallest_scale for fit in one.fits.values())
+        ]
         if larger:
             where = "" if self.is_single else " in at least one environment"
             notes.append(
@@ -273,8 +275,18 @@ class LeaderboardReport(Report):
         return notes
 
 
+def _fastest(standings: Sequence[Standing], by: str, environment: str) -> Standing:
+    return min(standings, key=lambda one: one.figure(by, environment))
+
+
+def _is_often_leaderless(one: Standing) -> bool:
+    return any(fit.expectation.leaderless > 0.01 for fit in one.fits.values())
+
+
 def _lengths(for_ms: Any) -> object:
-    return for_ms["uniform"] if isinstance(for_ms, dict) and [*for_ms] == ["uniform"] else for_ms
+    if isinstance(for_ms, dict) and list(for_ms) == ["uniform"]:
+        return for_ms["uniform"]
+    return for_ms
 
 
 def _setting(one: Standing) -> str:
@@ -286,7 +298,8 @@ def _setting(one: Standing) -> str:
 
 def passed(one: Standing, checks: Verification, scenario: Scenario) -> list[str]:
     """Return what a winner was checked for, and what the checks cannot promise."""
-    nodes, length = max(checks.scopes), time(min(x.each_ms for x in checks.audits))
+    nodes = max(checks.scopes)
+    length = time(min(audit.each_ms for audit in checks.audits))
     texts = [
         f"{one.strategy} passed an audit by plain runs of {length}, and the search for faults "
         f"(with {counted(nodes, 'server')}, {checks.scopes[nodes]})."
@@ -305,14 +318,15 @@ def passed(one: Standing, checks: Verification, scenario: Scenario) -> list[str]
     history = sorted(HISTORY & names_in(scenario.timeouts.formula or "0"))
     if scenario.timeouts.code or (history and one.strategy not in named()):
         reason = f"reads {joined(history)}" if history else "is code"
-        total = time(min(x.clusters * x.each_ms for x in checks.audits))
+        total = time(min(audit.clusters * audit.each_ms for audit in checks.audits))
         texts.append(
             f"{one.strategy} {reason}, so it can change over time, and was verified for only "
             f"{length}. A slower drift would go unnoticed, and so would early timeouts that come "
             f"only once or twice in {total}."
         )
-    if spiky := [x for x in checks.audits if x.has_spikes]:
-        worst = max(spiky, key=lambda x: x.needless_per_month)
+    spiky = [audit for audit in checks.audits if audit.has_spikes]
+    if spiky:
+        worst = max(spiky, key=lambda audit: audit.needless_per_month)
         texts.append(
             "The rate of needless elections is not promised, because the ranking does not count "
             f"elections from spikes of latency. In {worst.environment}, the plain runs had "
@@ -342,20 +356,21 @@ def failed(one: Standing, checks: Verification) -> list[Item]:
         found = f"the clusters had {often(audit.needless_per_month, 'needless election')}"
         promised = often(ranked.needless_per_month)
     elif audit.failover_ms < math.inf:
-        found, promised = (
-            f"the mean failover was {time(audit.failover_ms)}",
-            time(ranked.failover_ms),
-        )
+        found = f"the mean failover was {time(audit.failover_ms)}"
+        promised = time(ranked.failover_ms)
     else:
-        found, promised = "a crash left no leader", f"a failover of {time(ranked.failover_ms)}"
+        found = "a crash left no leader"
+        promised = f"a failover of {time(ranked.failover_ms)}"
     when = f"After {time(audit.each_ms)} in {audit.environment}"
     return [f"{start} {when}, {found}, instead of {promised}."]
 
 
 def run_command(scenario: Scenario) -> list[str]:
     """Return a command that runs a scenario, as a preset and the keys that differ from it."""
-    name = next((x for x in (scenario.system, scenario.name) if x in preset.names()), "default")
-    known, words = Scenario.preset(name).to_dict(), ["raftfast", "run", name]
+    own_names = (scenario.system, scenario.name)
+    name = next((own for own in own_names if own in preset.names()), "default")
+    known = Scenario.preset(name).to_dict()
+    words = ["raftfast", "run", name]
     if strategy := scenario.timeouts.strategy:
         words += ["--strategy", strategy_argument(scenario)]
         known["timeouts"] |= {"strategy": strategy, "formula": scenario.timeouts.formula}

@@ -33,7 +33,7 @@ SHARES_STATE = "shares state between its servers, which the servers of a real cl
 
 def geometric_mean(values: Iterable[float]) -> float:
     """Return the geometric mean, which is 0 if any of the values is."""
-    numbers = [*values]
+    numbers = list(values)
     return math.exp(sum(map(math.log, numbers)) / len(numbers)) if all(numbers) else 0.0
 
 
@@ -76,30 +76,29 @@ class Standing:
     def figure(self, name: str, environment: str | None = None) -> float:
         """Return an attribute of `Expectation` in one environment, or its geometric mean over
         all."""
-        return geometric_mean(getattr(x.expectation, name) for x in self._fits(environment))
+        return geometric_mean(getattr(fit.expectation, name) for fit in self._fits(environment))
 
     def error(self, name: str, environment: str | None = None) -> float:
         """Return the standard error of a `figure` about failovers, as a share of it."""
         fits = self._fits(environment)
-        widths = (
-            (high - low) / (getattr(x.expectation, name) or 1.0)
-            for x in fits
-            for low, high in [x.expectation.interval(name)]
-        )
+        widths = []
+        for fit in fits:
+            low, high = fit.expectation.interval(name)
+            widths.append((high - low) / (getattr(fit.expectation, name) or 1.0))
         return max(math.hypot(*widths) / (2 * 1.96) / len(fits), _ERROR_MIN)
 
     def _fits(self, environment: str | None) -> list[Fitted]:
-        return [*self.fits.values()] if environment is None else [self.fits[environment]]
+        return list(self.fits.values()) if environment is None else [self.fits[environment]]
 
 
 def standing(entrant: Entrant, setting: KeyValues, fits: Mapping[str, Fitted]) -> Standing:
     """Return a strategy's result, still without a place."""
     scenario = entrant.scenario(0, setting)
-    failed = {name: x for name, x in fits.items() if x.problem}
+    failed = {name: fit for name, fit in fits.items() if fit.problem}
     problem = None
     if failed:
         worst = max(failed, key=lambda name: failed[name].expectation.leaderless)
-        is_general = len(failed) == len(fits) and len({x.problem for x in failed.values()}) == 1
+        is_general = len(failed) == len(fits) and len({fit.problem for fit in failed.values()}) == 1
         problem = f"{failed[worst].problem}{'' if is_general else f' ({worst})'}"
     on_bounds = tuple(key for key, value in setting if value in entrant.bounds[key])
     searched = dict(setting)
@@ -181,8 +180,8 @@ class Leaderboard(Displayed):
             environment: The name of an environment, or None for the geometric means.
         """
         pairs = max(math.comb(len(self.standings), 2), 1)
-        error = math.hypot(*(x.error(self.by, environment) for x in (first, other)))
-        low, high = sorted(x.figure(self.by, environment) for x in (first, other))
+        error = math.hypot(*(one.error(self.by, environment) for one in (first, other)))
+        low, high = sorted(one.figure(self.by, environment) for one in (first, other))
         noise = math.exp(NormalDist().inv_cdf(1 - ALPHA / 2 / pairs) * error)
         return high > low * noise and high - low > self.band * high
 
@@ -202,10 +201,8 @@ class Leaderboard(Displayed):
         scenario = self._unscaled(one, environment)
         events = own_stalls(scenario)
         if self.crashes_per_month:
-            every_ms, for_ms = (
-                MONTH_MS / self.crashes_per_month,
-                _DOWN * fit.expectation.failover_p99_ms,
-            )
+            every_ms = MONTH_MS / self.crashes_per_month
+            for_ms = _DOWN * fit.expectation.failover_p99_ms
             events.append(
                 {"do": "crash", "who": "leader", "every_ms": every_ms, "for_ms": round(for_ms)}
             )
@@ -225,59 +222,62 @@ class Leaderboard(Displayed):
         return scale * low_ms, scale * high_ms
 
     def _unscaled(self, one: Standing, environment: str) -> Scenario:
-        entrant = next(x for x in self._contest.entrants if x.name == one.strategy)
+        entrant = next(
+            entrant for entrant in self._contest.entrants if entrant.name == one.strategy
+        )
         place = list(self.environments).index(environment)
         return entrant.scenario(place, tuple(one.searched.items()))
 
     def rows(self) -> list[dict[str, Any]]:
         """Return a dict for each strategy and environment, in the order of the ranking."""
-        return [
-            {
-                "strategy": one.strategy,
-                "environment": name,
-                "place": one.place,
-                "scale": fit.scale,
-                "saved_scale": fit.saved_scale,
-                "ratio": one.ratio,
-                "parameters": dict(one.parameters),
-                **{figure: getattr(fit.expectation, figure) for figure in FAILOVERS},
-                **asdict(fit.expectation),
-                "problem": SHARES_STATE if one.problem == SHARES_STATE else fit.problem,
-                "verdict": one.verdict,
-                "timeouts_ms": list(self.timeouts_ms(one.strategy, name)),
-            }
-            for one in self.standings
-            for name, fit in one.fits.items()
-        ]
+        return [self._row(one, name) for one in self.standings for name in one.fits]
+
+    def _row(self, one: Standing, environment: str) -> dict[str, Any]:
+        fit = one.fits[environment]
+        return {
+            "strategy": one.strategy,
+            "environment": environment,
+            "place": one.place,
+            "scale": fit.scale,
+            "saved_scale": fit.saved_scale,
+            "ratio": one.ratio,
+            "parameters": dict(one.parameters),
+            **{figure: getattr(fit.expectation, figure) for figure in FAILOVERS},
+            **asdict(fit.expectation),
+            "problem": SHARES_STATE if one.problem == SHARES_STATE else fit.problem,
+            "verdict": one.verdict,
+            "timeouts_ms": list(self.timeouts_ms(one.strategy, environment)),
+        }
 
     def to_dict(self) -> dict[str, Any]:
         """Return the output of `raftfast rank --format json`, which is strict JSON."""
-        overall = [
-            {
-                "strategy": one.strategy,
-                "place": one.place,
-                **{figure: one.figure(figure) for figure in FAILOVERS},
-                "on_bounds": [*one.on_bounds],
-                "problem": one.problem,
-                "verdict": one.verdict,
-                "verification": one.verification and one.verification.to_dict(),
-            }
-            for one in self.standings
-        ]
+        stalls = {name: own_stalls(scenario) for name, scenario in self.environments.items()}
         return {
             "raftfast": {"version": VERSION},
             "by": self.by,
             "band": self.band,
             "needless_per_month": self.needless_per_month,
             "crashes_per_month": self.crashes_per_month,
-            "stalls": {name: own_stalls(x) for name, x in self.environments.items()},
+            "stalls": stalls,
             "trials": self._contest.size,
             "seed": self._contest.seed,
             "winners": self.winners,
-            "unfinished": [*self.unfinished],
-            "strategies": overall,
+            "unfinished": list(self.unfinished),
+            "strategies": [_standing_dict(one) for one in self.standings],
             "rows": self.rows(),
         }
+
+
+def _standing_dict(one: Standing) -> dict[str, Any]:
+    return {
+        "strategy": one.strategy,
+        "place": one.place,
+        **{figure: one.figure(figure) for figure in FAILOVERS},
+        "on_bounds": list(one.on_bounds),
+        "problem": one.problem,
+        "verdict": one.verdict,
+        "verification": one.verification and one.verification.to_dict(),
+    }
 
 
 def placed(board: Leaderboard) -> Leaderboard:
@@ -285,16 +285,21 @@ def placed(board: Leaderboard) -> Leaderboard:
 
     A strategy ties with the fastest of its group. In a tie, those with a weakness come last.
     """
-    ordered = sorted(board.standings, key=lambda x: (x.problem is not None, x.figure(board.by)))
+    ordered = sorted(
+        board.standings, key=lambda one: (one.problem is not None, one.figure(board.by))
+    )
     standings: list[Standing] = []
     place = 1
     for number, one in enumerate(ordered, 1):
         place = number if board.differ(ordered[place - 1], one) else place
         standings.append(replace(one, place=None if one.problem else place))
-    standings.sort(
-        key=lambda x: (x.place or math.inf, bool(x.verification and x.verification.is_weak))
-    )
-    return replace(board, standings=(*standings,))
+    standings.sort(key=_place_and_weakness)
+    return replace(board, standings=tuple(standings))
+
+
+def _place_and_weakness(one: Standing) -> tuple[float, bool]:
+    is_weak = one.verification is not None and one.verification.is_weak
+    return one.place or math.inf, is_weak
 
 
 Curves = Mapping[str, Sequence[tuple[float, float]]]
@@ -313,17 +318,20 @@ def curves(board: Leaderboard, jobs: int | None = None, progress: Progress | Non
 
 
 def _curve(contest: Contest, entrant: int, one: Standing) -> Steps[list[tuple[float, float]]]:
-    setting, size = (*one.searched.items(),), 2 * contest.search_size
-    points = [_curve_point([*one.fits.values()], contest.limit, contest.by)]
+    setting = tuple(one.searched.items())
+    size = 2 * contest.search_size
+    points = [_curve_point(list(one.fits.values()), contest.limit, contest.by)]
     for share in _CURVE:
-        guesses = enumerate(x.guess * share ** (-1 / SLOPE) for x in one.fits.values())
-        fits = yield [Attempt(entrant, i, setting, size, x, True, share) for i, x in guesses]
-        if not any(x.problem for x in fits):
+        guesses = enumerate(fit.guess * share ** (-1 / SLOPE) for fit in one.fits.values())
+        fits = yield [
+            Attempt(entrant, i, setting, size, guess, True, share) for i, guess in guesses
+        ]
+        if not any(fit.problem for fit in fits):
             points.append(_curve_point(fits, share * contest.limit, contest.by))
     return sorted(points)
 
 
 def _curve_point(fits: Sequence[Fitted], limit: float, by: str) -> tuple[float, float]:
     """A larger factor is drawn at the limit, because its own rate may be too low to measure."""
-    rates = (limit if x.smallest_scale else x.expectation.needless_per_month for x in fits)
-    return geometric_mean(rates), geometric_mean(getattr(x.expectation, by) for x in fits)
+    rates = (limit if fit.smallest_scale else fit.expectation.needless_per_month for fit in fits)
+    return geometric_mean(rates), geometric_mean(getattr(fit.expectation, by) for fit in fits)

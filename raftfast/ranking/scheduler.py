@@ -29,7 +29,9 @@ def run_together(
     waiting: list[tuple[int, int, Task]] = []
     results: dict[int, Any] = dict.fromkeys(computations)
     running: dict[Future[Returned], tuple[int, int]] = {}
-    left, done, ready = dict(tasks_at_most), 0, [*computations]
+    left = dict(tasks_at_most)
+    done = 0
+    ready = list(computations)
     with submitter(work, min(cores.workers(jobs), sum(left.values()))) as (submit, running_max):
         while ready or waiting or running:
             while ready:
@@ -53,6 +55,7 @@ def run_together(
             for future in wait(running, return_when=FIRST_COMPLETED).done:
                 i, k = running.pop(future)
                 results[i][k] = future.result()
-                done, left[i] = done + 1, max(left[i] - 1, 1)
+                done += 1
+                left[i] = max(left[i] - 1, 1)
                 if None not in results[i]:
                     ready.append(i)

@@ -28,7 +28,9 @@ _FINALISTS = 3
 """Only this many of the best settings are also tried in the environments that lose messages."""
 _LOSSY_SHARE_MAX = 0.25
 """If more of the environments lose messages, they weigh too much to be left to the finalists."""
-_CLOSE, _NOISY, _REMEASURED = 0.04, 1.25, 4
+_CLOSE = 0.04
+_NOISY = 1.25
+_REMEASURED = 4
 """Split votes make a rough tail noisy. Settings within `_CLOSE` of the best get `_REMEASURED` times
 the crashes wherever the ends of their confidence interval have a ratio above `_NOISY`."""
 _GRID_KEYS_MAX = 4
@@ -38,7 +40,8 @@ _SEARCH_SHARE = 0.6
 _SEARCH_CRASHES = 2
 """Leaders crash this many times as often during the search. The noise comes from too few crashes,
 whereas most of the time goes into the stalls between them."""
-_RESOLUTION, _SEARCH_RESOLUTION = 1.03, 1.2
+_RESOLUTION = 1.03
+_SEARCH_RESOLUTION = 1.2
 """Larger factors are tried if they might gain this ratio, for a result and during the search."""
 _LOSSY_COST = 4
 """A fit takes about this many times as long if messages are lost, because it tries more factors."""
@@ -100,10 +103,11 @@ class SettingSearch:
     """The search for one entrant. Its `steps` only ask for fits, which scheduler.py runs."""
 
     def __init__(self, contest: Contest, entrant: int) -> None:
-        self._contest, self._entrant = contest, entrant
+        self._contest = contest
+        self._entrant = entrant
         self._bounds = bounds = contest.entrants[entrant].bounds
         self._scenarios = scenarios = contest.entrants[entrant].scenarios
-        lossy = [i for i, x in enumerate(scenarios) if is_lossy(x)]
+        lossy = [i for i, scenario in enumerate(scenarios) if is_lossy(scenario)]
         self._deferred = lossy if len(lossy) <= _LOSSY_SHARE_MAX * len(scenarios) else []
         self._tried: dict[KeyValues, dict[int, Fitted]] = {}
         self._remeasured: set[KeyValues] = set()
@@ -117,7 +121,8 @@ class SettingSearch:
             best = yield from self._descend()
             if self._deferred:
                 best = yield from self._try_finalists()
-        guesses = {i: x.guess for i, x in self._tried.get(best, {}).items() if not x.problem}
+        tried = self._tried.get(best, {})
+        guesses = {i: fitted.guess for i, fitted in tried.items() if not fitted.problem}
         fits = yield [
             Attempt(self._entrant, i, best, self._contest.size, guesses.get(i), is_final=True)
             for i in range(len(self._scenarios))
@@ -137,8 +142,8 @@ class SettingSearch:
     def _best_of(self, positions: list[Position]) -> Steps[tuple[KeyValues, Position]]:
         settings = {_setting(self._bounds, position): position for position in positions}
         environments = [i for i in range(len(self._scenarios)) if i not in self._deferred]
-        yield from self._try([*settings], environments)
-        yield from self._remeasure([*settings])
+        yield from self._try(list(settings), environments)
+        yield from self._remeasure(list(settings))
         best = min(settings, key=self._cost)
         return best, settings[best]
 
@@ -149,8 +154,8 @@ class SettingSearch:
         for settings in (ranked[:_FINALISTS], ranked):
             yield from self._try(settings, self._deferred)
             best = min(settings, key=self._cost)
-            failed = {i for i, x in self._tried[best].items() if x.problem}
-            if not failed or failed - {*self._deferred}:
+            failed = {i for i, fitted in self._tried[best].items() if fitted.problem}
+            if not failed or failed - set(self._deferred):
                 break
         first = ranked[0]
         if self._cost(first)[0] or costs[best] - costs[first] <= _FLAT:
@@ -168,28 +173,47 @@ class SettingSearch:
 
     def _try(self, settings: list[KeyValues], environments: list[int]) -> Steps[None]:
         """Fit the new settings. The first setting and environment predict the others' factors."""
-        first, home, size = settings[0], environments[0], self._contest.search_size
+        first = settings[0]
+        home = environments[0]
+        size = self._contest.search_size
 
         def scale(setting: KeyValues, i: int) -> float | None:
             fitted = self._tried.get(setting, {}).get(i)
             return None if fitted is None or fitted.problem else fitted.guess
 
         def guess(setting: KeyValues, i: int) -> float | None:
-            base, own, there = scale(first, home), scale(setting, home), scale(first, i)
-            return there * own / base if base and own and there else there or base
+            base = scale(first, home)
+            own = scale(setting, home)
+            there = scale(first, i)
+            if base and own and there:
+                return there * own / base
+            return there or base
 
-        pairs = [(x, i) for x in settings for i in environments if i not in self._tried.get(x, {})]
-        for differences in range(3):
-            now = [(x, i) for x, i in pairs if (x != first) + (i != home) == differences]
-            yield from self._fit([Attempt(self._entrant, i, x, size, guess(x, i)) for x, i in now])
+        # A fit's stage is the number of ways in which it differs from the first fit.
+        stages: list[list[tuple[KeyValues, int]]] = [[], [], []]
+        for setting, i in itertools.product(settings, environments):
+            if i not in self._tried.get(setting, {}):
+                differences = (setting != first) + (i != home)
+                stages[differences].append((setting, i))
+        for stage in stages:
+            yield from self._fit(
+                [
+                    Attempt(self._entrant, i, setting, size, guess(setting, i))
+                    for setting, i in stage
+                ]
+            )
 
     def _remeasure(self, settings: list[KeyValues]) -> Steps[None]:
         """Repeat the noisy fits of the best settings with more crashes, if the race is close."""
         best = sorted(settings, key=self._cost)[:_FINALISTS]
-        close = [x for x in best if self._cost(x) <= (0, self._cost(best[0])[1] + _CLOSE)]
-        new = [x for x in close if x not in self._remeasured] if len(close) > 1 else []
+        close_cost = (0, self._cost(best[0])[1] + _CLOSE)
+        close = [setting for setting in best if self._cost(setting) <= close_cost]
+        new = []
+        if len(close) > 1:
+            new = [setting for setting in close if setting not in self._remeasured]
         self._remeasured.update(new)
-        size, attempts = _REMEASURED * self._contest.search_size, []
+        size = _REMEASURED * self._contest.search_size
+        attempts = []
         for setting in new:
             for i, fitted in self._tried[setting].items():
                 low, high = fitted.expectation.interval(self._contest.by)
@@ -204,18 +228,27 @@ class SettingSearch:
     def _matters(self, best: KeyValues, key: int) -> bool:
         """Return whether changing only one key of the best setting has changed the result."""
         problems, cost = self._cost(best)
-        others = [self._cost(x) for x in self._tried if {*best} - {*x} == {best[key]}]
-        return not others or any(n != problems or abs(x - cost) > _FLAT for n, x in others)
+        neighbours = [other for other in self._tried if set(best) - set(other) == {best[key]}]
+        if not neighbours:
+            return True
+        for neighbour in neighbours:
+            other_problems, other_cost = self._cost(neighbour)
+            if other_problems != problems or abs(other_cost - cost) > _FLAT:
+                return True
+        return False
 
     def _cost(self, setting: KeyValues) -> tuple[int, float]:
         """Return the number of problems, and the mean logarithm of the ranked figure."""
         fits = self._tried[setting].values()
-        logs = (math.log(getattr(x.expectation, self._contest.by) + 1e-9) for x in fits)
-        return sum(x.problem is not None for x in fits), sum(logs) / len(fits)
+        logs = (math.log(getattr(fitted.expectation, self._contest.by) + 1e-9) for fitted in fits)
+        return sum(fitted.problem is not None for fitted in fits), sum(logs) / len(fits)
 
     def work_in_rough_fits(self) -> float:
         """Estimate the work of `steps`, as a multiple of one rough fit in the first environment."""
-        costs = [x.cluster.nodes * (_LOSSY_COST if is_lossy(x) else 1) for x in self._scenarios]
+        costs = [
+            scenario.cluster.nodes * (_LOSSY_COST if is_lossy(scenario) else 1)
+            for scenario in self._scenarios
+        ]
         deferred = sum(costs[i] for i in self._deferred)
         tried = self._settings_max * (sum(costs) - deferred) + _FINALISTS * deferred
         searched = tried * self._contest.search_size if self._bounds else 0
@@ -225,18 +258,18 @@ class SettingSearch:
 def _grid(bounds: Bounds) -> list[Position]:
     if len(bounds) > _GRID_KEYS_MAX:
         return _around((0.5,) * len(bounds), 0.5, range(len(bounds)))
-    return [*itertools.product((0.5, 0.0, 1.0), repeat=len(bounds))]
+    return list(itertools.product((0.5, 0.0, 1.0), repeat=len(bounds)))
 
 
 def _around(position: Position, step: float, keys: Sequence[int]) -> list[Position]:
-    moved = (
-        (*position[:i], share + by, *position[i + 1 :])
-        for i, share in enumerate(position)
-        if i in keys
-        for by in (-step, step)
-        if 0 <= share + by <= 1
-    )
-    return [position, *moved]
+    positions = [position]
+    for i, share in enumerate(position):
+        if i not in keys:
+            continue
+        for moved in (share - step, share + step):
+            if 0 <= moved <= 1:
+                positions.append((*position[:i], moved, *position[i + 1 :]))
+    return positions
 
 
 def _setting(bounds: Bounds, position: Position) -> KeyValues:
@@ -245,5 +278,8 @@ def _setting(bounds: Bounds, position: Position) -> KeyValues:
     for (key, (low, high)), share in zip(bounds.items(), position, strict=True):
         value = low * (high / low) ** share if low > 0 else low + (high - low) * share
         digits = 2 - math.floor(math.log10(min(high - low, abs(value) or math.inf)))
-        values.append((key, round(value, digits) if 0 < share < 1 else high if share else low))
-    return (*values,)
+        if 0 < share < 1:
+            values.append((key, round(value, digits)))
+        else:
+            values.append((key, high if share else low))
+    return tuple(values)

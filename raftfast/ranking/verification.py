@@ -36,7 +36,8 @@ from ..statistics.counts import binomial_tail, poisson_tail
 from .convergence import NO_LEADER, Fault, Judge, JudgedFault
 from .fit import SCALE, Fitted
 
-_EVENTS, _EVENTS_OF_CODE = 4e7, 4e6
+_EVENTS = 4e7
+_EVENTS_OF_CODE = 4e6
 """The budget of a strategy's audit, in all environments together. Python code is slower."""
 _CLUSTERS = 6
 """A crash can reset a drift, so each audited crash needs a cluster of its own."""
@@ -44,9 +45,11 @@ _EARLY_CRASHES = 3
 """Each further cluster gets one more, because a strategy may elect its leaders in a cycle."""
 _CHANCE = 2e-4
 """A result contradicts the ranking if it is less likely than this. A suite makes 21 such tests."""
-_TIME_SLACK, _RATE_SLACK = 1.1, 1.5
+_TIME_SLACK = 1.1
+_RATE_SLACK = 1.5
 """The audit allows these multiples of the ranked figures, which are estimates themselves."""
-_MOSTLY, _WORSE = 0.5, 0.25
+_MOSTLY = 0.5
+_WORSE = 0.25
 """A fault counts if it costs most of the time, and a quarter of the time more than with uniform
 timeouts. Clusters that flap alike differ by less."""
 _SCREEN_ERROR = 0.1  # A screen seldom understates the share of time without a leader by more.
@@ -122,14 +125,18 @@ class Verification:
         return None
 
     def to_dict(self) -> dict[str, Any]:
-        audits = [
-            {k: None if x == math.inf else x for k, x in a._asdict().items()} for a in self.audits
-        ]
+        audits = []
+        for audit in self.audits:
+            fields = audit._asdict().items()
+            audits.append({name: None if value == math.inf else value for name, value in fields})
+        slow = None
+        if self.slow:
+            slow = {**self.slow._asdict(), "fault": str(self.slow.fault)}
         return {
             "audits": audits,
             "fault": self.stuck and str(self.stuck.fault),
             "pre_vote_helps": self.pre_vote_helps,
-            "slow": self.slow and {**self.slow._asdict(), "fault": str(self.slow.fault)},
+            "slow": slow,
             "flaw": self.flaw or None,
         }
 
@@ -174,8 +181,11 @@ def _with_faults(found: Verification, scenario: Scenario, jobs: int | None) -> V
             worst = found.stuck
             if worst and (worst.unavailable == 1 or forms[0].size > worst.fault.size):
                 break
-            if fault and (own := judge(fault)).unavailable > (worst.unavailable if worst else 0):
-                found = replace(found, stuck=own)
+            if fault:
+                own = judge(fault)
+                worst_share = worst.unavailable if worst else 0
+                if own.unavailable > worst_share:
+                    found = replace(found, stuck=own)
             found = replace(found, shared_faults=found.shared_faults + is_shared)
     if found.stuck or found.slow:
         return found
@@ -192,7 +202,8 @@ def _without_favourites(judge: Judge, uniform: Judge, scenario: Scenario) -> Slo
     _, winner = _recovery(judge, Fault(down=(first,), leader=first))
     fault = Fault(down=(winner,), leader=winner)
     while winner >= 0 and fault.spares_quorum(cluster):
-        (own_ms, winner), (uniform_ms, _) = _recovery(judge, fault), _recovery(uniform, fault)
+        own_ms, winner = _recovery(judge, fault)
+        uniform_ms, _ = _recovery(uniform, fault)
         if own_ms > _SLOW * uniform_ms:
             return SlowRecovery(fault, own_ms, uniform_ms)
         if fault.stale:
@@ -282,11 +293,12 @@ def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: floa
 
 def _spikes_per_month(scenario: Scenario) -> float:
     """Estimate how often delays alone keep all heartbeats from a follower until its timeout."""
-    timeouts, network = follower_timeouts(scenario), scenario.network
+    timeouts = follower_timeouts(scenario)
+    network = scenario.network
     spare_ms = np.arange(timeouts.shortest_ms - timeouts.heartbeat_ms, 0, -timeouts.heartbeat_ms)
     is_ordered = network.ordered or network.transport == "tcp"
     latencies = filter(None, [network.latency_ms, *(link.latency_ms for link in network.link)])
-    delays = [(scenario.node.process_ms, True), *((x, is_ordered) for x in latencies)]
+    delays = [(scenario.node.process_ms, True), *((latency, is_ordered) for latency in latencies)]
     chance = 0.0
     for delay, blocks in delays:  # A delay that blocks holds up the later heartbeats, too.
         # Only the excess over the usual delay opens a gap between two heartbeats.

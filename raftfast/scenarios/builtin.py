@@ -42,10 +42,13 @@ def describe(name: str, unit_ms: float | None = None, place: str = "") -> str:
     """
 
     def time(units: re.Match[str]) -> str:
-        return f"{float(units[1]) * unit_ms / 1000:g} s" if unit_ms else f"{units[1]} units"
+        if not unit_ms:
+            return f"{units[1]} units"
+        return f"{float(units[1]) * unit_ms / 1000:g} s"
 
-    template = (_place_loss if place else _BUILTIN[name]).__doc__ or ""
-    return _UNITS.sub(time, " ".join(template.split())).replace("one place", place)
+    function = _place_loss if place else _BUILTIN[name]
+    template = " ".join((function.__doc__ or "").split())
+    return _UNITS.sub(time, template).replace("one place", place)
 
 
 def has_times(name: str | None) -> bool:
@@ -96,20 +99,26 @@ def unit_behind(name: str, values: Tables, likely_ms: float) -> float:
 
     stored = dict(_leaves(values))
     cluster = Cluster(nodes=checked("cluster.nodes", values.get("cluster.nodes")))
-    once, twice = (dict(_leaves(_BUILTIN[name](cluster, unit_ms))) for unit_ms in (1, 2))
-    place = next(place for place in once if once[place] != twice[place])
-    if not isinstance(time_ms := stored.get(place), int | float) or time_ms <= 0:
+    # Find a value that depends on the unit, by comparing the tables for two units.
+    once = dict(_leaves(_BUILTIN[name](cluster, 1)))
+    twice = dict(_leaves(_BUILTIN[name](cluster, 2)))
+    path = next(path for path in once if once[path] != twice[path])
+    time_ms = stored.get(path)
+    if not isinstance(time_ms, int | float) or time_ms <= 0:
         return likely_ms
-    unit_ms: float = round(time_ms / once[place], 6)
+    unit_ms: float = round(time_ms / once[path], 6)
     return likely_ms if math.isclose(unit_ms, likely_ms, abs_tol=1e-6) else unit_ms
 
 
-def _leaves(value: Any, place: str = "") -> Iterator[tuple[str, Any]]:
-    if isinstance(value, Mapping | list):
-        for name, part in value.items() if isinstance(value, Mapping) else enumerate(value):
-            yield from _leaves(part, f"{place}.{name}")
+def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+    if isinstance(value, Mapping):
+        for name, part in value.items():
+            yield from _leaves(part, f"{path}.{name}")
+    elif isinstance(value, list):
+        for index, part in enumerate(value):
+            yield from _leaves(part, f"{path}.{index}")
     else:
-        yield place, value
+        yield path, value
 
 
 def _steady(duration_ms: float, *events: Tables) -> Tables:
@@ -125,7 +134,9 @@ def _leader(cluster: Cluster, choose: Callable[..., int]) -> int:
 
     If no server can lead, the result is 0, and validation rejects the cluster later.
     """
-    return choose(cluster.possible_leaders, default=0) if cluster.leader is None else cluster.leader
+    if cluster.leader is not None:
+        return cluster.leader
+    return choose(cluster.possible_leaders, default=0)
 
 
 def _leader_crash(cluster: Cluster, unit_ms: float) -> Tables:
@@ -146,8 +157,8 @@ def _spacing_ms(cluster: Cluster, unit_ms: float) -> float:
 def _in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables:
     """Return a scenario that restarts the servers one by one, plus the events in `others`."""
     restarts = (
-        {"do": "crash", "who": i, "at_ms": turn * spacing_ms, "for_ms": 0.3 * spacing_ms}
-        for turn, i in enumerate(order, 1)
+        {"do": "crash", "who": server, "at_ms": turn * spacing_ms, "for_ms": 0.3 * spacing_ms}
+        for turn, server in enumerate(order, 1)
     )
     return _steady((len(order) + 1) * spacing_ms, *others, *restarts)
 
@@ -165,7 +176,8 @@ def _partition(side: list[int], at_ms: float, for_ms: float) -> Tables:
 def _bridge(cluster: Cluster, unit_ms: float) -> Tables:
     """Two halves lose contact for the last {50} of the trial; one server still reaches both."""
     middle = cluster.nodes // 2
-    left, right = list(range(middle)), list(range(middle + 1, cluster.nodes))
+    left = list(range(middle))
+    right = list(range(middle + 1, cluster.nodes))
     block = {"do": "block", "from": left, "to": right, "at_ms": 10 * unit_ms}
     return _steady(60 * unit_ms, block)
 
@@ -199,11 +211,11 @@ def _rolling_upgrade(cluster: Cluster, unit_ms: float) -> Tables:
     """The servers are down in turn for {3}, {10} apart; the leader hands over and goes last."""
     spacing_ms = _spacing_ms(cluster, unit_ms)
     leader = _leader(cluster, max)
-    able = {*cluster.running} - {*cluster.witnesses, *cluster.learners}
+    able = set(cluster.running) - set(cluster.witnesses) - set(cluster.learners)
     successor = min(able - {leader}, default=leader)
     at_ms = (cluster.nodes - 0.1) * spacing_ms
     transfer = {"do": "transfer", "who": "leader", "to": successor, "at_ms": at_ms}
-    order = sorted(range(cluster.nodes), key=lambda i: i == leader)
+    order = sorted(range(cluster.nodes), key=lambda server: server == leader)
     return {**_in_turn(order, spacing_ms, transfer), "cluster": {"leader": leader}}
 
 
@@ -240,7 +252,8 @@ def _member_down(cluster: Cluster, unit_ms: float) -> Tables:
 
 def _slow_member(cluster: Cluster, unit_ms: float) -> Tables:
     """One disk stalls about every {10}, for {0.2} on average. No server crashes."""
-    last, stall_ms = cluster.nodes - 1, {"exponential": unit_ms / 5}
+    last = cluster.nodes - 1
+    stall_ms = {"exponential": unit_ms / 5}
     stall = {"do": "disk-stall", "who": last, "every_ms": 10 * unit_ms, "for_ms": stall_ms}
     tables = _steady(400 * unit_ms, stall)
     return {**tables, "scenario": {**tables["scenario"], "writes_per_s": 10}}

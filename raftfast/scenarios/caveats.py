@@ -28,7 +28,9 @@ def _has_event(scenario: Simulated, *kinds: str) -> bool:
 
 def _has_unequal_logs(scenario: Simulated) -> bool:
     log = scenario.cluster.log
-    return log == "distinct" or (isinstance(log, tuple) and len({*log}) > 1)
+    if isinstance(log, tuple):
+        return len(set(log)) > 1
+    return log == "distinct"
 
 
 def _has_narrow_timeouts(scenario: Simulated) -> bool:
@@ -42,12 +44,19 @@ def _commit_waits_for_disks(scenario: Simulated) -> bool:
     return scenario.stop.on == "committed" and write is not None and not write.is_nothing
 
 
+def _all_servers_start_alike(scenario: Simulated) -> bool:
+    timeouts = scenario.timeouts
+    has_special_first_timeout = timeouts.fast_forward_ms or timeouts.first_ms
+    return scenario.scenario.kind == "cold-start" and not has_special_first_timeout
+
+
+def _restarts_without_state(scenario: Simulated) -> bool:
+    return scenario.node.persistence == "none" and _has_event(scenario, "crash", "restart")
+
+
 CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "logs differ": _has_unequal_logs,
-    "all servers start": lambda scenario: (
-        scenario.scenario.kind == "cold-start"
-        and not (scenario.timeouts.fast_forward_ms or scenario.timeouts.first_ms)
-    ),
+    "all servers start": _all_servers_start_alike,
     "links are cut": lambda scenario: _has_event(scenario, *_CUTS),
     "servers stall or are cut off": lambda scenario: _has_event(scenario, *_CUTS, *_STALLS),
     "leadership is transferred": lambda scenario: _has_event(scenario, "transfer"),
@@ -59,9 +68,7 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "a commit waits for disks": _commit_waits_for_disks,
     "nobody writes": lambda scenario: not scenario.scenario.writes_per_s,
     "the cluster keeps running": lambda scenario: scenario.stop.on == "duration",
-    "servers restart without state": lambda scenario: (
-        scenario.node.persistence == "none" and _has_event(scenario, "crash", "restart")
-    ),
+    "servers restart without state": _restarts_without_state,
     "timeouts are hardly random": _has_narrow_timeouts,
 }
 """The conditions that a preset can name in a comment that begins with "Note if CONDITION:"."""
@@ -69,10 +76,13 @@ CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
 
 def spared_favourite(scenario: Simulated) -> Iterator[str]:
     """Yield a note if the servers have priorities, but the crash may spare the preferred one."""
-    priorities, leader = scenario.protocol.priorities, scenario.cluster.leader
     if scenario.scenario.kind != "leader-crash" or scenario.protocol.priority == "none":
         return
-    if len({*priorities}) > 1 and (leader is None or priorities[leader] < max(priorities)):
+    priorities = scenario.protocol.priorities
+    if len(set(priorities)) <= 1:
+        return
+    leader = scenario.cluster.leader
+    if leader is None or priorities[leader] < max(priorities):
         best = priorities.index(max(priorities))
         which = "chosen at random" if leader is None else f"server {leader}"
         yield (
@@ -88,7 +98,8 @@ def quorum_without_place(scenario: Simulated, lost_place: str) -> Iterator[str]:
     vital = vital_places(scenario.cluster, scenario.network.places or ())
     if lost_place in vital:
         yield f"Without {lost_place}, the cluster has no quorum."
-    if others := [place for place in vital if place != lost_place]:
+    others = [place for place in vital if place != lost_place]
+    if others:
         yield (
             f"Losing {joined(others, 'or')} would lose the quorum, but this scenario takes down "
             f"only {lost_place}."
@@ -97,7 +108,8 @@ def quorum_without_place(scenario: Simulated, lost_place: str) -> Iterator[str]:
 
 def short_limit(scenario: Simulated) -> str | None:
     """Return a note for censored trials if the time limit allows only a few election timeouts."""
-    longest_ms, limit_ms = scenario.timeouts.scaled_ms[1], scenario.stop.limit_ms
+    longest_ms = scenario.timeouts.scaled_ms[1]
+    limit_ms = scenario.stop.limit_ms
     if scenario.stop.on == "duration" or limit_ms > _FEW_TIMEOUTS * longest_ms:
         return None
     return (
@@ -117,7 +129,8 @@ def failover_notes(scenarios: Iterable[Simulated]) -> list[str]:
 
 def rounded_heartbeat(timeouts: Timeouts, declared: Mapping[str, Setting]) -> Iterator[str]:
     """Yield a note if the ticks override the heartbeat interval."""
-    if (tick_ns := ns(timeouts.tick_ms)) and ns(timeouts.heartbeat_ms) % tick_ns:
+    tick_ns = ns(timeouts.tick_ms)
+    if tick_ns and ns(timeouts.heartbeat_ms) % tick_ns:
         names = (name for name, setting in declared.items() if "timeouts.tick_ms" in setting.sets)
         yield (
             f"Heartbeat intervals are rounded up to ticks of {timeouts.tick_ms:g} ms. To change "
@@ -127,23 +140,24 @@ def rounded_heartbeat(timeouts: Timeouts, declared: Mapping[str, Setting]) -> It
 
 def limits_of_connections(scenario: Simulated) -> Iterator[str]:
     """Yield a note for each kind of cut in which real TCP connections may behave differently."""
-    network, end_ms = scenario.network, scenario.stop.horizon_ms
+    network = scenario.network
     if network.transport != "tcp":
         return
-    events = [x for x in scenario.scenario.event if not begins_too_late(x, end_ms)]
-    cuts = [x for x in events if x.do in _CUTS]
-    repairs = [x for x in events if x.do in ("heal", "unblock")]
-    if any(x.one_way for x in cuts + repairs) or any(
-        x.one_way and x.loss == 1 for x in network.link
-    ):
+    end_ms = scenario.stop.horizon_ms
+    events = [event for event in scenario.scenario.event if not begins_too_late(event, end_ms)]
+    cuts = [event for event in events if event.do in _CUTS]
+    repairs = [event for event in events if event.do in ("heal", "unblock")]
+    has_one_way_event = any(event.one_way for event in cuts + repairs)
+    has_one_way_link = any(link.one_way and link.loss == 1 for link in network.link)
+    if has_one_way_event or has_one_way_link:
         yield (
             "A one-way cut drops messages here, not packets. If a real network drops the packets "
             "of one direction, TCP soon stops in both; to simulate that, cut both directions."
         )
+    if network.connection_timeout_ms is not None:
+        return
     limit_ms = network.closes_after_ms
-    if network.connection_timeout_ms is None and any(
-        _ends_after(x, repairs, limit_ms) for x in cuts
-    ):
+    if any(_ends_after(cut, repairs, limit_ms) for cut in cuts):
         yield (
             f"This simulation assumes that a silent connection closes after {limit_ms / 1000:g} s. "
             "If the real system keeps it open, recovering from a cut can take as long as the cut "
@@ -158,7 +172,7 @@ def _ends_after(cut: Event, repairs: Sequence[Event], ms: float) -> bool:
     if cut.for_ms is not None:
         return share_above(cut.for_ms, ms - 1) >= _LONG_CUTS_MIN
     begin_ms = cut.at_ms[0] if cut.at_ms else 0.0
-    return any(x.at_ms is None or x.at_ms[1] - begin_ms >= ms for x in repairs)
+    return any(repair.at_ms is None or repair.at_ms[1] - begin_ms >= ms for repair in repairs)
 
 
 def begins_too_late(event: Event, end_ms: float) -> bool:
@@ -172,7 +186,8 @@ def late_events(start: Start, stop: Stop, end_ms: float | None = None) -> Iterat
     `end_ms` is the time at which the longest trial of a run ended. It defaults to the latest time
     at which a trial can end.
     """
-    end_ms = stop.horizon_ms if end_ms is None else end_ms
+    if end_ms is None:
+        end_ms = stop.horizon_ms
     if stop.on == "duration":
         remedy = "raise stop.duration_ms"
     elif end_ms < stop.horizon_ms:

@@ -47,8 +47,10 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
     @property
     def in_force(self) -> "Lease":
         """The system's lease parameters with any overrides applied. `lease` must not be "none"."""
-        own: dict[str, Any] = {k: v for k, v in structs.asdict(self).items() if v is not None}
-        return structs.replace(LEASES[own.pop("lease")], **own)
+        values: dict[str, Any] = structs.asdict(self)
+        defaults = LEASES[values.pop("lease")]
+        overrides = {name: value for name, value in values.items() if value is not None}
+        return structs.replace(defaults, **overrides)
 
     @property
     def times_ms(self) -> tuple[float, ...]:
@@ -81,7 +83,8 @@ class Lease(Struct, frozen=True):
     def patience_ms(self) -> float:
         """The longest time in ms that a renewal may take before the holder gives up."""
         deadline_ms = self.expires_ms if self.deadline_ms is None else self.deadline_ms
-        return deadline_ms - (self.renew_ms if self.deadline_from == "success" else 0.0)
+        elapsed_ms = self.renew_ms if self.deadline_from == "success" else 0.0
+        return deadline_ms - elapsed_ms
 
 
 LEASES = {

@@ -36,7 +36,9 @@ from .value_types import NANOSECOND_MS, short_ids
 
 _POLLS_MAX = 100_000  # The maximum number of polls during one timeout.
 _FREE_RUNNING = tuple(name for name, policy in POLICIES.items() if policy.free_running)
-_WITH_FACTOR, _WITH_STEP = ("rejections", "failures"), ("lost-elections", "kafka-2024")
+_BACKOFFS_WITH_FACTOR = ("rejections", "failures")
+_BACKOFFS_WITH_STEP = ("lost-elections", "kafka-2024")
+_LEASE_FIELDS = Clients.__struct_fields__[1:]  # All fields but `lease` itself.
 
 NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
     "cluster.leader": ("scenario.kind", ("leader-crash", "steady")),
@@ -49,10 +51,10 @@ NEEDS: Mapping[str, tuple[str, tuple[object, ...]]] = {
     "protocol.check_quorum_factor": ("protocol.check_quorum", (True, "periodic")),
     "protocol.recheck_ms": ("protocol.check_quorum", (True,)),
     "timeouts.escape_ms": ("protocol.priority", ("escape",)),
-    "timeouts.backoff_factor": ("timeouts.backoff", _WITH_FACTOR),
-    "timeouts.backoff_ms": ("timeouts.backoff", _WITH_STEP),
-    "timeouts.backoff_max_ms": ("timeouts.backoff", (*_WITH_FACTOR, *_WITH_STEP)),
-    **{f"clients.{name}": ("clients.lease", (*LEASES,)) for name in Clients.__struct_fields__[1:]},
+    "timeouts.backoff_factor": ("timeouts.backoff", _BACKOFFS_WITH_FACTOR),
+    "timeouts.backoff_ms": ("timeouts.backoff", _BACKOFFS_WITH_STEP),
+    "timeouts.backoff_max_ms": ("timeouts.backoff", _BACKOFFS_WITH_FACTOR + _BACKOFFS_WITH_STEP),
+    **{f"clients.{name}": ("clients.lease", tuple(LEASES)) for name in _LEASE_FIELDS},
 }
 """The keys that only take effect if another key has certain values.
 
@@ -77,11 +79,13 @@ def _check_leaders(merged: Given, structs: Mapping[str, Any]) -> None:
     cluster: Cluster = structs["cluster"]
     if not (cluster.down or cluster.witnesses or cluster.learners):
         return
-    running, voters = {*cluster.running}, {*cluster.voters}
+    running = set(cluster.running)
+    voters = set(cluster.voters)
+    witnesses = set(cluster.witnesses)
     down = ("cluster.down", "cluster.nodes")
     if not running:
         raise merged.error(f"all {cluster.nodes} servers are down; one must run", *down)
-    if both := {*cluster.witnesses} & {*cluster.learners}:
+    if both := witnesses & set(cluster.learners):
         problem = f"server {min(both)} cannot be both a witness and a learner: learners do not vote"
         raise merged.error(problem, "cluster.learners", "cluster.witnesses")
     if not voters:
@@ -90,7 +94,7 @@ def _check_leaders(merged: Given, structs: Mapping[str, Any]) -> None:
     if not running & voters:
         problem = "all running servers are learners; one must vote"
         raise merged.error(problem, "cluster.learners", *down)
-    if running & voters <= {*cluster.witnesses}:
+    if running & voters <= witnesses:
         problem = "all running voters are witnesses; one must be able to lead"
         raise merged.error(problem, "cluster.witnesses", "cluster.learners", *down)
 
@@ -109,7 +113,8 @@ def _check_quorum(merged: Given, structs: Mapping[str, Any]) -> None:
 
 def _check_lengths(merged: Given, structs: Mapping[str, Any]) -> None:
     """Check that each list with one entry per server has `cluster.nodes` entries."""
-    cluster, protocol = structs["cluster"], structs["protocol"]
+    cluster = structs["cluster"]
+    protocol = structs["protocol"]
     nodes = cluster.nodes
     if isinstance(cluster.log, tuple) and len(cluster.log) != nodes:
         problem = f"log must have one length per server, {nodes} in all, not {len(cluster.log)}"
@@ -128,7 +133,9 @@ def _check_lengths(merged: Given, structs: Mapping[str, Any]) -> None:
 def _check_start(merged: Given, structs: Mapping[str, Any]) -> None:
     """Check that the initial leader and the initial terms form a state that Raft can reach."""
     cluster: Cluster = structs["cluster"]
-    leader, terms, nodes = cluster.leader, cluster.terms, cluster.nodes
+    leader = cluster.leader
+    terms = cluster.terms
+    nodes = cluster.nodes
     if terms is not None and len(terms) != nodes:
         problem = f"terms must have one term per server, {nodes} in all, not {len(terms)}"
         raise merged.error(problem, "cluster.terms", "cluster.nodes")
@@ -136,17 +143,23 @@ def _check_start(merged: Given, structs: Mapping[str, Any]) -> None:
         problem = f"leader must be an id below cluster.nodes ({nodes}), not {leader}"
         raise merged.error(problem, "cluster.leader", "cluster.nodes")
     if leader is not None and leader not in cluster.possible_leaders:
-        lists = [x for x in ("down", "witnesses", "learners") if leader in getattr(cluster, x)]
-        why = f"it is in cluster.{lists[0]}" if lists else "another server has a longer log"
-        keys = "cluster.leader", f"cluster.{lists[0] if lists else 'log'}"
-        raise merged.error(f"server {leader} cannot lead at the start, because {why}", *keys)
+        key = "cluster.log"
+        why = "another server has a longer log"
+        for name in ("down", "witnesses", "learners"):
+            if leader in getattr(cluster, name):
+                key = f"cluster.{name}"
+                why = f"it is in cluster.{name}"
+                break
+        problem = f"server {leader} cannot lead at the start, because {why}"
+        raise merged.error(problem, "cluster.leader", key)
     if terms is None or structs["scenario"].kind == "cold-start":
         return
-    if leader is None and len({*terms}) > 1:
+    if leader is None and len(set(terms)) > 1:
         problem = "if the terms differ and a trial begins with a leader, set cluster.leader"
         raise merged.error(problem, "cluster.terms", "scenario.kind")
     term = terms[leader or 0]
-    if term < 1 or sum(terms[i] >= term for i in cluster.voters) < cluster.votes_needed:
+    voters_in_term = sum(terms[voter] >= term for voter in cluster.voters)
+    if term < 1 or voters_in_term < cluster.votes_needed:
         needed = "a term of 1 or more, which a quorum has reached"
         problem = f"no leader can have been elected in term {term}; it needs {needed}"
         raise merged.error(problem, "cluster.terms", "cluster.leader", "scenario.kind")
@@ -158,14 +171,16 @@ def _check_formula(merged: Given, structs: Mapping[str, Any]) -> None:
         return
     from .formulas import OF_SERVERS, program
 
+    parameters = dict.fromkeys(OF_SERVERS, 0) | dict(timeouts.parameters or ())
     try:
-        program(timeouts.formula, dict.fromkeys(OF_SERVERS, 0) | dict(timeouts.parameters or ()))
+        program(timeouts.formula, parameters)
     except InputError as error:
         raise merged.error(error.problem, STRATEGY if timeouts.strategy else FORMULA) from None
 
 
 def _check_parameters(merged: Given, structs: Mapping[str, Any]) -> None:
-    timeouts, nodes = structs["timeouts"], structs["cluster"].nodes
+    timeouts = structs["timeouts"]
+    nodes = structs["cluster"].nodes
     for name, value in timeouts.parameters or ():
         if isinstance(value, tuple) and len(value) != nodes and uses_parameter(timeouts, name):
             problem = f"must have one number per server, {nodes} in all, not {len(value)}"
@@ -175,7 +190,8 @@ def _check_parameters(merged: Given, structs: Mapping[str, Any]) -> None:
 def _check_events(merged: Given, structs: Mapping[str, Any]) -> None:
     """Check the lists of events that replace those of the timer policy."""
     timeouts: Timeouts = structs["timeouts"]
-    restart, redraw = "timeouts.restart_on", "timeouts.redraw_on"
+    restart = "timeouts.restart_on"
+    redraw = "timeouts.redraw_on"
     if timeouts.restart_on is None and timeouts.redraw_on is None:
         return
     policy = POLICIES[timeouts.timer]
@@ -196,17 +212,17 @@ def uses_parameter(timeouts: Timeouts, name: str) -> bool:
 
     If the strategy's code has not been loaded, every name counts as used.
     """
-    from .formulas import names_in
-
     if is_code(timeouts.strategy):
         return timeouts.code is None or timeouts.code.takes(name)
     return timeouts.formula is not None and name in names_in(timeouts.formula)
 
 
 def _check_matrix(merged: Given, structs: Mapping[str, Any]) -> None:
-    matrix, nodes = structs["network"].matrix, structs["cluster"].nodes
+    matrix = structs["network"].matrix
+    nodes = structs["cluster"].nodes
     if matrix is not None and len(matrix) != nodes:
-        key = next(key for key in ("network.matrix_ms", "network.matrix_rtt_ms") if key in merged)
+        matrix_keys = ("network.matrix_ms", "network.matrix_rtt_ms")
+        key = next(key for key in matrix_keys if key in merged)
         problem = f"the file must be for cluster.nodes ({nodes}) servers, not {len(matrix)}"
         raise merged.error(problem, key, "cluster.nodes")
 
@@ -219,7 +235,7 @@ def _check_links(merged: Given, structs: Mapping[str, Any]) -> None:
                 problem = f"ids must be below cluster.nodes ({nodes}), not {max(ids)}"
                 part = (f"[{i}].{end}", short_ids(ids))
                 raise merged.error(problem, LINKS, "cluster.nodes", part=part)
-        if len({*link.from_, *link.to}) == 1:
+        if len(set(link.from_) | set(link.to)) == 1:
             part = (f"[{i}].to", short_ids(link.to))
             raise merged.error("from and to must be different servers", LINKS, part=part)
 
@@ -239,7 +255,8 @@ def _check_servers(merged: Given, structs: Mapping[str, Any]) -> None:
 
 def _check_timer(merged: Given, structs: Mapping[str, Any]) -> None:
     timeouts: Timeouts = structs["timeouts"]
-    policy, has_ticks = POLICIES[timeouts.timer], timeouts.tick_ms > 0
+    policy = POLICIES[timeouts.timer]
+    has_ticks = timeouts.tick_ms > 0
     both = ("timeouts.timer", "timeouts.tick_ms")
     if policy.each_tick and not has_ticks:
         raise merged.error(f'timer "{timeouts.timer}" needs a tick_ms above 0', *both)
@@ -253,15 +270,20 @@ def _check_timer(merged: Given, structs: Mapping[str, Any]) -> None:
     if timeouts.detector != "none" and (timeouts.timer != "redraw" or has_ticks):
         problem = f'detector "{timeouts.detector}" needs timer "redraw" and tick_ms = 0'
         raise merged.error(problem, "timeouts.detector", *both)
+
+
+def _check_polling(merged: Given, structs: Mapping[str, Any]) -> None:
+    timeouts: Timeouts = structs["timeouts"]
     low_ms, high_ms = timeouts.poll_ms
     if not high_ms:
         return
     if low_ms < NANOSECOND_MS:
         raise merged.error("must be 0 or a range that begins above 0", "timeouts.poll_ms")
-    if has_ticks:
+    if timeouts.tick_ms > 0:
         problem = "poll_ms and tick_ms cannot be combined; one must be 0"
         raise merged.error(problem, "timeouts.poll_ms", "timeouts.tick_ms")
-    longest_ms = max(timeouts.heartbeat_ms, *(high for _, (_, high) in _timeout_ranges(timeouts)))
+    high_ends_ms = [high for _, (_, high) in _timeout_ranges(timeouts)]
+    longest_ms = max(timeouts.heartbeat_ms, *high_ends_ms)
     if timeouts.backoff != "none":
         longest_ms = max(longest_ms, timeouts.backoff_max_ms)
     # Reject very short intervals, because the simulator draws every poll and would seem to hang.
@@ -315,10 +337,8 @@ def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
     timeouts: Timeouts = structs["timeouts"]
     if structs["scenario"].kind == "cold-start":
         return
-    own = [entry.election_ms[0] for entry in timeouts.server if entry.election_ms is not None]
-    # A formula or a class need not keep to the range, so a factor says nothing about its timeouts.
-    scale = 1 if timeouts.formula or is_code(timeouts.strategy) else timeouts.scale or 1
-    shortest_ms = low_ms = scale * min([timeouts.election_ms[0], *own])
+    shortest_ms = _shortest_timeout_ms(timeouts)
+    low_ms = shortest_ms
     is_too_long = timeouts.heartbeat_ms >= low_ms
     by_ticks = timeouts.tick_ms > 0 and not is_too_long
     if by_ticks:
@@ -349,13 +369,25 @@ def _check_heartbeat(merged: Given, structs: Mapping[str, Any]) -> None:
     raise merged.error(problem, *keys)
 
 
+def _shortest_timeout_ms(timeouts: Timeouts) -> float:
+    """Return the shortest election timeout of any follower, after scaling."""
+    own = [entry.election_ms[0] for entry in timeouts.server if entry.election_ms is not None]
+    low_ms = min([timeouts.election_ms[0], *own])
+    # A formula or a class need not keep to the range, so a factor says nothing about its timeouts.
+    if timeouts.formula or is_code(timeouts.strategy):
+        return low_ms
+    return (timeouts.scale or 1) * low_ms
+
+
 def _check_limit(merged: Given, structs: Mapping[str, Any]) -> None:
     """Check that stop.limit_ms is long enough for a trial to meet its stop rule."""
     stop: Stop = structs["stop"]
     if stop.on == "duration" and stop.limit_ms < stop.duration_ms:
-        bound, needed_ms = "at least", stop.duration_ms
+        bound = "at least"
+        needed_ms = stop.duration_ms
     elif stop.on == "stable" and stop.limit_ms <= stop.stable_ms:
-        bound, needed_ms = "above", stop.stable_ms
+        bound = "above"
+        needed_ms = stop.stable_ms
     else:
         return
     problem = f"limit_ms ({_number(stop.limit_ms)}) must be {bound} {stop.on}_ms "
@@ -388,8 +420,9 @@ def without_effect(merged: Given, structs: Mapping[str, Any]) -> Iterator[InputE
     if not has_times and merged.rank.get(TIME_UNIT, 0) > start_rank:
         yield merged.error("has no effect without a built-in scenario that has times", TIME_UNIT)
     timeouts: Timeouts = structs["timeouts"]
-    protocol, key = structs["protocol"], "protocol.priorities"
-    is_read = is_code(timeouts.strategy or "") or "priority" in names_in(timeouts.formula or "0")
+    protocol = structs["protocol"]
+    key = "protocol.priorities"
+    is_read = is_code(timeouts.strategy) or "priority" in names_in(timeouts.formula or "0")
     is_ignored = protocol.priorities and protocol.priority == "none" and not is_read
     if is_ignored and merged.rank[key] > merged.rank.get("protocol.priority", 0):
         rules = (
@@ -452,6 +485,7 @@ CHECKS: Mapping[Callable[[Given, Mapping[str, Any]], None], tuple[str, ...]] = {
     _check_links: ("cluster.nodes", LINKS),
     _check_servers: ("cluster.nodes", SERVERS),
     _check_timer: ("timeouts",),
+    _check_polling: ("timeouts",),
     check_events: ("cluster", "scenario", "stop.on"),
     _check_ticks: ("timeouts",),
     _check_heartbeat: ("timeouts", "scenario.kind", "node.drift_ppm"),
@@ -462,6 +496,6 @@ CHECKS: Mapping[Callable[[Given, Mapping[str, Any]], None], tuple[str, ...]] = {
 """The checks in the order in which they run, each with the tables and keys that it reads."""
 
 INDEPENDENT_CHECKS = [
-    x for x in CHECKS if x not in (_check_parameters, _check_formula, _check_events)
+    check for check in CHECKS if check not in (_check_parameters, _check_formula, _check_events)
 ]
 """The checks that may depend on the value of an independent key (see `independent_keys`)."""

@@ -11,7 +11,13 @@ from .preset import is_before
 from .round_trips import round_trip_ms
 from .simulated import Simulated
 
-_OF_OUTAGES = ("unavailable_ms", "longest_outage_ms", "rate.availability", "lost_leases", "lease")
+_OUTAGE_METRICS = (
+    "unavailable_ms",
+    "longest_outage_ms",
+    "rate.availability",
+    "lost_leases",
+    "lease",
+)
 
 
 def corrected_rules(scenario: Simulated, version: str, metric: str = "digest") -> Iterator[str]:
@@ -25,7 +31,8 @@ def corrected_rules(scenario: Simulated, version: str, metric: str = "digest") -
         yield "pre-votes, which a server now grants if it knows no leader"
     if not is_before(version, "0.5.0"):
         return
-    timeouts, has_faults = scenario.timeouts, bool(scenario.scenario.event)
+    timeouts = scenario.timeouts
+    has_faults = bool(scenario.scenario.event)
     logs_grow = scenario.stop.on == "duration"
     if timeouts.rank_ms and (logs_grow or has_faults):
         yield "the ranks of by-log and timeouts.rank_ms, which now follow the current logs"
@@ -33,7 +40,7 @@ def corrected_rules(scenario: Simulated, version: str, metric: str = "digest") -
         yield "the logs with dynatune, which now grow"
     outlasts_election = logs_grow or scenario.stop.on == "stable"
     can_fail = has_faults or outlasts_election or scenario.clients.lease != "none"
-    if can_fail and metric.startswith(("digest", *_OF_OUTAGES)):
+    if can_fail and metric.startswith(("digest", *_OUTAGE_METRICS)):
         yield "availability, which now needs a quorum that still supports the leader"
 
 
@@ -48,7 +55,8 @@ def _may_check_before_response(scenario: Simulated) -> bool:
 
 def _delays_ignored_requests(scenario: Simulated) -> bool:
     """Whether a request can reach a server that is writing, and is still in its wait after boot."""
-    protocol, write = scenario.protocol, scenario.node.persist_ms
+    protocol = scenario.protocol
+    write = scenario.node.persist_ms
     ignores = "wait-after-start" in protocol.quirks and protocol.refusals == "silent"
     is_early = scenario.scenario.kind == "cold-start" and protocol.pre_vote == "off"
     return ignores and is_early and write is not None and not write.is_nothing

@@ -102,7 +102,8 @@ class Description:
             base = ()
         own.pop("preset", None)
         with settings.of_preset(preset_of(base)):
-            return cls((*base, Layer(source, Path(os.path.abspath(folder)), flatten(own, source))))
+            layer = Layer(source, Path(os.path.abspath(folder)), flatten(own, source))
+        return cls((*base, layer))
 
     def under(self, fault: str | None) -> Description:
         return self if fault is None else replace(self, fault=fault)
@@ -123,15 +124,18 @@ class Description:
         if isinstance(overrides, str):
             raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
         keys = keys or {}
-        layers = [layer.values for layer in (*self.base, *self.keys)]
         formulas = [strategy, *formulas_in(keys)]
-        formulas += (values.get(key) for values in layers for key in (STRATEGY, FORMULA))
-        source = OVERRIDE if overrides or (is_command() and not keys) else KEYWORDS
+        for lower in (*self.base, *self.keys):
+            formulas += [lower.values.get(STRATEGY), lower.values.get(FORMULA)]
+        is_from_options = overrides or (is_command() and not keys)
+        source = OVERRIDE if is_from_options else KEYWORDS
         with settings.of_preset(preset_of(self.base)):
             options = from_overrides(with_parameters(overrides, formulas))
             arguments = plain_data(keyword_keys(keys, formulas))
             layer = from_keys(arguments, source=source, folder=Path.cwd())
-        values = {key: x for given in (*options, layer) for key, x in given.values.items()}
+        values: dict[str, object] = {}
+        for given in (*options, layer):
+            values.update(given.values)
         codes: Mapping[str, Code] = {}
         if strategy is not None:
             from .strategy_code import loaded
@@ -143,24 +147,33 @@ class Description:
 
     @property
     def has_strategy(self) -> bool:
-        return any(map(merge_layers((*self.base, *self.keys)).values.get, (STRATEGY, FORMULA)))
+        values = merge_layers((*self.base, *self.keys)).values
+        return bool(values.get(STRATEGY) or values.get(FORMULA))
 
     def layers(self) -> Layers:
         """Return the layers of all parts, in the order in which they are merged."""
-        below, fault, above = self.base, self.fault, (*self._explicit(),)
+        below = self.base
+        fault = self.fault
+        above = tuple(self._explicit())
         if fault is None and (self.time_unit_ms or stated_unit(above)):
             # Apply the new unit to the built-in scenario that a finished scenario already has.
-            for place in [i for i, layer in enumerate(below) if layer.fault][-1:]:
-                fault = below[place].fault
-                below, above = below[:place], (*below[place + 1 :], *above)
+            fault_ranks = [rank for rank, layer in enumerate(below) if layer.fault]
+            if fault_ranks:
+                last = fault_ranks[-1]
+                fault = below[last].fault
+                above = below[last + 1 :] + above
+                below = below[:last]
         if fault is None:
             return (*below, *above)
         return (*below, self._fault_layer(fault, (*below, *above)), *above)
 
     def _explicit(self) -> Iterator[Layer]:
-        for place, layer in enumerate(self.keys):
-            has_rivals = STRATEGY in layer.values and any(x.values for x in self.keys[:place])
-            yield replace(layer, yields_to=place) if has_rivals and self.keys_win else layer
+        for rank, layer in enumerate(self.keys):
+            may_yield = self.keys_win and STRATEGY in layer.values
+            if may_yield and any(lower.values for lower in self.keys[:rank]):
+                yield replace(layer, yields_to=rank)
+            else:
+                yield layer
 
     def _fault_layer(self, fault: str, others: Layers) -> Layer:
         merged = with_derived_keys(merge_layers(others))
@@ -175,8 +188,9 @@ class Description:
         if not builtin.has_times(fault):
             return Layer(source, Path(), values, fault)
         # A scenario's own unit stays implicit, so that a saved copy can face other faults.
-        common = {TIME_UNIT: unit_ms} if self.time_unit_ms else {}
-        return Layer(source, Path(), {**values, **common}, fault, unit_ms)
+        if self.time_unit_ms:
+            values[TIME_UNIT] = unit_ms
+        return Layer(source, Path(), values, fault, unit_ms)
 
 
 def _fields(merged: Given, keys: Iterable[str]) -> dict[str, Any]:
@@ -196,8 +210,11 @@ def _places(merged: Given) -> Sequence[str]:
 
 def stated_unit(layers: Sequence[Layer]) -> float | str | None:
     """Return the value that the user gave to scenario.time_unit_ms, if any."""
-    setting = (x for x in reversed(layers) if TIME_UNIT in x.values and not x.fault)
-    return next((checked(TIME_UNIT, x.values[TIME_UNIT], x.source) for x in setting), None)
+    for layer in reversed(layers):
+        if TIME_UNIT in layer.values and not layer.fault:
+            unit: float | str | None = checked(TIME_UNIT, layer.values[TIME_UNIT], layer.source)
+            return unit
+    return None
 
 
 @contextmanager
@@ -228,5 +245,8 @@ def _preset_layers(name: str) -> Layers:
 
 def preset_of(layers: Iterable[Layer]) -> str | None:
     """Return the name of the preset among the layers, or None if there is no preset."""
-    sources = filter(presets.is_preset, (layer.source or "" for layer in layers))
-    return next((source.removeprefix(presets.SOURCE_PREFIX) for source in sources), None)
+    for layer in layers:
+        source = layer.source or ""
+        if presets.is_preset(source):
+            return source.removeprefix(presets.SOURCE_PREFIX)
+    return None

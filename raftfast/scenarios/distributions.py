@@ -99,23 +99,19 @@ def is_valid(distribution: Distribution) -> bool:
     A distribution from a results file may be damaged or forged, and the engine does not validate
     it.
     """
-    kind, parts = distribution.kind, distribution.components
+    kind = distribution.kind
+    parts = distribution.components
     if kind == "samples":
-        return (
-            (distribution.parameters, distribution.below, parts) == ((), "redraw", ())
-            and min(distribution.values_ms, default=-1.0) >= 0.0
-            and distribution.plus_ms >= 0.0
-            and _longest_ms(distribution) <= MS_MAX
-            and (distribution.answered is None or 0.0 < distribution.answered <= 1.0)
-        )
+        return _are_valid_samples(distribution)
     if kind == "mixture":
         # Check the weights first, using dummy components, and then check each real component.
         written: object = [[weight, 0] for weight in distribution.parameters]
         zeros = (Distribution("constant", (0.0,)),) * len(parts)
         distribution = replace(distribution, components=zeros)
+    elif kind in _PAIRS:
+        written = distribution.parameters
     else:
-        parameters = distribution.parameters
-        written = parameters if kind in _PAIRS else next(iter(parameters), None)
+        written = distribution.parameters[0] if distribution.parameters else None
     table = {kind: written, "plus": distribution.plus_ms}
     if kind == "normal":
         table["below"] = distribution.below
@@ -124,6 +120,15 @@ def is_valid(distribution: Distribution) -> bool:
     except InputError:
         return False
     return parsed == distribution and all(map(is_valid, parts))
+
+
+def _are_valid_samples(samples: Distribution) -> bool:
+    if (samples.parameters, samples.below, samples.components) != ((), "redraw", ()):
+        return False
+    if samples.answered is not None and not 0.0 < samples.answered <= 1.0:
+        return False
+    shortest_ms = min(samples.values_ms, default=-1.0)
+    return shortest_ms >= 0.0 and samples.plus_ms >= 0.0 and _longest_ms(samples) <= MS_MAX
 
 
 def _table(spec: Mapping[object, object], at: Origin, folder: PurePath, depth: int) -> Distribution:
@@ -135,7 +140,8 @@ def _table(spec: Mapping[object, object], at: Origin, folder: PurePath, depth: i
     if _PERCENTILE.fullmatch(kind):
         parsed = _from_percentiles(spec, at)
     elif kind in FILES:
-        parsed = (_of_ping if kind == "ping" else _of_samples)(spec, at, folder)
+        read = _of_ping if kind == "ping" else _of_samples
+        parsed = read(spec, at, folder)
     else:
         parsed = _parse_kind(kind, spec[kind], at.part(kind), folder, depth)
     if "below" in spec:
@@ -148,7 +154,8 @@ def _table(spec: Mapping[object, object], at: Origin, folder: PurePath, depth: i
         parsed = replace(parsed, plus_ms=_number(spec["plus"], at.part("plus")))
     if kind == "normal" and parsed.below == "redraw":
         _check_redraw(parsed.parameters, at.part("normal"))
-    if (longest_ms := _longest_ms(parsed)) > MS_MAX:
+    longest_ms = _longest_ms(parsed)
+    if longest_ms > MS_MAX:
         raise at.error(f"adds up to {longest_ms:.12g} ms; must be at most 1e9 ms")
     return parsed
 
@@ -162,10 +169,10 @@ def _kind_of(spec: Mapping[object, object], at: Origin) -> str:
     known = (*_NAMES, *_OPTIONS, *percentiles)
     for name in spec:
         if name not in known:
-            near = suggestions(str(name), known)
-            problem = f"unknown key; did you mean {near[0]}?" if near else ""
-            raise at.part(name).error(problem or unknown_key(name, known, "it"))
-    kinds = [*(kind for kind in _NAMES if kind in spec), *percentiles[:1]]
+            if near := suggestions(str(name), known):
+                raise at.part(name).error(f"unknown key; did you mean {near[0]}?")
+            raise at.part(name).error(unknown_key(name, known, "it"))
+    kinds = [kind for kind in _NAMES if kind in spec] + percentiles[:1]
     if not kinds:
         problem = f"has no distribution; must have one of {', '.join(_NAMES)}, or two "
         raise at.error(f"{problem}percentiles such as p50 and p99")
@@ -186,7 +193,8 @@ def _of_samples(spec: Mapping[object, object], at: Origin, folder: PurePath) -> 
     from ..readers.headings import LATENCIES, Wanted
     from ..readers.samples import read_samples
 
-    column, unit = spec.get("column"), spec.get("unit")
+    column = spec.get("column")
+    unit = spec.get("unit")
     if column is not None and type(column) not in (str, int):
         raise at.part("column").mismatch(column, "a heading as a string, or a number from 1")
     if unit is not None and str(unit).lower() not in TIMES_MS:
@@ -208,12 +216,14 @@ def _of_ping(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Dis
     host = spec.get("host")
     if host is not None and not isinstance(host, str):
         raise at.part("host").mismatch(host, "a name or an address, as a string")
-    links, reading = read_links(load(locate(spec["ping"], at.part("ping"), folder)), host)
+    file = locate(spec["ping"], at.part("ping"), folder)
+    links, reading = read_links(load(file), host)
     if len(links) > 1:
         mixed = 'every link draws from all hosts; to choose one, add host = "NAME"'
         reading = reading._replace(notes=(*reading.notes, mixed))
     announce(reading)
-    replies = sorted((x for link in links for x in link.replies), key=lambda reply: reply[0])
+    replies = [reply for link in links for reply in link.replies]
+    replies.sort(key=lambda reply: reply[0])
     answered = sum(link.answered for link in links) / sum(link.sent for link in links)
     return Distribution("samples", (), values_ms=tuple(ms for _, ms in replies), answered=answered)
 
@@ -248,7 +258,8 @@ def _pair(kind: str, value: object, at: Origin) -> tuple[float, float]:
     if not isinstance(value, list | tuple) or len(value) != len(names):
         raise at.mismatch(value, f"a list [{', '.join(names)}]")
     # A normal distribution can have a negative mean, since `below` handles negative samples.
-    first = _number(value[0], at, names[0], -MS_MAX if kind == "normal" else 0.0)
+    lowest = -MS_MAX if kind == "normal" else 0.0
+    first = _number(value[0], at, names[0], lowest)
     second = _number(value[1], at, names[1])
     if kind == "uniform" and first > second:
         raise at.wrong(value, "must be [low, high] with low <= high")
@@ -335,37 +346,46 @@ def _longest_ms(distribution: Distribution) -> float:
         longest_ms = max(map(_longest_ms, distribution.components))
     elif distribution.values_ms:
         longest_ms = max(distribution.values_ms)
+    elif distribution.kind == "uniform":
+        longest_ms = distribution.parameters[1]
     else:
-        longest_ms = distribution.parameters[1 if distribution.kind == "uniform" else 0]
+        longest_ms = distribution.parameters[0]
     return longest_ms + distribution.plus_ms
 
 
-def share_above(d: Distribution, ms: float) -> float:
+def share_above(distribution: Distribution, ms: float) -> float:
     """Return the probability that the distribution produces a value above `ms`."""
-    ms -= d.plus_ms
-    if d.kind == "mixture":
-        parts = zip(d.parameters, d.components, strict=True)
+    ms -= distribution.plus_ms
+    if distribution.kind == "mixture":
+        parts = zip(distribution.parameters, distribution.components, strict=True)
         return math.fsum(weight * share_above(part, ms) for weight, part in parts)
-    if d.kind == "samples":
-        return sum(value > ms for value in d.values_ms) / len(d.values_ms)
-    first, second = (*d.parameters, 0.0)[:2]
-    if ms < 0.0 or d.kind == "constant":
-        return float(first > ms)
+    if distribution.kind == "samples":
+        return sum(value > ms for value in distribution.values_ms) / len(distribution.values_ms)
+    return _parametric_share_above(distribution, ms)
+
+
+def _parametric_share_above(distribution: Distribution, ms: float) -> float:
+    """Return `share_above` for a distribution with one or two parameters, ignoring `plus_ms`."""
+    kind = distribution.kind
+    first, second = (*distribution.parameters, 0.0)[:2]
+    share_if_constant = float(first > ms)  # A distribution without any spread is a constant.
+    if ms < 0.0 or kind == "constant":
+        return share_if_constant
     share = 0.0
-    if d.kind == "uniform":
-        share = (second - ms) / (second - first) if second > first else float(first > ms)
-    elif d.kind == "normal":
-        share = _normal_above((ms - first) / second) if second > 0.0 else float(first > ms)
-        if d.below == "redraw":
+    if kind == "uniform":
+        share = (second - ms) / (second - first) if second > first else share_if_constant
+    elif kind == "normal":
+        share = _normal_above((ms - first) / second) if second > 0.0 else share_if_constant
+        if distribution.below == "redraw":
             share /= 1.0 - normal_below_zero(first, second)
     elif first > 0.0 and ms > 0.0:
         scaled = ms / first
-        if d.kind == "exponential":
+        if kind == "exponential":
             share = math.exp(-scaled)
-        elif d.kind == "pareto":
+        elif kind == "pareto":
             share = scaled**-second
         else:
-            share = _normal_above(math.log(scaled) / second) if second > 0.0 else float(first > ms)
+            share = _normal_above(math.log(scaled) / second) if second > 0.0 else share_if_constant
     return min(1.0, max(0.0, share))
 
 

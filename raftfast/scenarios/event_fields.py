@@ -39,17 +39,20 @@ def field_of(key: str) -> EventField | None:
     match = _FIELD.fullmatch(key)
     if match is None or match[2] not in FIELDS:
         return None
-    return EventField(int(match[1]) if match[1] else None, match[2])
+    index = int(match[1]) if match[1] else None
+    return EventField(index, match[2])
 
 
 def indexed(key: str) -> str:
     """Add the index to the field of a single event. Other keys stay unchanged."""
-    return field.key if (field := field_of(key)) else key
+    field = field_of(key)
+    return field.key if field else key
 
 
 def shape_of(key: str) -> Key | None:
     """Return the type of a key in KEYS or of an event's field, or None for any other name."""
-    return FIELDS[field.name] if (field := field_of(key)) else KEYS.get(key)
+    field = field_of(key)
+    return FIELDS[field.name] if field else KEYS.get(key)
 
 
 def is_below_events(key: str) -> bool:
@@ -78,10 +81,12 @@ def unknown_field(key: str) -> str:
 
 def replaced_fields(lower: Mapping[str, object], higher: Mapping[str, object]) -> list[str]:
     """Return the fields of lower layers that a higher layer replaces, in either spelling."""
-    own = {*map(indexed, filter(field_of, higher))}
-    if not own and EVENTS not in higher:
+    if EVENTS in higher:
+        return list(filter(field_of, lower))
+    higher_fields = {indexed(key) for key in higher if field_of(key)}
+    if not higher_fields:
         return []
-    return [key for key in filter(field_of, lower) if EVENTS in higher or indexed(key) in own]
+    return [key for key in filter(field_of, lower) if indexed(key) in higher_fields]
 
 
 def apply(merged: Given) -> Given:
@@ -90,10 +95,13 @@ def apply(merged: Given) -> Given:
     Raises InputError if a field names no event of the user's own.
     """
     fields = {key: field for key in merged.values if (field := field_of(key))}
+    if not fields:
+        return merged
     events = merged.values.get(EVENTS, [])
-    if not fields or not isinstance(events, list) or not all(isinstance(x, dict) for x in events):
+    if not isinstance(events, list) or not all(isinstance(event, dict) for event in events):
         return merged  # Malformed events get their own error later.
-    events, rank = [*map(dict, events)], dict(merged.rank)
+    events = [dict(event) for event in events]
+    rank = dict(merged.rank)
     for key, field in fields.items():
         problem = index_problem(field, events)
         if fault := merged.layer(EVENTS).fault:
@@ -101,8 +109,8 @@ def apply(merged: Given) -> Given:
                 f"the events of the built-in scenario {fault} are not keys; "
                 "set time_unit, or write the events in a scenario file"
             )
-        elif key != field.key and field.key in fields:
-            problem = problem or f"is given twice, also as {field.key}"
+        elif not problem and key != field.key and field.key in fields:
+            problem = f"is given twice, also as {field.key}"
         if problem:
             raise InputError(problem, key=key, source=merged.layer(key).source)
         events[field.event or 0][field.name] = merged.values[key]
@@ -112,7 +120,8 @@ def apply(merged: Given) -> Given:
 
 def index_problem(field: EventField, events: Sequence[Mapping[str, Any]]) -> str:
     """Return an error message that lists the events, unless the field names exactly one of them."""
-    if field.event in range(len(events)) or (field.event is None and len(events) == 1):
+    means_only_event = field.event is None and len(events) == 1
+    if means_only_event or field.event in range(len(events)):
         return ""
     if not events:
         return f"the scenario has no events; add a [[{EVENTS}]] table to a scenario file"
@@ -125,4 +134,5 @@ def index_problem(field: EventField, events: Sequence[Mapping[str, Any]]) -> str
 
 def _described(event: Mapping[str, Any]) -> str:
     forms = {"do": "{}", "who": "{}", "at_ms": "at {} ms", "every_ms": "every {} ms"}
-    return " ".join(forms[x].format(show(event[x]).strip('"')) for x in forms if x in event)
+    values = {name: show(event[name]).strip('"') for name in forms if name in event}
+    return " ".join(forms[name].format(value) for name, value in values.items())

@@ -84,9 +84,9 @@ def _target_problem(event: Event) -> str:
         return 'who must be "random", an id or a list of ids'
     if event.who not in (None, "leader") and event.do == "transfer":
         return 'who must be "leader" or unset: only a leader can transfer its leadership'
-    if event.do == "unblock" and min(*_ids(event.from_), *_ids(event.to)) < 0:
+    if event.do == "unblock" and min(_ids(event.from_) + _ids(event.to)) < 0:
         return "from and to must be ids"
-    if sum(isinstance(server, str) for group in event.groups for server in group) > 1:
+    if sum(isinstance(server, str) for server in _grouped(event)) > 1:
         return 'groups can have one "leader", "follower" or "random"'
     if (event.from_, event.to) in (("follower", "random"), ("random", "follower")):
         return 'the other end of a link of a "follower" must be "leader" or ids'
@@ -94,10 +94,11 @@ def _target_problem(event: Event) -> str:
 
 
 def _id_problem(event: Event, nodes: int) -> str:
-    grouped = [server for group in event.groups for server in group]
+    grouped = _grouped(event)
     if len(set(grouped)) < len(grouped):
         return "groups must have each id only once"
-    for server in (*_ids(event.who), *_ids(event.from_), *_ids(event.to), *grouped):
+    ids = _ids(event.who) + _ids(event.from_) + _ids(event.to)
+    for server in (*ids, *grouped):
         if not isinstance(server, str) and server >= nodes:
             return f"ids must be below cluster.nodes ({nodes}), not {server}"
     if event.from_ and not _pairs(event):
@@ -110,7 +111,7 @@ def _transferee_problem(event: Event, cluster: Cluster) -> str:
         return ""
     if isinstance(event.to, str) or len(event.to) > 1:
         return "to must be one id"
-    if event.to[0] in (*cluster.down, *cluster.witnesses, *cluster.learners):
+    if event.to[0] in cluster.down + cluster.witnesses + cluster.learners:
         return f"to must be a server that can lead; {event.to[0]} cannot"
     return ""
 
@@ -126,35 +127,52 @@ def rows(
     groups: list[int] = []
     for entry, event in enumerate(events):
         low, high = event.at_ms or (0.0, 0.0)
-        at = (ns(low), ns(high) - ns(low))
+        low_ns = ns(low)
+        span_ns = ns(high) - low_ns
         every = constants.NONE
         if event.every_ms is not None:
             every = add_distribution(Distribution("exponential", (event.every_ms,)))
         duration = constants.NONE if event.for_ms is None else add_distribution(event.for_ms)
         amount = ns(event.add_ms or 0.0)
-        ends = [(server, 0) for server in _ids(event.who)] or [(constants.NONE, 0)]
         if event.do == "partition":
             amount = len(groups)
-            # Groups are numbered from 1. All servers that are not listed are in group 0.
-            group_of = {x: i for i, group in enumerate(event.groups, 1) for x in group}
+            group_of = _group_numbers(event)
             groups += [group_of.get(server, 0) for server in range(nodes)]
-            # If a group contains one of _TARGETS, record that target and its group. The engine
-            # chooses the actual server when the partition begins.
-            ends = [(who, group_of[name]) for name, who in _TARGETS.items() if name in group_of]
-            ends = ends or [(constants.NONE, 0)]
-        elif event.do == "transfer":
-            (transferee,) = _ids(event.to) or (constants.RANDOM_SERVER,)
-            ends = [(constants.CURRENT_LEADER, transferee)]
-        elif event.from_:
-            ends = _pairs(event)
         do: int = getattr(constants, f"FAULT_{event.do.upper()}".replace("-", "_"))
-        out += [(entry, do, *at, every, *pair, duration, amount) for pair in ends]
+        for who, to in _ends(event) or [(constants.NONE, 0)]:
+            out.append((entry, do, low_ns, span_ns, every, who, to, duration, amount))
     return out, groups
+
+
+def _ends(event: Event) -> list[tuple[int, int]]:
+    """Return the fields "who or from" and "to" of each row. Some events name no server."""
+    if event.do == "partition":
+        # If a group contains one of _TARGETS, record that target and its group. The engine
+        # chooses the actual server when the partition begins.
+        group_of = _group_numbers(event)
+        return [(who, group_of[name]) for name, who in _TARGETS.items() if name in group_of]
+    if event.do == "transfer":
+        (transferee,) = _ids(event.to) or (constants.RANDOM_SERVER,)
+        return [(constants.CURRENT_LEADER, transferee)]
+    if event.from_:
+        return _pairs(event)
+    return [(server, 0) for server in _ids(event.who)]
+
+
+def _group_numbers(event: Event) -> dict[int | str, int]:
+    """Return the group of each listed server, from 1. All other servers are in group 0."""
+    return {server: number for number, group in enumerate(event.groups, 1) for server in group}
+
+
+def _grouped(event: Event) -> list[int | str]:
+    return [server for group in event.groups for server in group]
 
 
 def _ids(servers: str | tuple[int, ...] | None) -> tuple[int, ...]:
     """Return server ids as a tuple. The _TARGETS become special negative ids."""
-    return (_TARGETS[servers],) if isinstance(servers, str) else servers or ()
+    if isinstance(servers, str):
+        return (_TARGETS[servers],)
+    return servers or ()
 
 
 def _pairs(event: Event) -> list[tuple[int, int]]:

@@ -50,13 +50,17 @@ def with_time_unit(scenario: Scenario, unit_ms: float) -> Scenario:
 
 def with_same_fault(scenarios: Sequence[Scenario]) -> list[Scenario]:
     """Give the built-in faults of all scenarios the longest of their units and durations."""
-    unit_ms = max((fault.unit_ms for fault in map(fault_of, scenarios) if fault), default=0.0)
+    faults = [fault_of(scenario) for scenario in scenarios]
+    unit_ms = max((fault.unit_ms for fault in faults if fault), default=0.0)
     alike = [with_time_unit(scenario, unit_ms) for scenario in scenarios]
     # The duration also depends on the fault and on the number of servers.
-    duration_ms = max((x.stop.lasting_ms or 0.0 for x in alike), default=0.0)
-    return [
-        x.replace(**{DURATION: duration_ms})
-        if x._resolved.given.layer(DURATION).fault and x.stop.lasting_ms not in (None, duration_ms)
-        else x
-        for x in alike
-    ]
+    duration_ms = max((scenario.stop.lasting_ms or 0.0 for scenario in alike), default=0.0)
+    return [_with_duration(scenario, duration_ms) for scenario in alike]
+
+
+def _with_duration(scenario: Scenario, duration_ms: float) -> Scenario:
+    """Return the scenario with another duration, if its duration comes from a built-in fault."""
+    is_from_fault = scenario._resolved.given.layer(DURATION).fault
+    if not is_from_fault or scenario.stop.lasting_ms in (None, duration_ms):
+        return scenario
+    return scenario.replace(**{DURATION: duration_ms})

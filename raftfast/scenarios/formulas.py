@@ -48,6 +48,7 @@ _ARITHMETIC = {
     ast.Mod: constants.OPERATION_MODULO,
     ast.Pow: constants.OPERATION_POWER,
 }
+_EXTREMES = {"min": constants.OPERATION_MINIMUM, "max": constants.OPERATION_MAXIMUM}
 _FORBIDDEN = re.compile(r"[^\w .,+\-*/%()<>=!]", re.ASCII)
 _ADVICE = {"^": "write ** for a power", "?": "write a if condition else b"}
 _ALLOWED = f"a formula has arithmetic, comparisons, a if c else b, {joined(FUNCTIONS)}"
@@ -71,7 +72,8 @@ def parse(text: str) -> ast.expr:
             tree = ast.parse(line.strip(), mode="eval").body
     except SyntaxError as error:
         column = indent + error.offset - 1 if error.offset else len(line.rstrip())
-        raise _error(column, error.msg.partition(". ")[0].partition(";")[0]) from None
+        first_clause = error.msg.partition(". ")[0].partition(";")[0]
+        raise _error(column, first_clause) from None
     except (RecursionError, MemoryError):
         raise InputError("is nested too deeply") from None
     parts = [node for node in ast.walk(tree) if isinstance(node, ast.expr)]
@@ -97,10 +99,13 @@ def program(text: str, parameters: Parameters, scale: float = 1.0) -> FormulaCon
 
     Raises InputError if the formula is invalid. The message gives the position of the mistake.
     """
-    shape = tuple((name, x if isinstance(x, tuple) else 0.0) for name, x in parameters.items())
-    config, places = _translated(text, shape, scale)
-    registers = [*config.registers]
-    for register, name in places:
+    # Single numbers are filled in afterwards, so that they do not defeat the cache.
+    shape = tuple(
+        (name, value if isinstance(value, tuple) else 0.0) for name, value in parameters.items()
+    )
+    config, parameter_registers = _translated(text, shape, scale)
+    registers = list(config.registers)
+    for register, name in parameter_registers:
         registers[register] = float(cast(float, parameters[name]))
     return replace(config, registers=tuple(registers))
 
@@ -109,19 +114,20 @@ def program(text: str, parameters: Parameters, scale: float = 1.0) -> FormulaCon
 def _translated(
     text: str, parameters: tuple[tuple[str, float | tuple[float, ...]], ...], scale: float
 ) -> tuple[FormulaConfig, list[tuple[int, str]]]:
-    """Return the program of a formula, and the `places` of its parameters."""
+    """Return the program of a formula, and the registers of its parameters."""
     translator = _Translator(dict(parameters), scale)
     result = translator.register_of(parse(text))
     if scale != 1:
         result = translator.product(result, translator.constant(scale))
     steady, varying = translator.instructions
-    if varying[-4:-3] != [result]:
+    last_result = varying[-4] if varying else None
+    if last_result != result:
         # The engine takes each timeout from the last instruction, so multiply the result by 1.
         translator.varying.add(result)
         translator.product(result, translator.constant(1))
     inputs = sum(1 << i for i, name in enumerate(INPUTS) if name in translator.inputs)
     config = FormulaConfig((*steady, *varying), tuple(translator.registers), len(steady), inputs)
-    return config, translator.places
+    return config, translator.parameter_registers
 
 
 def _error(column: int, problem: str) -> InputError:
@@ -139,7 +145,8 @@ class _Translator:
             for every timeout, and the second holds the rest.
         varying: The registers whose values differ from draw to draw.
         inputs: The names of the inputs that the formula uses.
-        places: The registers that hold a parameter with one number, each with the parameter's name.
+        parameter_registers: The registers that hold a parameter with one number, each with the
+            parameter's name.
     """
 
     def __init__(self, parameters: Parameters, scale: float) -> None:
@@ -148,7 +155,7 @@ class _Translator:
         self.registers = [0.0] * len(INPUTS)
         self.varying = {INPUTS.index(name) for name in _VARYING}
         self.inputs: set[str] = set()
-        self.places: list[tuple[int, str]] = []
+        self.parameter_registers: list[tuple[int, str]] = []
         self.instructions: tuple[list[int], list[int]] = ([], [])
 
     def register_of(self, node: ast.expr) -> int:  # noqa: PLR0911, PLR0912
@@ -167,7 +174,8 @@ class _Translator:
             ):
                 return self.emit(constants.OPERATION_MULTIPLY_ADD, part(x), part(y), part(z))
             case ast.BinOp(left=left, op=ast.Add() | ast.Sub() as op, right=right):
-                return self.sum(part(left), 1 if isinstance(op, ast.Add) else -1, part(right))
+                sign = 1 if isinstance(op, ast.Add) else -1
+                return self.sum(part(left), sign, part(right))
             case ast.BinOp(left=left, op=ast.Mult(), right=right):
                 return self.product(part(left), part(right))
             case ast.BinOp(left=left, op=ast.FloorDiv(), right=right):
@@ -184,8 +192,10 @@ class _Translator:
                 combine = self.both if isinstance(op, ast.And) else self.either
                 return reduce(combine, map(part, values))
             case ast.Compare(left=left, ops=ops, comparators=others):
-                pairs = zip(ops, pairwise(map(part, (left, *others))), strict=True)
-                return reduce(self.both, [self.comparison(node, op, *pair) for op, pair in pairs])
+                operands = map(part, (left, *others))
+                steps = zip(ops, pairwise(operands), strict=True)
+                comparisons = [self.comparison(node, op, *pair) for op, pair in steps]
+                return reduce(self.both, comparisons)
             case ast.Call(func=ast.Name(id=name), args=arguments, keywords=[]):
                 return self.call(node, name, arguments)
         raise _error(node.col_offset, f"{show(ast.unparse(node), 30)} is not allowed; {_ALLOWED}")
@@ -197,11 +207,12 @@ class _Translator:
             if self.scale == 1 or node.id not in _TIMEOUTS:
                 return register
             return self.emit(constants.OPERATION_DIVIDE, register, self.constant(self.scale))
-        if isinstance(value := self.parameters.get(node.id), tuple):
+        value = self.parameters.get(node.id)
+        if isinstance(value, tuple):
             return self.by_server(value)
         if value is not None:
             register = self.constant(value)
-            self.places.append((register, node.id))
+            self.parameter_registers.append((register, node.id))
             return register
         near = suggestion(node.id, (*INPUTS, *self.parameters))
         known = joined((*INPUTS, *OF_SERVERS), "or")
@@ -227,17 +238,23 @@ class _Translator:
         if name not in FUNCTIONS:
             meant = "u is the random number" if "rand" in name else f"use {joined(FUNCTIONS, 'or')}"
             raise _error(node.col_offset, f"unknown function {name}; {meant}")
-        takes_many = name in ("min", "max")
-        if len(arguments) < 2 if takes_many else len(arguments) != 1:
-            expected = "two or more arguments" if takes_many else "one argument"
+        if name in _EXTREMES:
+            is_right_count = len(arguments) >= 2
+            expected = "two or more arguments"
+        else:
+            is_right_count = len(arguments) == 1
+            expected = "one argument"
+        if not is_right_count:
             raise _error(node.col_offset, f"{name} takes {expected}")
         first, *others = map(self.register_of, arguments)
         if name == "abs":
             return self.emit(constants.OPERATION_MAXIMUM, first, self.minus(first))
-        operation = getattr(constants, f"OPERATION_{name.upper()}{'IMUM' if takes_many else ''}")
-        if takes_many:
-            return reduce(lambda x, y: self.emit(operation, x, y), others, first)
-        return self.emit(operation, first, first)
+        if name in _EXTREMES:
+            result = first
+            for other in others:
+                result = self.emit(_EXTREMES[name], result, other)
+            return result
+        return self.emit(getattr(constants, f"OPERATION_{name.upper()}"), first, first)
 
     def comparison(self, node: ast.expr, op: ast.cmpop, x: int, y: int) -> int:
         if isinstance(op, ast.Gt | ast.GtE):
@@ -286,7 +303,11 @@ class _Translator:
     def emit(self, operation: int, x: int, y: int, otherwise: int = 0) -> int:
         """Add an instruction, and return the register of its result."""
         result = self.constant(math.nan)
-        if varies := not self.varying.isdisjoint((x, y, otherwise)):
+        steady, varying = self.instructions
+        instruction = (operation, result, x, y, otherwise)
+        if self.varying.isdisjoint((x, y, otherwise)):
+            steady.extend(instruction)
+        else:
             self.varying.add(result)
-        self.instructions[varies].extend((operation, result, x, y, otherwise))
+            varying.extend(instruction)
         return result

@@ -72,7 +72,11 @@ class Given:
         A field such as scenario.event[0].for_ms comes from the layer of its list, unless it is set
         by itself.
         """
-        return self.layers[self.rank.get(key) or self.rank.get(key.partition("[")[0], 0)]
+        rank = self.rank.get(key)
+        if not rank:
+            list_key = key.partition("[")[0]
+            rank = self.rank.get(list_key, 0)
+        return self.layers[rank]
 
     @property
     def declared(self) -> Mapping[str, Any]:
@@ -87,8 +91,10 @@ class Given:
         value of the invalid element within the first key, such as ("[0].from", 7) for network.link.
         """
         key = max(keys, key=lambda key: self.rank.get(key, 0))
-        at, value = key, self.values.get(key)
+        at = key
+        value = self.values.get(key)
         if part and key == keys[0]:
-            at, value = key + part[0], part[1]
+            path, value = part
+            at = key + path
         shown = "" if value is None else f"value {show(value)}: "
         return InputError(shown + problem, key=at, source=self.layer(key).source)

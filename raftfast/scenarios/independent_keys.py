@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
@@ -35,13 +35,31 @@ _INDEPENDENT = {
 
 def is_independent(whole: str, key: str, values: Sequence[Any]) -> bool:
     """Return whether `key`, which is the key `whole` or a part of it, can be set to `values`."""
-    kinds = {*map(type, values)} - {int, float}
+    kinds = set(map(type, values)) - {int, float}
     if whole == PARAMETERS:
         return not kinds and all(abs(number) < 1e300 for number in values)
-    # A file is not independent, because a ping file also sets the loss.
-    if key in DISTRIBUTIONS and kinds and not any(names_file(key, x) for x in values):
-        kinds -= {dict, str}
-    return whole in _INDEPENDENT and kinds <= ({list} if key == _ELECTION else set())
+    if whole not in _INDEPENDENT:
+        return False
+    if not kinds:
+        return True
+    if key in DISTRIBUTIONS:
+        # A file is not independent, because a ping file also sets the loss.
+        return kinds <= {dict, str} and not any(names_file(key, value) for value in values)
+    return key == _ELECTION and kinds == {list}
+
+
+class _Election(NamedTuple):
+    """The inputs from which the range of the election timeout is derived.
+
+    Attributes:
+        merged: The merged values.
+        parts: The keys of the parts that decide the range.
+        ends: The range without these parts.
+    """
+
+    merged: Given
+    parts: list[str]
+    ends: tuple[float, float]
 
 
 class Template:
@@ -77,17 +95,23 @@ class Template:
             fields["parameters"] = checked(PARAMETERS, pairs)
         table = replace(self.table, **fields)
         # A named strategy widens a fixed timeout.
-        return None if table.strategy in named() and len({*table.election_ms}) == 1 else table
+        low_ms, high_ms = table.election_ms
+        if table.strategy in named() and low_ms == high_ms:
+            return None
+        return table
 
     @cached_property
-    def _election(self) -> tuple[Given, list[str], tuple[float, float]] | None:
-        """The merged values, the parts that decide the election timeout, and the range without
-        these parts. The value is None if a strategy, a setting or another key depends on it."""
-        merged, strategy = merge_layers(self._layers), named().get(self.table.strategy)
-        others = (range_parts.deciding(merged, x) for x in range_parts.RANGES if x != _ELECTION)
-        has_settings = any(map(settings.is_setting, merged.values))
-        has_shares = heartbeat_share.is_used(merged) or (strategy and strategy.widths)
-        if has_settings or has_shares or any(others):
+    def _election(self) -> _Election | None:
+        """The inputs of the election timeout, or None if a strategy, a setting or another key
+        depends on it."""
+        merged = merge_layers(self._layers)
+        if any(map(settings.is_setting, merged.values)) or heartbeat_share.is_used(merged):
             return None
+        strategy = named().get(self.table.strategy)
+        if strategy and strategy.widths:
+            return None
+        for key in range_parts.RANGES:
+            if key != _ELECTION and range_parts.deciding(merged, key):
+                return None
         ends = range_parts.unchanged(merged.values, merged).election_ms
-        return merged, range_parts.deciding(merged, _ELECTION), ends
+        return _Election(merged, range_parts.deciding(merged, _ELECTION), ends)

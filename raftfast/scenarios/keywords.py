@@ -44,7 +44,7 @@ def formulas_in_file(path: object) -> list[str]:
     """Return the formulas in a scenario file or a sweep file, if `path` names one."""
     if isinstance(path, str | os.PathLike) and os.path.isfile(path):  # A pipe is read only once.
         with suppress(InputError):  # Loading the file reports the error.
-            return [*formulas_in(read_toml(path))]
+            return list(formulas_in(read_toml(path)))
     return []
 
 
@@ -66,24 +66,29 @@ def parameters_expanded(table: Any, formulas: Sequence[object] = ()) -> Any:
 
 def keyword_keys(keys: Mapping[str, Any], formulas: Sequence[object]) -> dict[str, Any]:
     """Expand the parameters of the formulas, and apply `keyword_value`."""
-    values = {key: keyword_value(key, x) for key, x in parameters_expanded(keys, formulas).items()}
+    expanded = parameters_expanded(keys, formulas)
+    values = {key: keyword_value(key, value) for key, value in expanded.items()}
     last = {settings.whole_key(key): key for key in values}
     for key in values:
-        if (later := last[settings.whole_key(key)]) != key:
+        later = last[settings.whole_key(key)]
+        if later != key:
             warnings.warn(f"{key} has no effect: {later} sets the same key", Notice, stacklevel=5)
     return values
 
 
 def keyword_value(key: str, value: object) -> object:
     """Read a tuple of two times as a uniform distribution, if the key takes one."""
-    is_pair = isinstance(value, tuple) and len(value) == 2
-    shape = shape_of(full_key(key)) if is_pair else None
-    return {"uniform": value} if shape and shape.is_distribution else value
+    if isinstance(value, tuple) and len(value) == 2:
+        shape = shape_of(full_key(key))
+        if shape and shape.is_distribution:
+            return {"uniform": value}
+    return value
 
 
 def as_parameter(key: str, formulas: Iterable[object]) -> str:
     """Expand a word of one of the formulas to timeouts.parameters.NAME, unless it is a key."""
-    if not any(key in re.findall(r"\w+", x) for x in formulas if isinstance(x, str)):
+    texts = (formula for formula in formulas if isinstance(formula, str))
+    if not any(key in re.findall(r"\w+", text) for text in texts):
         return key
     with suppress(InputError):  # An ambiguous name is no key.
         if key_among(key, (*_RESERVED, *settings.known())):

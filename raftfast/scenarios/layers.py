@@ -73,15 +73,16 @@ def merge_layers(layers: Iterable[Layer]) -> Given:
 
     Raises InputError if one layer sets two mutually exclusive keys.
     """
-    *below, last = (_DEFAULTS, *layers)
-    return _over(_merged(tuple(below)), last)
+    stack = (_DEFAULTS, *layers)
+    return _over(_merged(stack[:-1]), stack[-1])
 
 
 def with_derived_keys(merged: Given) -> Given:
     """Return the merged values plus the keys derived from settings, range parts and strategies."""
-    return heartbeat_share.apply(
-        named_strategies.apply(range_parts.apply(setting_values.apply(merged)))
-    )
+    merged = setting_values.apply(merged)
+    merged = range_parts.apply(merged)
+    merged = named_strategies.apply(merged)
+    return heartbeat_share.apply(merged)
 
 
 @lru_cache(maxsize=8)  # Only the last layer is new for each point of a sweep.
@@ -90,8 +91,9 @@ def _merged(layers: tuple[Layer, ...]) -> Given:
 
 
 def _over(merged: Given, layer: Layer) -> Given:
-    values, rank = dict(merged.values), dict(merged.rank)
-    for replaced in (*_replaced_by(layer), *event_fields.replaced_fields(values, layer.values)):
+    values = dict(merged.values)
+    rank = dict(merged.rank)
+    for replaced in _replaced_by(layer) + event_fields.replaced_fields(values, layer.values):
         values.pop(replaced, None)
         rank.pop(replaced, None)
     own = settings.as_declared(layer.values, merged.declared)
@@ -102,15 +104,19 @@ def _over(merged: Given, layer: Layer) -> Given:
 
 def _replaced_by(layer: Layer) -> list[str]:
     """Return the keys of lower layers that conflict with this layer and must be removed."""
-    replaced = [f"{key}.{part}" for key in RANGES if key in layer.values for part in PARTS]
-    for ways in _ALTERNATIVES:
-        if ways.keys().isdisjoint(layer.values):
+    replaced: list[str] = []
+    for key in RANGES:
+        if key in layer.values:
+            replaced += [f"{key}.{part}" for part in PARTS]
+    for alternative_of in _ALTERNATIVES:
+        if alternative_of.keys().isdisjoint(layer.values):
             continue
-        first, *others = [key for key in ways if key in layer.values]
-        replaced += [key for key in ways if ways[key] != ways[first]]
+        first, *others = [key for key in alternative_of if key in layer.values]
+        chosen = alternative_of[first]
+        replaced += [key for key in alternative_of if alternative_of[key] != chosen]
         for key in others:
             if key in replaced:
-                problem = f"cannot be combined with {ways[first]}"
+                problem = f"cannot be combined with {chosen}"
                 raise Origin(key, layer.source).wrong(layer.values[key], problem)
     return replaced
 
@@ -122,7 +128,7 @@ def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, objec
     InputError if a key or table is unknown, or if a key is given twice.
     """
     try:
-        pairs = [*_walk(tables, "", source)]
+        pairs = list(_walk(tables, "", source))
     except InputError as error:
         raise type(error)(error.problem, key=error.key, source=error.source or source) from None
     values: dict[str, object] = {}
@@ -139,7 +145,8 @@ def flatten(tables: Mapping[str, object], source: str | None) -> dict[str, objec
 
 def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Iterator[Pair]:
     for name, value in tables.items():
-        key = STRATEGY if name == "strategy" and not table else full_key(dotted(table, str(name)))
+        is_strategy = name == "strategy" and not table
+        key = STRATEGY if is_strategy else full_key(dotted(table, str(name)))
         if key == SETTINGS:
             yield from _walk_settings(value, source)
         elif key == "scenario" and isinstance(value, str):
@@ -150,9 +157,7 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
         elif event_fields.is_below_events(key) or event_fields.is_table_of_fields(key, value):
             yield from _walk_fields(key, value, source)
         elif _has_parts(key, value):
-            kind = ("such as { factor = 1.5 }", ()) if key == PARAMETERS else ("a range", PARTS)
-            for part, number in Origin(key, source).table(value, *kind).items():
-                yield f"{key}.{part}", in_numbers(f"{key}.{part}", plain(number))
+            yield from _walk_parts(key, value, source)
         elif key in KEYS or named_strategies.is_parameter(key):
             yield key, in_numbers(key, plain(value))
         elif not table and (whole := settings.whole_key(key)) != key:
@@ -166,13 +171,25 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
             raise UnknownKeyError(problem, key=_whole_name(key, value), source=source)
 
 
+def _walk_parts(key: str, value: object, source: str | None) -> Iterator[Pair]:
+    """Yield the parts of a range, or the parameters of a strategy."""
+    at = Origin(key, source)
+    if key == PARAMETERS:
+        parts = at.table(value, "such as { factor = 1.5 }", ())
+    else:
+        parts = at.table(value, "a range", PARTS)
+    for part, number in parts.items():
+        yield f"{key}.{part}", in_numbers(f"{key}.{part}", plain(number))
+
+
 def _walk_fields(key: str, value: Any, source: str | None) -> Iterator[Pair]:
     """Yield the fields of an event from a table, a single field, or a part of a distribution."""
     if event_fields.is_table_of_fields(key, value):
         yield from _walk(value, key, source)
         return
     names = key.split(".", _KEY_PARTS_MAX)
-    field, parts = ".".join(names[:3]), names[3:]
+    field = ".".join(names[:3])
+    parts = names[3:]
     shape = event_fields.shape_of(field)
     if shape is None or (parts and not shape.is_distribution):
         raise InputError(event_fields.unknown_field(key), key=key, source=source)
@@ -196,8 +213,9 @@ def _is_close_to_a_key(name: str) -> bool:
     """Return whether a name before the first table is probably a misplaced or mistyped key."""
     from difflib import get_close_matches
 
-    known = [*(key.rpartition(".")[2] for key in KEYS), *_TOP_NAMES, *_MISPLACED, *_DELAYS]
-    return any(get_close_matches(x, known, cutoff=0.8) for x in (name, f"{name}_ms"))
+    known = [key.rpartition(".")[2] for key in KEYS]
+    known += [*_TOP_NAMES, *_MISPLACED, *_DELAYS]
+    return any(get_close_matches(spelling, known, cutoff=0.8) for spelling in (name, f"{name}_ms"))
 
 
 def _has_parts(key: str, value: object) -> bool:
@@ -228,12 +246,14 @@ def _names(table: Mapping[str, object], start: str = "") -> Iterator[Pair]:
     """
     for name, value in table.items():
         key = dotted(start, str(name))
-        if isinstance(value, Mapping) and any(
-            known.startswith(f"{key}.") for known in settings.known()
-        ):
+        if isinstance(value, Mapping) and _begins_a_setting(key):
             yield from _names(value, key)
         else:
             yield key, value
+
+
+def _begins_a_setting(start: str) -> bool:
+    return any(name.startswith(f"{start}.") for name in settings.known())
 
 
 def plain(value: object) -> object:
@@ -255,35 +275,64 @@ def plain(value: object) -> object:
 
 def _unknown(table: str, name: str, value: object) -> str:
     """Return the error message for an unknown key, suggesting a similar key or table."""
-    if not table and name == "preset":
+    if table:
+        siblings = _keys_in(table)
+        advice = _misplaced(name) or _mistyped(name, siblings)
+        return advice or unknown_key(name, siblings, f"[{table}]")
+    if name == "preset":
         return f"value {show(value)}: cannot be changed; create another scenario from the preset"
-    if not table and name in _MISPLACED:
+    if name in _MISPLACED:
         return f"unknown key; {_MISPLACED[name]}"
-    tables = [*(known for known in TABLES if known and "." not in known), SETTINGS]
-    if not table and isinstance(value, Mapping):
-        near = suggestion(name, tables)
-        problem = f"unknown table; did you mean [{near}]?" if near else ""
-        return problem or unknown_key(name, tables, "a scenario")
-    if homes := [key for key in KEYS if key.rpartition(".")[2] == name]:
-        home = homes[0].rpartition(".")[0]
-        place = f"in [{home}]" if home else "before the first table"
-        return f"unknown key; it belongs {place}: did you mean {' or '.join(homes)}?"
-    siblings = {key.rpartition(".")[2]: key for key in KEYS if key.rpartition(".")[0] == table}
-    others: dict[str, str] = {}
-    if not table:
-        if type(value) not in (int, float):
-            siblings |= dict.fromkeys(("preset", "system"), "preset")
-        others = {key.rpartition(".")[2]: key for key in KEYS}
-        others |= {known: known for known in settings.known()}
-        others |= dict.fromkeys(_DELAYS, "the one-way latency, as in latency=10..40ms")
-        others |= dict.fromkeys(("timeout", "election_low"), "timeouts.election_ms.low")
-    known = others | siblings
-    if near := suggestion(name, known):
-        return f"unknown key; did you mean {known[near]}?"
-    problem = unknown_key(name, siblings, f"[{table}]") if table else _UNKNOWN
-    if not table and type(value) in (int, float) and name.isidentifier():
+    if isinstance(value, Mapping):
+        return _unknown_table(name)
+    is_number = type(value) in (int, float)
+    if advice := _misplaced(name) or _mistyped(name, _top_level_meanings(is_number)):
+        return advice
+    problem = _UNKNOWN
+    if is_number and name.isidentifier():
         problem += f"; a parameter of a strategy is written {PARAMETERS}.{name}"
     return problem
+
+
+def _unknown_table(name: str) -> str:
+    tables = [table for table in TABLES if table and "." not in table]
+    tables.append(SETTINGS)
+    if near := suggestion(name, tables):
+        return f"unknown table; did you mean [{near}]?"
+    return unknown_key(name, tables, "a scenario")
+
+
+def _misplaced(name: str) -> str:
+    """Return the error message for a key that belongs in another table, or ""."""
+    keys = [key for key in KEYS if key.rpartition(".")[2] == name]
+    if not keys:
+        return ""
+    table = keys[0].rpartition(".")[0]
+    place = f"in [{table}]" if table else "before the first table"
+    return f"unknown key; it belongs {place}: did you mean {' or '.join(keys)}?"
+
+
+def _mistyped(name: str, meanings: Mapping[str, str]) -> str:
+    """Return the error message for a name that resembles a key of `meanings`, or ""."""
+    near = suggestion(name, meanings)
+    return f"unknown key; did you mean {meanings[near]}?" if near else ""
+
+
+def _keys_in(table: str) -> dict[str, str]:
+    """Return the dotted keys of a table, by their names in that table."""
+    return {key.rpartition(".")[2]: key for key in KEYS if key.rpartition(".")[0] == table}
+
+
+def _top_level_meanings(is_number: bool) -> dict[str, str]:
+    """Return the names that a user may try outside any table, each with what to suggest."""
+    meanings = {key.rpartition(".")[2]: key for key in KEYS}
+    meanings |= {setting: setting for setting in settings.known()}
+    meanings |= dict.fromkeys(_DELAYS, "the one-way latency, as in latency=10..40ms")
+    meanings |= dict.fromkeys(("timeout", "election_low"), "timeouts.election_ms.low")
+    meanings |= _keys_in("")
+    if not is_number:
+        meanings |= dict.fromkeys(("preset", "system"), "preset")
+    return meanings
 
 
 def nested(values: Mapping[str, object]) -> dict[str, Any]:
@@ -308,10 +357,12 @@ def _values(pairs: Iterable[Pair], source: str | None) -> dict[str, object]:
     for written, value in pairs:
         key = full_key(str(written))
         # This fast path runs for every point of a sweep, and avoids building nested tables.
-        if type(value) in (int, float) and (key in PART_KEYS or named_strategies.is_parameter(key)):
+        is_number = type(value) in (int, float)
+        if is_number and (key in PART_KEYS or named_strategies.is_parameter(key)):
             values[key] = value
             continue
-        if key in PART_KEYS or (key in KEYS and key != EVENTS and not _has_parts(key, value)):
+        is_whole_key = key in KEYS and key != EVENTS and not _has_parts(key, value)
+        if is_whole_key or key in PART_KEYS:
             values[key] = in_numbers(key, plain(value))
             continue
         for name, leaf in flatten({key: value}, source).items():
@@ -373,7 +424,8 @@ def parse_value(text: str, key: str, source: str) -> object:
     """
     if _POINT.fullmatch(text):
         return float(text)
-    if (problem := ambiguous(text)) and takes_whole_numbers(settings.whole_key(key)):
+    problem = ambiguous(text)
+    if problem and takes_whole_numbers(settings.whole_key(key)):
         raise Origin(key, source).wrong(text, problem)
     try:
         return _toml_value(text)
@@ -440,7 +492,9 @@ def _syntax(text: str, message: str) -> tuple[str, int | None]:
     if not match:
         return f"is not valid TOML: {message}", None
     lines = text.splitlines() or [""]
-    line, column = int(match[1] or len(lines)), int(match[2] or len(lines[-1]) + 1)
+    # Without a position, the error is at the end of the document.
+    line = int(match[1] or len(lines))
+    column = int(match[2] or len(lines[-1]) + 1)
     where = f"line {line}, column {column}"
     wrong = lines[line - 1][column - 1 : column]
     if wrong and wrong in _CURLY:

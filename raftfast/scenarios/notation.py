@@ -45,13 +45,20 @@ def _in_numbers(key: str, value: object, is_time: bool) -> object:
     if type(value) in (int, bool):
         return value
     if key in PART_KEYS or is_parameter(key):
-        name = "_ms" if key in PART_KEYS else key
-        return value if key.endswith("_ms.ratio") else _converted(name, value)
+        if key.endswith("_ms.ratio"):
+            return value
+        return _converted("_ms" if key in PART_KEYS else key, value)
     if shape is None:  # A setting is a whole number.
         return whole(_converted("_ms" if is_time else "", value))
+    return _key_in_numbers(key, shape, value)
+
+
+def _key_in_numbers(key: str, shape: Key, value: object) -> object:
     if isinstance(value, float):
         return integer(value) if takes_whole_numbers(key) else value
-    if not _has_text(value) or (not shape.is_distribution and _takes(key, value)):
+    if not _has_text(value):
+        return value
+    if not shape.is_distribution and _takes(key, value):
         return value
     number = _range(shape, value) or _converted(key, value)
     return whole(number) if takes_whole_numbers(key) else number
@@ -73,7 +80,8 @@ def is_one_value(name: str, value: object) -> bool:
     if not isinstance(value, list):
         return True
     key = full_key(name)
-    if (shape := shape_of(key)) is None or shape.is_distribution:
+    shape = shape_of(key)
+    if shape is None or shape.is_distribution:
         return False
     return key in RECORDS or _takes(key, in_numbers(key, value))
 
@@ -97,23 +105,27 @@ def _takes(key: str, value: object) -> bool:
 def _has_text(value: object) -> bool:
     if isinstance(value, Mapping):
         return any(map(_has_text, value.values()))
-    return isinstance(value, str) or (isinstance(value, list) and any(map(_has_text, value)))
+    if isinstance(value, list):
+        return any(map(_has_text, value))
+    return isinstance(value, str)
 
 
 def _converted(name: str, value: object) -> object:
     if isinstance(value, list):
         return [_converted(name, part) for part in value]
     if isinstance(value, Mapping):  # The parts of a distribution, or of an event.
-        return {
-            key: part
-            if key in FILE_KEYS
-            else _converted(name if name.endswith("_ms") else key, part)
-            for key, part in value.items()
-        }
+        table = dict(value)
+        for key, part in value.items():
+            if key not in FILE_KEYS:
+                name_with_unit = name if name.endswith("_ms") else key
+                table[key] = _converted(name_with_unit, part)
+        return table
     if not isinstance(value, str):
         return value
     if name.endswith("_per_s") and (rate := split_rate(value)):
-        count = parse(rate[0], COUNTS)
-        return value if count is None else integer(count * 1000 / rate[1])
-    number = parse(value, TIMES_MS if name.endswith("_ms") else {**COUNTS, **SHARES}, bare=None)
+        count_text, period_ms = rate
+        count = parse(count_text, COUNTS)
+        return value if count is None else integer(count * 1000 / period_ms)
+    units = TIMES_MS if name.endswith("_ms") else {**COUNTS, **SHARES}
+    number = parse(value, units, bare=None)
     return value if number is None else integer(number)

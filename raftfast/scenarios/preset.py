@@ -144,8 +144,10 @@ def load(name: str) -> dict[str, Any]:
         return tables
     base = load(tables.pop("preset"))
     for table, own in tables.items():
-        is_changed = isinstance(own, dict) and table != "settings"
-        base[table] = {**base.get(table, {}), **own} if is_changed else own
+        if isinstance(own, dict) and table != "settings":
+            base[table] = {**base.get(table, {}), **own}
+        else:
+            base[table] = own
     return base
 
 
@@ -160,8 +162,11 @@ def base_of(name: str) -> str | None:
 
 def is_before(version: str, release: str) -> bool:
     """Return whether a version of raftfast is earlier than a release."""
-    first, second = ([*map(int, re.findall("[0-9]{1,9}", x))] for x in (version, release))
-    return first < second
+    return _version_numbers(version) < _version_numbers(release)
+
+
+def _version_numbers(version: str) -> list[int]:
+    return [int(digits) for digits in re.findall("[0-9]{1,9}", version)]
 
 
 def earlier_values(name: str, since: str = "") -> list[dict[str, Any]]:
@@ -175,15 +180,24 @@ def earlier_values(name: str, since: str = "") -> list[dict[str, Any]]:
     for corrected in packaged_toml("earlier_presets.toml")["corrected"]:
         if not is_before(since, corrected.pop("release")):
             break
-        declarations = [x for x in corrected.pop("settings", ()) if name in x.pop("presets")]
-        values = {
-            key: None if value == "unset" else value
-            for key, replaced in corrected.items()
-            for value, *presets in replaced
-            if name in presets
-        }
-        changes.append(values | ({"settings": declarations[0]} if declarations else {}))
-    return [values for values in changes if values]
+        if values := _replaced_values(name, corrected):
+            changes.append(values)
+    return changes
+
+
+def _replaced_values(name: str, correction: dict[str, Any]) -> dict[str, Any]:
+    """Return the values of a preset that one entry of earlier_presets.toml replaced."""
+    declarations = correction.pop("settings", ())
+    values: dict[str, Any] = {}
+    for key, replaced in correction.items():
+        for value, *presets in replaced:
+            if name in presets:
+                values[key] = None if value == "unset" else value
+    for declared in declarations:
+        if name in declared.pop("presets"):
+            values["settings"] = declared
+            break
+    return values
 
 
 @cache
@@ -192,21 +206,16 @@ def describe(name: str) -> About:
 
     An empty comment line begins a new paragraph, and so does each label, such as "Source:".
     """
-    paragraphs: list[str] = [""]
-    for line in text(name).splitlines():
-        if not line.startswith("#"):
-            break
-        words = line.lstrip("#").strip()
-        if not words or _LABEL.match(words):
-            paragraphs.append("")
-        paragraphs[-1] = f"{paragraphs[-1]} {words}".strip()
-    description = [part for part in paragraphs if part and not _LABEL.match(part)]
-    texts = {
-        label[1]: part[label.end() :].strip()
-        for part in paragraphs
-        if (label := _LABEL.match(part))
-    }
-    source, left_out, group = (texts.get(label) for label in ("Source", "Left out", "Group"))
+    description = []
+    texts = {}
+    for paragraph in _comment_paragraphs(name):
+        if match := _LABEL.match(paragraph):
+            texts[match[1]] = paragraph[match.end() :].strip()
+        elif paragraph:
+            description.append(paragraph)
+    source = texts.get("Source")
+    left_out = texts.get("Left out")
+    group = texts.get("Group")
     caveats = {
         label.removeprefix(_CONDITIONAL): text
         for label, text in texts.items()
@@ -214,17 +223,30 @@ def describe(name: str) -> About:
     }
     if base_name := base_of(name):
         base = describe(base_name)
-        group, caveats = group or base.group, {**base.caveats, **caveats}
+        group = group or base.group
+        caveats = {**base.caveats, **caveats}
         if source is None:
-            source, left_out = base.source, base.left_out
-    note, newer = texts.get("Note"), texts.get("Newer")
+            source = base.source
+            left_out = base.left_out
     return About(
-        "\n\n".join(description),
-        source,
-        left_out,
-        note,
-        group,
-        newer,
-        caveats,
-        texts.get("Validated"),
+        description="\n\n".join(description),
+        source=source,
+        left_out=left_out,
+        note=texts.get("Note"),
+        group=group,
+        newer=texts.get("Newer"),
+        caveats=caveats,
+        validated=texts.get("Validated"),
     )
+
+
+def _comment_paragraphs(name: str) -> list[str]:
+    paragraphs = [""]
+    for line in text(name).splitlines():
+        if not line.startswith("#"):
+            break
+        words = line.lstrip("#").strip()
+        if not words or _LABEL.match(words):
+            paragraphs.append("")
+        paragraphs[-1] = f"{paragraphs[-1]} {words}".strip()
+    return paragraphs

@@ -53,7 +53,8 @@ def apply(merged: Given) -> Given:
     for key in RANGES:
         if keys := deciding(merged, key):
             ends = range_of(unchanged(values, merged), key)
-            values[key], rank[key] = changed(ends, keys, merged), merged.rank[keys[0]]
+            values[key] = changed(ends, keys, merged)
+            rank[key] = merged.rank[keys[0]]
     return replace(merged, values=values, rank=rank)
 
 
@@ -61,7 +62,8 @@ def deciding(merged: Given, key: str) -> list[str]:
     """Return the keys of the parts, at most two, that determine a range."""
     # Ignore parts from layers below the range itself. Merging removes most such parts, but not
     # if a setting in a higher layer has replaced the range.
-    part_keys, lowest = [f"{key}.{part}" for part in PARTS], merged.rank.get(key, 0)
+    part_keys = [f"{key}.{part}" for part in PARTS]
+    lowest = merged.rank.get(key, 0)
     keys = [part_key for part_key in part_keys if merged.rank.get(part_key, -1) >= lowest]
     keys.sort(key=lambda part_key: -merged.rank[part_key])
     if len(keys) > 2 and merged.rank[keys[1]] == merged.rank[keys[2]]:
@@ -87,14 +89,20 @@ def changed(ends: tuple[float, float], keys: list[str], merged: Given) -> list[f
         parts["low"] = ends[0]
     if "low" in parts:
         low = parts["low"]
+    elif "high" in parts and "width" in parts:
+        low = parts["high"] - parts["width"]
     elif "high" in parts:
-        low = parts["high"] - parts["width"] if "width" in parts else parts["high"] / parts["ratio"]
+        low = parts["high"] / parts["ratio"]
     elif parts["ratio"] > 1:
         low = parts["width"] / (parts["ratio"] - 1)
     else:
         raise merged.error("a width and a ratio of 1 do not determine a range; give low", *keys)
-    derived = low + parts["width"] if "width" in parts else low * parts.get("ratio", 1)
-    high = parts.get("high", derived)
+    if "high" in parts:
+        high = parts["high"]
+    elif "width" in parts:
+        high = low + parts["width"]
+    else:
+        high = low * parts["ratio"]
     if not 0 <= low <= high:
         problem = f"gives the range [{low:.12g}, {high:.12g}]; it must have 0 <= low <= high"
         raise merged.error(problem, *keys)
@@ -102,7 +110,8 @@ def changed(ends: tuple[float, float], keys: list[str], merged: Given) -> list[f
 
 
 def _number(key: str, merged: Given) -> float:
-    value, is_ratio = merged.values[key], PART_KEYS[key][1] == "ratio"
+    value = merged.values[key]
+    is_ratio = PART_KEYS[key][1] == "ratio"
     lowest = 1 if is_ratio else 0
     if isinstance(value, int | float) and not isinstance(value, bool) and lowest <= value <= MS_MAX:
         return value

@@ -79,8 +79,12 @@ def excess_of(scenario: Simulated, rules: tuple[Rule, ...]) -> Excess | None:
     if not rules:
         return None
     network_ms = round_trip_ms(scenario)
-    found = [Excess(x, network_ms + x.write_ms(scenario), x.limit_ms(scenario)) for x in rules]
-    reached = [excess for excess in found if excess.round_trip_ms >= excess.limit_ms]
+    reached = []
+    for rule in rules:
+        trip_ms = network_ms + rule.write_ms(scenario)
+        limit_ms = rule.limit_ms(scenario)
+        if trip_ms >= limit_ms:
+            reached.append(Excess(rule, trip_ms, limit_ms))
     return min(reached, key=lambda excess: excess.limit_ms, default=None)
 
 
@@ -97,13 +101,15 @@ def round_trip_ms(scenario: Simulated) -> float:
     one_way_ms = _one_way_ms(scenario)
     longest_ms = 0.0
     for leader in voters.difference(cluster.witnesses):
-        trips_ms = [one_way_ms[leader][x] + one_way_ms[x][leader] for x in voters - {leader}]
+        peers = voters - {leader}
+        trips_ms = [one_way_ms[leader][peer] + one_way_ms[peer][leader] for peer in peers]
         longest_ms = max(longest_ms, sorted(trips_ms)[needed - 1])
     return longest_ms + overhead_ms
 
 
 def _one_way_ms(scenario: Simulated) -> list[list[float]]:
-    network, nodes = scenario.network, scenario.cluster.nodes
+    network = scenario.network
+    nodes = scenario.cluster.nodes
     if network.latency_ms is None:
         matrix = [list(row) for row in network.matrix or ()]
     else:
@@ -136,7 +142,8 @@ def explanation(excess: Excess, scenario: Scenario) -> str:
     if not rule.key:
         return text
     declared = scenario.declared_settings
-    setting = next((name for name in declared if rule.key in declared[name].sets), rule.key)
+    names = (name for name in declared if rule.key in declared[name].sets)
+    setting = next(names, rule.key)
     return f"{text} To avoid it, raise {setting}."
 
 
@@ -173,6 +180,7 @@ def warn_of_round_trips(sides: Mapping[str, Scenario]) -> None:
             others = names[1 : _NAMED_MAX + 1]
             if len(names) > _NAMED_MAX + 1:
                 others.append(f"{len(names) - _NAMED_MAX - 1:,} more")
-            also = f" The round trip is also too long in {joined(others)}." if others else ""
-            text = f"in {names[0]}, {text}{also}"
+            text = f"in {names[0]}, {text}"
+            if others:
+                text += f" The round trip is also too long in {joined(others)}."
         warnings.warn(str(text), Notice, stacklevel=4)

@@ -96,9 +96,11 @@ def resolve(
         return _resolve(merged, parsed_files, like, codes)
     except InputError as error:
         # If the key was derived from a setting, name that setting, because the user typed it.
-        if (setting := merged.set_by.get(error.key or "")) is None:
+        key = error.key or ""
+        setting = merged.set_by.get(key)
+        if setting is None:
             raise
-        value = merged.values[error.key or ""]
+        value = merged.values[key]
         problem = error.problem.removeprefix(f"value {show(value)}: ")
         raise merged.error(f"gives {error.key} = {show(value)}; {problem}", setting) from None
 
@@ -111,16 +113,8 @@ def _resolve(
 ) -> Resolved:
     before = like or Resolved(Given((), {}, {}), {}, dict.fromkeys(TABLES))
     changed = _changes(merged, before.given)
-    parsed = dict(before.parsed)
-    for key in changed:
-        parsed.pop(key, None)
-    files = dict(parsed_files or {})
-    for key in sorted(ORDER.keys() & changed, key=ORDER.__getitem__):
-        if key in RECORDS and key in merged.values:
-            parsed[key] = _records(key, merged.values[key], merged.layer, files)
-        elif key in merged.values:
-            parsed[key] = parse_value(key, merged.values[key], merged.layer(key), files)
-    stale = {*changed, *(_TABLE_AND_NAME[key][0] for key in changed & ORDER.keys())}
+    parsed = _parsed(merged, changed, before.parsed, dict(parsed_files or {}))
+    stale = changed | {_TABLE_AND_NAME[key][0] for key in changed & ORDER.keys()}
     if merged.rank != before.given.rank:
         stale |= {"network", "stop"}  # The loss and the limit depend on which layers give values.
     stale |= {DEPENDENT[table] for table in stale & DEPENDENT.keys()}
@@ -128,8 +122,10 @@ def _resolve(
     for table in _BUILD_ORDER:
         if like is None or table in stale:
             structs[table] = _struct(table, merged, parsed, structs)
-    codes = before.codes if codes is None else codes
-    if (code := codes.get(structs["timeouts"].strategy)) is not structs["timeouts"].code:
+    if codes is None:
+        codes = before.codes
+    code = codes.get(structs["timeouts"].strategy)
+    if code is not structs["timeouts"].code:
         structs["timeouts"] = replace(structs["timeouts"], code=code)
     for check, names in CHECKS.items():
         if like is None or not stale.isdisjoint(names):
@@ -137,29 +133,50 @@ def _resolve(
     return Resolved(merged, parsed, structs, codes)
 
 
+def _parsed(
+    merged: Given, changed: set[str], before: Mapping[str, Any], files: ParsedFiles
+) -> dict[str, Any]:
+    """Return the parsed value of each key. Only the `changed` keys are parsed again."""
+    parsed = dict(before)
+    for key in changed:
+        parsed.pop(key, None)
+    for key in sorted(ORDER.keys() & changed, key=ORDER.__getitem__):
+        if key not in merged.values:
+            continue
+        if key in RECORDS:
+            parsed[key] = _records(key, merged.values[key], merged.layer, files)
+        else:
+            parsed[key] = parse_value(key, merged.values[key], merged.layer(key), files)
+    return parsed
+
+
 def _changes(merged: Given, before: Given) -> set[str]:
     """Return the keys that were added or removed, or whose value or file has changed."""
-    values, others = merged.values, before.values
+    values = merged.values
+    others = before.values
     changed = others.keys() - values.keys()
     for key, value in values.items():
         other = others.get(key, _ABSENT)
         if value is not other and repr(value) != repr(other):
             changed.add(key)
-    if [layer.folder for layer in merged.layers] != [layer.folder for layer in before.layers]:
-        changed |= {
-            key
-            for key in values.keys() - changed
-            if names_file(key, values[key]) and merged.layer(key).folder != before.layer(key).folder
-        }
-    return changed | {EVENTS} if any(map(event_fields.field_of, changed)) else changed
+    folders = [layer.folder for layer in merged.layers]
+    if folders != [layer.folder for layer in before.layers]:
+        with_files = [key for key in values.keys() - changed if names_file(key, values[key])]
+        for key in with_files:
+            if merged.layer(key).folder != before.layer(key).folder:
+                changed.add(key)
+    if any(map(event_fields.field_of, changed)):
+        changed.add(EVENTS)
+    return changed
 
 
 def names_file(key: str, value: object) -> bool:
     if isinstance(value, dict):
-        return any(
-            isinstance(part, str) if name in FILES else names_file("", part)
-            for name, part in value.items()
-        )
+        for name, part in value.items():
+            is_file = isinstance(part, str) if name in FILES else names_file("", part)
+            if is_file:
+                return True
+        return False
     if isinstance(value, list):
         return any(names_file("", part) for part in value)
     return key in _MATRICES and isinstance(value, str)
@@ -220,7 +237,8 @@ def _records(
                 raise at.item(i).wrong(entry, "must have latency_ms, loss or duplicate")
             if "latency_ms" in values and (lost := _share_lost(values["latency_ms"])):
                 values.setdefault("loss", lost)
-        structs.append(RECORDS[key](**{_FIELDS.get(name, name): v for name, v in values.items()}))
+        fields = {_FIELDS.get(name, name): value for name, value in values.items()}
+        structs.append(RECORDS[key](**fields))
     return tuple(structs)
 
 
@@ -232,7 +250,7 @@ def _record(
     files: ParsedFiles,
 ) -> dict[str, Any]:
     """Parse one entry of a list of tables, and return its values under the names used in files."""
-    entry = at.table(entry, keys=[*shapes])
+    entry = at.table(entry, keys=list(shapes))
     values: dict[str, Any] = {}
     for name, shape in shapes.items():
         if name in entry:
@@ -258,11 +276,10 @@ def _share_lost(distribution: Distribution) -> float:
     """
     if distribution.answered is not None:
         return 1.0 - math.sqrt(distribution.answered)
-    weights = distribution.parameters if distribution.components else ()
-    return math.fsum(
-        weight * _share_lost(part)
-        for weight, part in zip(weights, distribution.components, strict=True)
-    )
+    if not distribution.components:
+        return 0.0
+    parts = zip(distribution.parameters, distribution.components, strict=True)
+    return math.fsum(weight * _share_lost(part) for weight, part in parts)
 
 
 def _struct(
@@ -271,9 +288,11 @@ def _struct(
     """Build a table's struct, filling in the defaults that depend on other keys."""
     fields = {_TABLE_AND_NAME[key][1]: parsed[key] for key in _KEYS_OF[table] if key in parsed}
     if table == "node.persist":
+        if not fields:
+            return None
         # Once one kind of write has a cost, the others default to 0 instead of persist_ms.
-        names = [_TABLE_AND_NAME[key][1] for key in _KEYS_OF[table]]
-        return schema.Persist(**{**dict.fromkeys(names, _ZERO), **fields}) if fields else None
+        zeros = {_TABLE_AND_NAME[key][1]: _ZERO for key in _KEYS_OF[table]}
+        return schema.Persist(**(zeros | fields))
     if table == "node":
         fields["persist"] = structs["node.persist"]
     elif table == "network":
@@ -319,23 +338,28 @@ def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
 
 def _default_loss(network: dict[str, Any], merged: Given) -> None:
     """Take the loss from a ping file, unless the same layer or a higher layer sets the loss."""
-    latency, rank = network.get("latency_ms"), merged.rank
-    lost = 0.0 if latency is None else _share_lost(latency)
-    if lost and rank.get("network.loss", 0) < rank["network.latency_ms"]:
+    latency = network.get("latency_ms")
+    if latency is None:
+        return
+    lost = _share_lost(latency)
+    if lost and merged.rank.get("network.loss", 0) < merged.rank["network.latency_ms"]:
         network["loss"] = lost
 
 
 def _default_stop(fields: dict[str, Any], merged: Given, start: schema.Start) -> None:
     """Choose the stop rule for a steady cluster, and a time limit long enough for the stop rule."""
-    is_open = "stop.on" not in merged or is_preset(merged.layer("stop.on").source)
-    if start.kind == "steady" and is_open:
+    if start.kind == "steady" and not _is_set_by_user("stop.on", merged):
         fields["on"] = "duration"
-    if "stop.limit_ms" not in merged or is_preset(merged.layer("stop.limit_ms").source):
+    if not _is_set_by_user("stop.limit_ms", merged):
         stop = schema.Stop(**fields)  # With the default limit, or with the preset's.
         needed = stop.lasting_ms or 0.0
         if stop.on == "stable" and stop.stable_ms >= stop.limit_ms:
             needed = min(stop.stable_ms + stop.limit_ms, MS_MAX)
         fields["limit_ms"] = max(stop.limit_ms, needed)
+
+
+def _is_set_by_user(key: str, merged: Given) -> bool:
+    return key in merged and not is_preset(merged.layer(key).source)
 
 
 def written(resolved: Resolved) -> dict[str, Any]:
@@ -348,24 +372,30 @@ def written_value(resolved: Resolved, key: str) -> Any:
     """Return the value of a key as it would be written in a file, or None if it is unset."""
     table, name = _TABLE_AND_NAME[key]
     value = getattr(resolved.structs[table], name, None)
-    if not value and (value is None or key in RECORDS):
+    if value is None or (key in RECORDS and not value):
         return None
     if key == PARAMETERS:
-        return {name: list(x) if isinstance(x, tuple) else x for name, x in value}
-    written: Any = resolved.given.values.get(key, 0)
-    layer_of = resolved.given.layer
-    if key not in RECORDS:
-        return _as_written(KEYS[key], value, written, layer_of(key).folder)
-    # For links, also write the values that were derived or defaulted.
-    return [
-        {
-            name: _as_written(shape, part, entry.get(name), layer_of(f"{key}[{i}].{name}").folder)
-            for name, shape in RECORD_KEYS[key].items()
-            if (part := getattr(struct, _FIELDS.get(name, name))) is not None
-            and (name in entry or key == LINKS)
-        }
-        for i, (struct, entry) in enumerate(zip(value, written, strict=True))
-    ]
+        return {name: list(part) if isinstance(part, tuple) else part for name, part in value}
+    if key in RECORDS:
+        return _written_records(key, value, resolved.given)
+    written = resolved.given.values.get(key, 0)
+    return _as_written(KEYS[key], value, written, resolved.given.layer(key).folder)
+
+
+def _written_records(key: str, structs: Iterable[Any], given: Given) -> list[dict[str, Any]]:
+    """Return the value of a key in RECORDS as a list of tables."""
+    entries: Any = given.values[key]
+    tables = []
+    for i, (struct, entry) in enumerate(zip(structs, entries, strict=True)):
+        table = {}
+        for name, shape in RECORD_KEYS[key].items():
+            value = getattr(struct, _FIELDS.get(name, name))
+            # For links, also write the values that were derived or defaulted.
+            if value is not None and (name in entry or key == LINKS):
+                folder = given.layer(f"{key}[{i}].{name}").folder
+                table[name] = _as_written(shape, value, entry.get(name), folder)
+        tables.append(table)
+    return tables
 
 
 def _as_written(shape: Key, value: Any, written: object, folder: PurePath) -> Any:
@@ -376,8 +406,12 @@ def _as_written(shape: Key, value: Any, written: object, folder: PurePath) -> An
     """
     if shape.is_distribution:
         return _tidy(written, folder)
-    value = _tidy(short_ids(value) if shape.is_ids else value)
-    return value[0] if shape.is_range and value[0] == value[1] else value
+    if shape.is_ids:
+        value = short_ids(value)
+    value = _tidy(value)
+    if shape.is_range and value[0] == value[1]:
+        return value[0]
+    return value
 
 
 def _tidy(value: Any, folder: PurePath | None = None) -> Any:
@@ -388,12 +422,13 @@ def _tidy(value: Any, folder: PurePath | None = None) -> Any:
     if isinstance(value, str | int | None):
         return value
     if isinstance(value, Mapping):
-        return {
-            name: _absolute(part, folder)
-            if folder is not None and name in FILES and isinstance(part, str)
-            else _tidy(part, folder)
-            for name, part in value.items()
-        }
+        table = {}
+        for name, part in value.items():
+            if folder is not None and name in FILES and isinstance(part, str):
+                table[name] = _absolute(part, folder)
+            else:
+                table[name] = _tidy(part, folder)
+        return table
     if isinstance(value, list | tuple):
         return [_tidy(part, folder) for part in value]
     return integer(value)

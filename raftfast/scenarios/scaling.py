@@ -20,20 +20,28 @@ def scaled(timeouts: Timeouts, protocol: Protocol) -> tuple[Timeouts, Protocol]:
 
     The key itself remains, because a formula or a class still has to be scaled.
     """
-    if (factor := timeouts.scale) is None:
+    factor = timeouts.scale
+    if factor is None:
         return timeouts, protocol
-
-    def times(table: _Table, *names: str, least_ms: float = NANOSECOND_MS) -> _Table:
-        def of(value: object) -> object:
-            if isinstance(value, tuple):
-                return tuple(map(of, value))
-            is_time = isinstance(value, int | float) and value > 0
-            return min(max(value * factor, least_ms), MS_MAX) if is_time else value  # type: ignore[operator]
-
-        return replace(table, **{name: of(getattr(table, name)) for name in names})
-
-    timeouts = times(timeouts, *_RANGES, "first_ms")
+    timeouts = _scaled_table(timeouts, (*_RANGES, "first_ms"), factor)
     # A delay of less than a tick would vanish.
-    timeouts = times(timeouts, *_DELAYS, least_ms=timeouts.tick_ms)
-    servers = tuple(times(server, *_RANGES) for server in timeouts.server)
-    return replace(timeouts, server=servers), times(protocol, "sticky", "check_quorum_ms")
+    timeouts = _scaled_table(timeouts, _DELAYS, factor, least_ms=timeouts.tick_ms)
+    servers = tuple(_scaled_table(server, _RANGES, factor) for server in timeouts.server)
+    protocol = _scaled_table(protocol, ("sticky", "check_quorum_ms"), factor)
+    return replace(timeouts, server=servers), protocol
+
+
+def _scaled_table(
+    table: _Table, names: tuple[str, ...], factor: float, least_ms: float = NANOSECOND_MS
+) -> _Table:
+    fields = {name: _scaled_value(getattr(table, name), factor, least_ms) for name in names}
+    return replace(table, **fields)
+
+
+def _scaled_value(value: object, factor: float, least_ms: float) -> object:
+    """Scale a time or a range. 0, None and words such as "off" stay unchanged."""
+    if isinstance(value, tuple):
+        return tuple(_scaled_value(end, factor, least_ms) for end in value)
+    if isinstance(value, int | float) and value > 0:
+        return min(max(value * factor, least_ms), MS_MAX)
+    return value

@@ -28,10 +28,12 @@ def key_among(name: str, keys: Iterable[str]) -> str | None:
     """
     by_rank: dict[tuple[int, bool], list[str]] = {}
     other = _SYNONYMS.get(name, name.replace("_", "-"))
+    endings = (f".{name}", f".{other}")
     for key in keys:
-        endings = (f".{name}", f".{other}")
-        if found := [is_short for text, is_short in _spellings(key) if text.endswith(endings)]:
-            by_rank.setdefault((key.count("."), min(found)), []).append(key)
+        lacks_unit = [is_short for text, is_short in _spellings(key) if text.endswith(endings)]
+        if lacks_unit:
+            rank = (key.count("."), all(lacks_unit))
+            by_rank.setdefault(rank, []).append(key)
     if not by_rank:
         return None
     meanings = by_rank[min(by_rank)]
@@ -43,8 +45,14 @@ def key_among(name: str, keys: Iterable[str]) -> str | None:
 @lru_cache(maxsize=1024)
 def _spellings(key: str) -> list[tuple[str, bool]]:
     """Return each spelling of a key after a leading dot, and whether it lacks the unit."""
-    exact = {f".{text}" for text in (key, indexed(key), _INDEX.sub("", key))}
-    return [(text, text != whole) for whole in exact for text in {whole, _UNIT.sub("", whole)}]
+    spellings = []
+    for text in {key, indexed(key), _INDEX.sub("", key)}:
+        exact = f".{text}"
+        spellings.append((exact, False))
+        without_unit = _UNIT.sub("", exact)
+        if without_unit != exact:
+            spellings.append((without_unit, True))
+    return spellings
 
 
 @lru_cache(maxsize=1024)
@@ -58,9 +66,11 @@ def short_name(key: str) -> str:
     table, _, name = key.partition(".")
     if not name or table not in (*TABLES, SETTINGS) or key == "stop.on":
         return key
-    name = name.removeprefix("parameters.")
-    is_taken = any(x != key and x.partition(".")[2] in (name, f"{name}_ms") for x in KEYS)
-    return key.partition(".")[2] if is_taken else name
+    shortest = name.removeprefix("parameters.")
+    taken = {other.partition(".")[2] for other in KEYS if other != key}
+    if shortest in taken or f"{shortest}_ms" in taken:
+        return name
+    return shortest
 
 
 @lru_cache(maxsize=1024)
@@ -71,18 +81,22 @@ def full_key(name: str) -> str:
     """
     if match := _OF_EVENT.fullmatch(name):
         index, field, rest = match.groups("")
-        return f"{EVENTS}{index}.{key_among(field, FIELDS) or field}{rest}".removesuffix(".")
+        field = key_among(field, FIELDS) or field
+        return f"{EVENTS}{index}.{field}{rest}".removesuffix(".")
     parts = name.split(".")
     for length in (3, 2, 1):
         start = ".".join(parts[:length])
         if start in KEYS or start in TABLES or start == "strategy":
-            break
+            return name
         if key := key_among(start, (*KEYS, *PART_KEYS)):
             return ".".join([key, *parts[length:]])
-    else:
-        parameters = {f"{PARAMETERS}.{x}" for one in named().values() for x in one.parameters}
-        if key := key_among(name, parameters):
-            return key
-        if key_among(parts[0], FIELDS):
-            return full_key(f"{EVENTS}.{name}")
+    if key := key_among(name, _parameter_keys()):
+        return key
+    if key_among(parts[0], FIELDS):
+        return full_key(f"{EVENTS}.{name}")
     return name
+
+
+def _parameter_keys() -> set[str]:
+    """Return the dotted keys of the parameters of all named strategies."""
+    return {f"{PARAMETERS}.{name}" for strategy in named().values() for name in strategy.parameters}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from . import builtin, preset as presets
 
@@ -54,15 +54,21 @@ class Source:
             return Scenario.described(self.describe(), self.given)
 
 
-def sort_argument(
-    word: str | None, preset: str | None, fault: str | None
-) -> tuple[str | None, str | None, str | None]:
+class SortedArguments(NamedTuple):
+    """The names of the file, the preset and the built-in scenario."""
+
+    path: str | None
+    preset: str | None
+    fault: str | None
+
+
+def sort_argument(word: str | None, preset: str | None, fault: str | None) -> SortedArguments:
     """Return the file, the preset and the built-in scenario. `word` can be any of the three."""
     if preset is None and is_preset_name(word):
-        return None, word, fault
+        return SortedArguments(None, word, fault)
     if fault is None and builtin.is_name(word):
-        return None, preset, word
-    return word, preset, fault
+        return SortedArguments(None, preset, word)
+    return SortedArguments(word, preset, fault)
 
 
 def is_preset_name(argument: str | None) -> bool:

@@ -52,7 +52,8 @@ class CatalogEntry(NamedTuple):
         The names are the full key, the key without its table, the value, and KEY=VALUE.
         """
         keys = self.key, self.key.rpartition(".")[2]
-        return (*keys, self.label, *(f"{key}={self.label}" for key in keys))
+        assignments = [f"{key}={self.label}" for key in keys]
+        return (*keys, self.label, *assignments)
 
 
 def entries() -> tuple[CatalogEntry, ...]:
@@ -79,8 +80,10 @@ def costs() -> dict[str, dict[str, tuple[float, float]]]:
     needless elections per month.
     """
     file = packaged_toml("strategy_prices.toml")
-    places = enumerate(file["situations"])
-    return {place: {name: row[i] for name, row in file["prices"].items()} for i, place in places}
+    by_situation = {}
+    for column, situation in enumerate(file["situations"]):
+        by_situation[situation] = {name: row[column] for name, row in file["prices"].items()}
+    return by_situation
 
 
 def find(name: str) -> tuple[CatalogEntry, ...]:
@@ -89,11 +92,12 @@ def find(name: str) -> tuple[CatalogEntry, ...]:
     Spaces, quotation marks and case are ignored. Raises InputError if no entry matches.
     """
     known = entries()
-    wanted = _plain(name)
-    if matching := tuple(entry for entry in known if wanted in map(_plain, entry.words)):
+    if matching := _matching(known, _plain(name)):
         return matching
     keys = ", ".join(dict.fromkeys(entry.key for entry in known))
-    words = (*named(), *(word for entry in known for word in entry.words))
+    words = list(named())
+    for entry in known:
+        words += entry.words
     meant = hint(name, words, f"names: {', '.join(named())}; keys: {keys}")
     raise Origin("strategies").wrong(name, f"unknown strategy; {meant}")
 
@@ -108,7 +112,11 @@ def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[Catal
     wanted = _plain(name)
     if wanted not in named():
         return {}, find(name)
-    return {wanted: named()[wanted]}, tuple(x for x in entries() if wanted in map(_plain, x.words))
+    return {wanted: named()[wanted]}, _matching(entries(), wanted)
+
+
+def _matching(catalog: tuple[CatalogEntry, ...], wanted: str) -> tuple[CatalogEntry, ...]:
+    return tuple(entry for entry in catalog if wanted in map(_plain, entry.words))
 
 
 def _plain(text: str) -> str:

@@ -99,7 +99,9 @@ class Code:
         # Pickle the source, because a worker cannot import the file, and it may have changed since.
         if self.origin is not None:
             return _unpickled_file, (self.version, *self.origin, self.imports)
-        modules = {x.__name__: _hash(source_of(x) or "") for x in _modules(self.implementation)}
+        modules = {
+            module.__name__: _module_hash(module) for module in _modules(self.implementation)
+        }
         return _unpickled_object, (self.name, self.version, self.implementation, modules)
 
     def reduce_for_worker(self) -> tuple[Any, ...]:
@@ -126,7 +128,7 @@ def _unpickled_file(version: str, *arguments: Any) -> Code:
 def _unpickled_object(name: str, version: str, strategy: object, modules: dict[str, str]) -> Code:
     """Raise InputError if this process has its own version of a module that the strategy uses."""
     for module in _modules(strategy):
-        if modules.get(module.__name__) not in (None, _hash(source_of(module) or "")):
+        if modules.get(module.__name__) not in (None, _module_hash(module)):
             problem = f"this worker has another version of {module.__file__}, which {name} uses"
             raise InputError(f"{problem}; give all workers the same file", key="strategy")
     return Code(name, version, strategy)
@@ -144,10 +146,9 @@ def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
     elif not isinstance(strategy, str):
         code = _of_object(strategy)
     elif match := CODE_FILE.fullmatch(strategy):
-        source = read_text(match["path"], "a Python file", most_mib=MIB_MAX)
-        code = _from_source(
-            match["path"], source, match["name"] or "", beside(match["path"], source)
-        )
+        path = match["path"]
+        source = read_text(path, "a Python file", most_mib=MIB_MAX)
+        code = _from_source(path, source, match["name"] or "", beside(path, source))
     else:
         return strategy, {}
     return code.reference, {code.reference: code}
@@ -158,14 +159,15 @@ def _of_object(strategy: object) -> Code:
     if not callbacks.is_python(strategy):
         callbacks.address(strategy)
         return Code(name, _UNVERSIONED, strategy)
-    parts = [*_description(strategy, set())]
+    parts = list(_description(strategy, set()))
     if inspect.isfunction(strategy):
         # The source is not enough, because several lambdas may share a line.
         code = strategy.__code__
-        constants = [x for x in code.co_consts if not inspect.iscode(x)]
+        constants = [constant for constant in code.co_consts if not inspect.iscode(constant)]
         body = [code.co_code, code.co_names, constants] if name == "<lambda>" else []
         parts.append(([body, strategy.__kwdefaults__],))
-    earlier = [x if isinstance(x, str) else repr(x[0]) for x in parts if not inspect.ismodule(x)]
+    without_modules = [part for part in parts if not inspect.ismodule(part)]
+    earlier = [part if isinstance(part, str) else repr(part[0]) for part in without_modules]
     texts = filter(None, map(_text, parts))
     return Code(name, _hash("\n".join(texts)), strategy, earlier_version=_hash("\n".join(earlier)))
 
@@ -175,7 +177,12 @@ def _modules(strategy: object) -> list[ModuleType]:
     if not callbacks.is_python(strategy):
         return []
     used = (inspect.getmodule(strategy), *_description(strategy, set()))
-    return [x for x in used if inspect.ismodule(x) and x.__name__ != "__main__" and source_of(x)]
+    modules = [part for part in used if inspect.ismodule(part)]
+    return [module for module in modules if module.__name__ != "__main__" and source_of(module)]
+
+
+def _module_hash(module: ModuleType) -> str:
+    return _hash(source_of(module) or "")
 
 
 def _text(part: str | ModuleType | tuple[object]) -> str | None:
@@ -191,7 +198,10 @@ def _stable_repr(value: Any) -> str:
     if type(value) not in (list, tuple, dict):
         return repr(value)
     text = repr(value)
-    for part in (*value, *(value.values() if isinstance(value, dict) else ())):
+    parts = list(value)
+    if isinstance(value, dict):
+        parts += value.values()
+    for part in parts:
         if isinstance(part, set | frozenset | list | tuple | dict) and part is not value:
             text = text.replace(repr(part), _stable_repr(part))
     return text
@@ -200,7 +210,8 @@ def _stable_repr(value: Any) -> str:
 @lru_cache(maxsize=16)
 def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Code:
     sources = [source, *(f"{module}\n{text}" for module, _, text in imports)]
-    version, earlier = (_hash("\n".join(x).replace("\r\n", "\n")) for x in (sources, [source]))
+    version = _hash("\n".join(sources).replace("\r\n", "\n"))
+    earlier = _hash(source.replace("\r\n", "\n"))
     prints.follow_parent()
     module = ModuleType(f"raftfast_strategy_{version}")
     module.__file__ = path
@@ -212,10 +223,7 @@ def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Co
         raise callbacks.failure(error, path, "while the file was loaded") from error
     if name not in vars(module):
         classes = [
-            f"{path}:{key}"
-            for key, value in vars(module).items()
-            if (isinstance(value, type) and callbacks.is_python(value) and key != "Strategy")
-            or (inspect.isfunction(value) and value.__code__.co_varnames[:1] == ("draw",))
+            f"{path}:{key}" for key, value in vars(module).items() if _is_strategy(key, value)
         ]
         problem = f"does not define {name}" if name else "needs the name of a class"
         remedy = f"use {joined(classes, 'or')}" if classes else "no class has a method timeout_ms"
@@ -225,6 +233,13 @@ def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Co
         callbacks.address(strategy)
     shown = f"{os.path.basename(path)}:{name}"
     return Code(shown, version, strategy, (path, source, name), imports, earlier)
+
+
+def _is_strategy(name: str, value: object) -> bool:
+    """Return whether a global of a strategy's file is worth suggesting as the strategy."""
+    if isinstance(value, type):
+        return callbacks.is_python(value) and name != "Strategy"
+    return inspect.isfunction(value) and value.__code__.co_varnames[:1] == ("draw",)
 
 
 def _hash(text: str) -> str:
@@ -240,7 +255,8 @@ def _description(value: object, seen: set[int]) -> Iterator[str | ModuleType | t
     """
     if inspect.ismodule(value):
         yield value
-    if inspect.ismodule(value) or id(value) in seen:
+        return
+    if id(value) in seen:
         return
     members: Mapping[str, object] = {}
     value = getattr(value, "__func__", None) or getattr(value, "fget", None) or value
@@ -254,13 +270,7 @@ def _description(value: object, seen: set[int]) -> Iterator[str | ModuleType | t
         members = {**used.globals, **used.nonlocals, "defaults": value.__defaults__}
     elif isinstance(value, type):
         seen.add(id(value))
-        own = (base for base in reversed(value.__mro__) if base.__module__ != "builtins")
-        members = {
-            name: member
-            for base in own
-            for name, member in vars(base).items()
-            if name in ("__init__", "__post_init__") or not name.startswith(("__", "_abc", "_is_"))
-        }
+        members = _class_members(value)
     elif isinstance(value, partial):
         members = {"function": value.func, "arguments": value.args, **value.keywords}
     elif callbacks.is_python(value):
@@ -273,19 +283,34 @@ def _description(value: object, seen: set[int]) -> Iterator[str | ModuleType | t
         yield from _description(members[name], seen)
 
 
+def _class_members(cls: type) -> dict[str, object]:
+    """Return the methods and attributes that the user defined in a class and its bases."""
+    members = {}
+    for base in reversed(cls.__mro__):
+        if base.__module__ == "builtins":
+            continue
+        for name, member in vars(base).items():
+            if name in ("__init__", "__post_init__") or not name.startswith(("__", "_abc", "_is_")):
+                members[name] = member
+    return members
+
+
 def beside(path: str, source: str) -> Imports:
     """Return the modules in a file's folder that the file imports, directly or through others."""
     folder = Path(os.path.abspath(path)).parent
     found: dict[str, tuple[str, str]] = {}
-    waiting = [*_imported(source, "")]
+    waiting = list(_imported(source, ""))
     while waiting:
         name = waiting.pop()
         stem = folder.joinpath(*name.split("."))
-        files = [x for x in (stem / "__init__.py", stem.with_suffix(".py")) if x.is_file()]
-        if files and name not in found and name.partition(".")[0] != "raftfast":
-            found[name] = str(files[0]), read_text(files[0], "a Python file", most_mib=MIB_MAX)
-            package = name if files[0].stem == "__init__" else name.rpartition(".")[0]
-            waiting += _imported(found[name][1], package)
+        files = [file for file in (stem / "__init__.py", stem.with_suffix(".py")) if file.is_file()]
+        if not files or name in found or name.partition(".")[0] == "raftfast":
+            continue
+        file = files[0]
+        text = read_text(file, "a Python file", most_mib=MIB_MAX)
+        found[name] = str(file), text
+        package = name if file.stem == "__init__" else name.rpartition(".")[0]
+        waiting += _imported(text, package)
     return tuple((name, *found[name]) for name in sorted(found))
 
 
@@ -293,14 +318,16 @@ def _imported(source: str, package: str) -> Iterator[str]:
     """Yield the names that may be modules which the source imports, and their packages."""
     with suppress(SyntaxError, ValueError, ImportError, RecursionError):
         for node in ast.walk(ast.parse(source)):
-            if isinstance(node, ast.Import | ast.ImportFrom):
-                start = ""
-                if isinstance(node, ast.ImportFrom):
-                    relative = "." * node.level + (node.module or "")
-                    start = f"{importlib.util.resolve_name(relative, package)}."
-                for alias in node.names:
-                    parts = f"{start}{alias.name}".split(".")
-                    yield from (".".join(parts[: i + 1]) for i in range(len(parts)))
+            if not isinstance(node, ast.Import | ast.ImportFrom):
+                continue
+            start = ""
+            if isinstance(node, ast.ImportFrom):
+                relative = "." * node.level + (node.module or "")
+                start = f"{importlib.util.resolve_name(relative, package)}."
+            for alias in node.names:
+                parts = f"{start}{alias.name}".split(".")
+                for length in range(1, len(parts) + 1):
+                    yield ".".join(parts[:length])
 
 
 def source_of(module: ModuleType) -> str | None:

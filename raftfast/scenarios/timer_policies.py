@@ -79,12 +79,15 @@ def policy(
     if step_down_timer not in _STEP_DOWN:
         names = ", ".join(_STEP_DOWN)
         raise ValueError(f"step_down_timer: must be one of {names}, not {step_down_timer!r}")
-    masks, asks = POLICIES[timer], constants.ON_PRE_CAMPAIGN
-    redraw_on, restart_on = masks.redraw_on | _STEP_DOWN[step_down_timer], masks.restart_on
+    masks = POLICIES[timer]
+    redraw_on = masks.redraw_on | _STEP_DOWN[step_down_timer]
+    restart_on = masks.restart_on
     if redraw_on_precandidate:
-        redraw_on, restart_on = redraw_on | asks, restart_on & ~asks
+        redraw_on |= constants.ON_PRE_CAMPAIGN
+        restart_on &= ~constants.ON_PRE_CAMPAIGN
     elif redraw_on_precandidate is not None:
-        redraw_on, restart_on = redraw_on & ~asks, restart_on | asks
+        redraw_on &= ~constants.ON_PRE_CAMPAIGN
+        restart_on |= constants.ON_PRE_CAMPAIGN
     return replace(masks, redraw_on=redraw_on, restart_on=restart_on)
 
 
@@ -100,17 +103,22 @@ def with_events(
     timer must start again, so it draws a new timeout unless a list says otherwise.
     """
     listed = mask(restart_on or ()) | mask(redraw_on or ())
-    restarts, redraws = (
-        own & ~listed if events is None else mask(events) | own & adjusted & ~listed
-        for own, events in ((timers.restart_on, restart_on), (timers.redraw_on, redraw_on))
-    )
+    restarts = timers.restart_on & ~listed
+    if restart_on is not None:
+        restarts = mask(restart_on) | (restarts & adjusted)
+    redraws = timers.redraw_on & ~listed
+    if redraw_on is not None:
+        redraws = mask(redraw_on) | (redraws & adjusted)
     expiries = (_EXPIRED | constants.ON_CAMPAIGN) & ~restarts
     return replace(timers, restart_on=restarts, redraw_on=redraws | _BEGINS | expiries)
 
 
 def mask(events: Iterable[str]) -> int:
-    names = ("timer-reset" if name == "leader-step-down" else name for name in events)
-    return sum({getattr(constants, f"ON_{name.upper().replace('-', '_')}") for name in names})
+    bits = 0
+    for event in events:
+        name = "timer-reset" if event == "leader-step-down" else event
+        bits |= getattr(constants, f"ON_{name.upper().replace('-', '_')}")
+    return bits
 
 
 def ranges(
@@ -124,4 +132,6 @@ def ranges(
     """
     if timer == "fixed":
         election = (election[1], election[1])
-    return election, election if candidate is None else candidate
+    if candidate is None:
+        candidate = election
+    return election, candidate

@@ -38,7 +38,10 @@ def warn_if_never_used(points: Iterable[Scenario]) -> None:
     unused: dict[str | None, InputError] | None = None
     for scenario in points:
         errors = {error.key: error for error in scenario.without_effect()}
-        unused = errors if unused is None else {x: unused[x] for x in unused if x in errors}
+        if unused is None:
+            unused = errors
+        else:
+            unused = {key: error for key, error in unused.items() if key in errors}
         if not unused:
             return
     for error in (unused or {}).values():

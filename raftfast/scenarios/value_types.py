@@ -4,6 +4,7 @@
 # annotation each time the program starts.
 
 import re
+from collections.abc import Iterable
 from functools import cached_property
 from typing import Annotated, Any, Literal, get_args, get_origin
 
@@ -125,12 +126,19 @@ def _described(kind: Any) -> str:
         high = f"{meta.le:g}" if meta.lt is None else f"below {meta.lt:g}"
         whole = "whole " if get_args(kind)[0] is int else ""
         return f"a {whole}number from {meta.ge:g} to {high.replace('e+0', 'e')}"
-    parts = (part for part in get_args(kind) if hasattr(part, "__metadata__"))
-    if inner := next(filter(None, map(_described, parts)), ""):
+    annotated = [part for part in get_args(kind) if hasattr(part, "__metadata__")]
+    if inner := _first_description(annotated):
         return inner
     if choices := _choices(kind):
         return joined([f'"{choice}"' for choice in choices], "or")
-    return next(filter(None, map(_described, get_args(kind))), "")
+    return _first_description(get_args(kind))
+
+
+def _first_description(kinds: Iterable[Any]) -> str:
+    for kind in kinds:
+        if description := _described(kind):
+            return description
+    return ""
 
 
 def key_of(kind: Any, needed: bool) -> Key:

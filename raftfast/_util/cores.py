@@ -60,7 +60,7 @@ def map_on_cores(
     """
     count = min(workers(jobs), len(tasks))
     if count <= 1:
-        return [*map(work, tasks)]
+        return list(map(work, tasks))
     waiting = deque(enumerate(tasks))
     outcomes: dict[int, Returned] = {}
 

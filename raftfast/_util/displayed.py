@@ -122,7 +122,7 @@ class Displayed:
         """
         pandas = extras.load("pandas")
         frame: pd.DataFrame = self._frame(pandas)
-        for name, column in [*frame.items()]:
+        for name, column in list(frame.items()):
             if column.dtype == object and column.notna().any():
                 frame[name] = column.map(_hashable)
         if drop_constant and len(frame) > 1:

@@ -44,9 +44,12 @@ def is_guarded() -> bool:
         statements = ast.parse("".join(linecache.getlines(script.get("__file__") or ""))).body
     except SyntaxError:  # The file has been edited since it started.
         return False
-    return bool(lines) and any(
-        isinstance(statement, ast.If)
-        and ast.unparse(statement.test) == "__name__ == '__main__'"
-        and statement.lineno <= lines[-1] <= (statement.end_lineno or 0)
-        for statement in statements
-    )
+    if not lines:
+        return False
+    for statement in statements:
+        if not isinstance(statement, ast.If):
+            continue
+        is_guard = ast.unparse(statement.test) == "__name__ == '__main__'"
+        if is_guard and statement.lineno <= lines[-1] <= (statement.end_lineno or 0):
+            return True
+    return False

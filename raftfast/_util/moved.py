@@ -108,8 +108,8 @@ def _attribute(old: str, name: str) -> Any:
         return importlib.import_module(f"raftfast.{path}")
     current = importlib.import_module(f"raftfast.{current_path(old)}")
     if name == "__all__":  # `import *` does not find the names that `__getattr__` forwards.
-        names = (x for x, value in vars(current).items() if not isinstance(value, ModuleType))
-        return getattr(current, name, [x for x in names if not x.startswith("_")])
+        keys = (key for key, value in vars(current).items() if not isinstance(value, ModuleType))
+        return getattr(current, name, [key for key in keys if not key.startswith("_")])
     return getattr(current, _NAMES.get((old, name), name))
 
 

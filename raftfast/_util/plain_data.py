@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-_DEPTH_MAX, _RANGE_MAX = 8, 10**7
+_DEPTH_MAX = 8
+_RANGE_MAX = 10**7
 _PLAIN = (str, int, float, bool)
 
 
@@ -14,7 +15,7 @@ def plain_data(value: Any, depth: int = 0) -> Any:
     if type(value) in _PLAIN or depth > _DEPTH_MAX or isinstance(value, type):
         return value
     if isinstance(value, range) and not value[_RANGE_MAX:]:
-        return [*value]
+        return list(value)
     if hasattr(value, "tolist"):
         return value.tolist()
     if isinstance(value, Mapping):

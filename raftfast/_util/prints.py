@@ -14,7 +14,8 @@ def divert() -> None:
     """Send stdout to stderr until `restore` is called, also in worker processes."""
     if not _stdout:
         _stdout.append(sys.stdout)
-        sys.stdout, os.environ[_VARIABLE] = sys.stderr, "1"
+        sys.stdout = sys.stderr
+        os.environ[_VARIABLE] = "1"
 
 
 def follow_parent() -> None:

@@ -83,7 +83,8 @@ class Pool(Generic[Task, Returned]):
         except (OSError, ImportError, NotImplementedError) as error:
             raise NoProcessesError from error  # Some sandboxes have no semaphores.
         self._results = self._pool._result_queue
-        self._closed, self._writer_lock = threading.Event(), threading.Lock()
+        self._closed = threading.Event()
+        self._writer_lock = threading.Lock()
         self._widen_pipe()
         try:
             self._start(workers)
@@ -206,10 +207,11 @@ def each_result(
     running: dict[Future[Returned], Task] = {}
     with submitter(work, workers) as (submit, running_max):
         while True:
-            running |= {submit(x): x for x in islice(waiting, running_max - len(running))}
+            room = running_max - len(running)
+            running |= {submit(task): task for task in islice(waiting, room)}
             if not running:
                 return
-            awaited = [*islice(running, 1 if in_order else None)]
+            awaited = list(islice(running, 1 if in_order else None))
             for future in wait(awaited, return_when=FIRST_COMPLETED).done:
                 yield running.pop(future), future.result()
 

@@ -34,7 +34,9 @@ _TIME_NAMES = {
     MONTH_DAYS * DAY_MS: "month months",
     YEAR_DAYS * DAY_MS: "y year years",
 }
-TIMES_MS: Mapping[str, float] = {x: ms for ms, names in _TIME_NAMES.items() for x in names.split()}
+TIMES_MS: Mapping[str, float] = {
+    name: ms for ms, names in _TIME_NAMES.items() for name in names.split()
+}
 SHARES: Mapping[str, float] = {"%": 0.01, "‰": 0.001}
 COUNTS: Mapping[str, float] = {"k": 1e3, "m": 1e6, "million": 1e6, "thousand": 1e3}
 
@@ -103,12 +105,16 @@ def compound_ms(text: str) -> float | None:
 
     Return None if the text is not such a duration, or if its units are not in descending order.
     """
-    total_ms, longer_ms, at = 0.0, float("inf"), 0
+    total_ms = 0.0
+    longer_ms = float("inf")
+    at = 0
     while match := _PART.match(text, at):
         unit_ms = TIMES_MS.get(match[2].lower(), longer_ms)
         if unit_ms >= longer_ms:
             return None
-        total_ms, longer_ms, at = total_ms + float(match[1]) * unit_ms, unit_ms, match.end()
+        total_ms += float(match[1]) * unit_ms
+        longer_ms = unit_ms
+        at = match.end()
     return total_ms if at and not text[at:].strip() else None
 
 

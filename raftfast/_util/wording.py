@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Iterable, Sequence
-from itertools import takewhile
 from typing import Any
 
 from .printable import in_line
@@ -25,7 +24,7 @@ def number(value: float, digits: int = 3) -> str:
 def typed(value: Any) -> Any:
     """Round a value that a program chose, such as 150.684807046, as a person would type it."""
     if isinstance(value, list | tuple):
-        return [*map(typed, value)]
+        return [typed(part) for part in value]
     if isinstance(value, float) and float(f"{value:.6g}") != value:
         return round(value) if 100 <= abs(value) < math.inf else float(f"{value:.3g}")
     return value
@@ -42,7 +41,7 @@ def shorten(text: str, most: int) -> str:
 def shorten_all(names: Sequence[str], most: int) -> list[str]:
     """Shorten names by the words that they share first. Different names stay different, even if
     they then exceed `most` characters."""
-    names = [*map(in_line, names)]
+    names = [in_line(name) for name in names]
     long = {name: re.findall(r"[\w.]+|.", name) for name in names if len(name) > most}
     cores = {}
     if len(long) > 1:
@@ -54,14 +53,19 @@ def shorten_all(names: Sequence[str], most: int) -> list[str]:
         }
     for size in range(most, max(map(len, long), default=0)):
         short = [shorten(cores.get(name, name), size) for name in names]
-        if len({*short}) == len({*names}):
+        if len(set(short)) == len(set(names)):
             return short
     return names
 
 
 def _shared(lists: Iterable[Sequence[str]]) -> int:
     """Return the number of words with which all lists begin."""
-    return len([*takewhile(lambda words: len({*words}) == 1, zip(*lists, strict=False))])
+    count = 0
+    for words in zip(*lists, strict=False):
+        if len(set(words)) > 1:
+            break
+        count += 1
+    return count
 
 
 def counted(count: float, noun: str) -> str:
@@ -142,12 +146,18 @@ def duration(seconds: float) -> str:
     whole = round(seconds)
     if whole < 120:
         return f"{seconds:.2g} s" if seconds < 9.95 else f"{whole} s"
-    large, small, units = whole // 60, whole % 60, ("min", "s")
+    large, small = divmod(whole, 60)
+    units = ("min", "s")
     if large >= 60:
-        large, small, units = large // 60, large % 60, ("h", "min")
-    if large >= 72 and units[0] == "h":
-        large, small, units = large // 24, large % 24, ("days", "h")
-    return f"{large:,} {units[0]}" + (f" {small} {units[1]}" if small else "")
+        large, small = divmod(large, 60)
+        units = ("h", "min")
+        if large >= 72:
+            large, small = divmod(large, 24)
+            units = ("days", "h")
+    text = f"{large:,} {units[0]}"
+    if small:
+        text += f" {small} {units[1]}"
+    return text
 
 
 def time(ms: float) -> str:

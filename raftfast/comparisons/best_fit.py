@@ -67,7 +67,7 @@ class Fit:
     @property
     def column(self) -> str:
         """The name of the time that is compared."""
-        commits = any(x.scenario.stop.on == "committed" for x in self.results.values())
+        commits = any(result.scenario.stop.on == "committed" for result in self.results.values())
         return "committed_ms" if commits else "election_ms"
 
     @property
@@ -88,23 +88,30 @@ class Fitter:
     def compare(
         self, measured: Mapping[str, Elections], band: float, metrics: Sequence[str]
     ) -> Compared:
-        if len({x.are_stalls for x in measured.values()}) > 1:
+        if len({times.are_stalls for times in measured.values()}) > 1:
             problem = "only some files have stalls; compare them separately"
             raise InputError(problem, key="--measured")
         plain = [self._fit(path, times) for path, times in measured.items()]
         fits = tuple(self._explained(fit, measured[fit.path]) for fit in plain)
-        runs = [(fit.path, name, result) for fit in fits for name, result in fit.results.items()]
-        pairs = [
-            {_SIMULATION: self._simulated(result, measured[path].method), path: measured[path]}
-            for path, _, result in runs
-        ]
-        metrics = [name.replace(fits[0].column, "election_ms") for name in metrics]
+        names = []
+        pairs = []
+        sides = {}
+        for fit in fits:
+            times = measured[fit.path]
+            for name, result in fit.results.items():
+                names.append(name)
+                pairs.append({_SIMULATION: self._simulated(result, times.method), fit.path: times})
+                sides[name, result.digest] = Side.of(name, result)
+
+        column = fits[0].column
+        metrics = [metric.replace(column, "election_ms") for metric in metrics]
         parts = compare_benchmarks(pairs, [_SIMULATION] * len(pairs), band, metrics)
-        sides = {(name, result.digest): Side.of(name, result) for _, name, result in runs}
-        sides |= {(part.sides[1].name, ""): part.sides[1] for part in parts}
-        compared = grouped("scenario", [name for _, name, _ in runs], parts)
-        pairs_named = tuple(_renamed(pair, fits[0].column) for pair in compared.pairs)
-        return replace(compared, pairs=pairs_named, sides=(*sides.values(),), fits=fits)
+        for part in parts:
+            measured_side = part.sides[1]
+            sides[measured_side.name, ""] = measured_side
+        compared = grouped("scenario", names, parts)
+        renamed = tuple(_renamed(pair, column) for pair in compared.pairs)
+        return replace(compared, pairs=renamed, sides=tuple(sides.values()), fits=fits)
 
     def _simulated(self, result: Result, method: Method) -> Elections:
         changes = result.samples["leader_changes"]
@@ -112,34 +119,44 @@ class Fitter:
         return Elections(elections(values), method=method)
 
     def _fit(self, path: str, measured: Elections) -> Fit:
-        times, method = measured.sample.by_trial, measured.method
-        overrides = {name: _overrides(name, x, method) for name, x in self.scenarios.items()}
+        times = measured.sample.by_trial
+        method = measured.method
+        overrides = {
+            name: _overrides(name, scenario, method) for name, scenario in self.scenarios.items()
+        }
         results = {name: self._run(name, keys, method) for name, keys in overrides.items()}
-        drawn = {f"{name} (simulated)": self._simulated(x, method) for name, x in results.items()}
-        fit = Fit(path, (), overrides=overrides, times={path: measured, **drawn})
+        plotted = {path: measured}
+        for name, result in results.items():
+            plotted[f"{name} (simulated)"] = self._simulated(result, method)
+        fit = Fit(path, (), overrides=overrides, times=plotted)
         if method.stall_ms:
-            shares = [(name, x, compare_changes(times, x)) for name, x in results.items()]
+            shares = [
+                (name, result, compare_changes(times, result)) for name, result in results.items()
+            ]
             return replace(fit, shares=shares)
         fits = []
         for name, result in results.items():
             simulated = simulated_ms(result, method, self.delay_ms)
             limit_ms = result.scenario.stop.limit_ms
-            fits.append((name, result, compare_measured(times, simulated, limit_ms=limit_ms)))
-        return replace(fit, fits=sorted(fits, key=lambda x: x[2].statistic))
+            comparison = compare_measured(times, simulated, limit_ms=limit_ms)
+            fits.append((name, result, comparison))
+        fits.sort(key=lambda candidate: candidate[2].statistic)
+        return replace(fit, fits=fits)
 
     def _explained(self, fit: Fit, measured: Elections) -> Fit:
         """If even the best scenario does not fit, search for a change with which it does."""
         if not fit.fits:
             return fit
-        times, method = measured.sample.by_trial, measured.method
+        method = measured.method
         _, result, best = fit.fits[0]
-        medians = best.quantiles[1].measured, best.quantiles[1].simulated
-        if best.p >= SIGNIFICANT or None in medians or result.scenario.stop.on == "duration":
+        median = best.quantiles[1]
+        has_medians = median.measured is not None and median.simulated is not None
+        if best.p >= SIGNIFICANT or not has_medians or result.scenario.stop.on == "duration":
             return fit
         if fit.column == "committed_ms" and _is_later_by_polling(best, method.write_ms):
             return replace(fit, write_ms=method.write_ms)
         explanation = explain(
-            times,
+            measured.sample.by_trial,
             result,
             delay_ms=self.delay_ms,
             is_size_known=method.servers is not None,
@@ -155,7 +172,8 @@ class Fitter:
         if scenario not in self._results:
             need_samples(scenario.trials, self.jobs)
             done = sum(result.trials for result in self._results.values())
-            total = max(done + scenario.trials, sum(x.trials for x in self.scenarios.values()))
+            planned = sum(side.trials for side in self.scenarios.values())
+            total = max(done + scenario.trials, planned)
             self.progress(done, total)  # A short run may end before its first report.
             self._results[scenario] = run(
                 scenario, jobs=self.jobs, progress=lambda more, _: self.progress(done + more, total)
@@ -170,15 +188,18 @@ def _is_later_by_polling(fit: MeasuredComparison, write_ms: float) -> bool:
     most_ms = _WRITE_INTERVALS * write_ms
     for quantile in fit.quantiles:
         low_ms, high_ms = quantile.difference_ci95
-        if (low_ms or 0.0) > most_ms or (high_ms or 0.0) < 0:
+        is_too_late = (low_ms or 0.0) > most_ms
+        is_early = (high_ms or 0.0) < 0
+        if is_too_late or is_early:
             return False
-    return 0 < (fit.quantiles[1].difference or 0.0) <= most_ms + write_ms
+    median_delay_ms = fit.quantiles[1].difference or 0.0
+    return 0 < median_delay_ms <= most_ms + write_ms
 
 
 def _renamed(pair: PairwiseResult, column: str) -> PairwiseResult:
     """Name the rows after the compared time, which `Elections` always calls election_ms."""
-    rows = (replace(x, metric=x.metric.replace("election_ms", column)) for x in pair.rows)
-    return replace(pair, rows=(*rows,))
+    rows = (replace(row, metric=row.metric.replace("election_ms", column)) for row in pair.rows)
+    return replace(pair, rows=tuple(rows))
 
 
 def _overrides(name: str, scenario: Scenario, method: Method) -> list[str]:
@@ -201,7 +222,9 @@ def _overrides(name: str, scenario: Scenario, method: Method) -> list[str]:
     if has_own_fault or keys.get("scenario.kind") == scenario.scenario.kind:
         keys.pop("scenario.kind", None)
     for key, value in keys.items():
-        if given := next(filter(scenario.is_given, _LATENCIES if key in _LATENCIES else [key]), ""):
+        equivalent_keys = _LATENCIES if key in _LATENCIES else [key]
+        given = next(filter(scenario.is_given, equivalent_keys), "")
+        if given:
             _note(f"{name} sets {given}, so the value of the measurement is not used")
         else:
             overrides.append(f"{key}={inline(value)}")
@@ -211,10 +234,12 @@ def _overrides(name: str, scenario: Scenario, method: Method) -> list[str]:
 def with_time(name: str, series: Mapping[str, ElectionTimes]) -> Elections:
     """Return the `single_times` of a file without its empty cells, and say how many there were."""
     times = single_times(name, "--measured", series)
-    if (empty := np.isnan(times)).any():
+    empty = np.isnan(times)
+    if empty.any():
         words = 'have no time and are left out; write "timeout" if no leader was elected'
         _note(f"{name}: {empty.sum():,} of {times.size:,} elections {words}")
-    return Elections(elections(times[~empty]), method=next(iter(series.values())).method)
+    first = next(iter(series.values()))
+    return Elections(elections(times[~empty]), method=first.method)
 
 
 def _note(text: str) -> None:

@@ -25,8 +25,10 @@ from .elections import CHANGES, election_difference, elections, read_files
 
 QUANTILES = ("p10", "p50", "p90", "p99")
 """The quantiles that are compared."""
-_SETTLED_MS, _WATCHED_MS = (5000, 7000), 60_000
-"""When a simulated fault begins, and the least time for which the cluster is watched afterwards."""
+_SETTLED_MS = (5000, 7000)
+"""The range of times at which a simulated fault begins."""
+_WATCHED_MS = 60_000
+"""The least time for which the cluster is watched after a simulated fault."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,30 +80,32 @@ def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Fl
     Raises InputError if there is no main benchmark, if all its runs failed, or if it has only
     means.
     """
-    name = default_name([*series])
+    name = default_name(list(series))
     if name is None:
         problem = f"has several benchmarks or groups; choose one with --column: {listed(series)}"
         raise InputError(f"{path}: {problem}", key=key)
-    if not series[name].has_times:
-        raise InputError(
-            f"{path}: no election has a time" + (f" in {name}" if name else ""), key=key
-        )
-    if series[name].method.stall_ms == UNSTATED:
+    main = series[name]
+    if not main.has_times:
+        where = f" in {name}" if name else ""
+        raise InputError(f"{path}: no election has a time" + where, key=key)
+    if main.method.stall_ms == UNSTATED:
         problem = "has stalls, but not the comment lines that say how to simulate them"
         raise InputError(f"{path}: {problem}; use the whole file of `raftfast measure`", key=key)
-    if series[name].method.is_folder:
+    if main.method.is_folder:
         raise InputError(f"{path}: is a directory; a scenario needs one of its files", key=key)
-    if series[name].method.is_summary:
-        raise InputError(f"{path}: {lack_of_rounds(series[name].method.tool)}", key=key)
-    if series[name].are_means:
+    if main.method.is_summary:
+        raise InputError(f"{path}: {lack_of_rounds(main.method.tool)}", key=key)
+    if main.are_means:
         problem = "has means of several iterations, which vary less than single elections"
         raise InputError(f"{path}: {problem}; measure one iteration in each run", key=key)
-    return np.array(series[name].times_ms)
+    return np.array(main.times_ms)
 
 
 def read_measured(path: str | Path, *, key: str = "--measured", **options: Any) -> Floats:
     """Read a file and return its `single_times`. The options are passed to `read_files`."""
-    return single_times(str(path), key, read_files([str(path)], key, **options)[str(path)])
+    name = str(path)
+    files = read_files([name], key, **options)
+    return single_times(name, key, files[name])
 
 
 def experiment_keys(method: Method, *, commits: bool = False) -> dict[str, Any]:
@@ -110,7 +114,9 @@ def experiment_keys(method: Method, *, commits: bool = False) -> dict[str, Any]:
         which = "an outage of varying length" if method.fault == "outage" else method.fault
         problem = f"the simulator cannot repeat the fault of these times ({which})"
         raise InputError(f"{problem}; compare them with other measured times", key="compare")
-    keys: dict[str, Any] = {"network.loss": method.loss} if method.loss else {}
+    keys: dict[str, Any] = {}
+    if method.loss:
+        keys["network.loss"] = method.loss
     if method.latency_ms:
         keys |= {"network.latency_ms": _uniform(*method.latency_ms), "network.ordered": True}
     # With loss, the longest outage is often a later one, so an isolated leader counts as crashed.
@@ -118,26 +124,36 @@ def experiment_keys(method: Method, *, commits: bool = False) -> dict[str, Any]:
     is_isolated = method.fault == "isolate" and not (method.loss or commits)
     is_timed_cut = method.fault == "outage" or is_isolated
     if not method.stall_ms and not is_timed_cut:
-        kind = "cold-start" if method.fault == "start" else "leader-crash"
-        return keys | {"scenario.kind": kind} if method.fault else keys
+        if method.fault:
+            keys["scenario.kind"] = "cold-start" if method.fault == "start" else "leader-crash"
+        return keys
     if commits:
         problem = f'cannot be "committed" for the fault of these times ({method.fault})'
         raise InputError(f"{problem}; remove the key to compare the elections", key="stop.on")
-    victim = 0 if method.stalls_leader or method.fault == "isolate" else 1
-    action = {"kill": "crash", "freeze": "crash", "pause": "pause"}.get(method.fault, "isolate")
-    everyone = [*range(method.servers or 3)]
-    event: dict[str, Any] = {"do": action, "who": everyone if method.fault == "outage" else victim}
-    if method.fault == "cut":
-        event = {"do": "block", "from": 0, "to": victim}
-    lengths_ms = method.lengths_ms
-    if method.fault != "isolate":
-        event["for_ms"] = _uniform(*lengths_ms)
     return keys | {
         "scenario.kind": "steady",
         "cluster.leader": 0,
-        "scenario.event": [event | {"at_ms": [*_SETTLED_MS]}],
-        "stop.duration_ms": _SETTLED_MS[1] + 2 * lengths_ms[1] + _WATCHED_MS,
+        "scenario.event": [_fault_event(method)],
+        "stop.duration_ms": _SETTLED_MS[1] + 2 * method.lengths_ms[1] + _WATCHED_MS,
     }
+
+
+def _fault_event(method: Method) -> dict[str, Any]:
+    """Return the event that repeats the fault of a measurement. Server 0 is the leader."""
+    victim = 0 if method.stalls_leader or method.fault == "isolate" else 1
+    action = {"kill": "crash", "freeze": "crash", "pause": "pause"}.get(method.fault, "isolate")
+    event: dict[str, Any]
+    if method.fault == "cut":
+        event = {"do": "block", "from": 0, "to": victim}
+    elif method.fault == "outage":
+        everyone = list(range(method.servers or 3))
+        event = {"do": action, "who": everyone}
+    else:
+        event = {"do": action, "who": victim}
+    if method.fault != "isolate":
+        event["for_ms"] = _uniform(*method.lengths_ms)
+    event["at_ms"] = list(_SETTLED_MS)
+    return event
 
 
 def _uniform(low: float, high: float) -> object:
@@ -161,8 +177,8 @@ def simulated_ms(result: Result, method: Method, delay_ms: float = 0.0) -> Float
 
 def compare_changes(outcomes: Floats, result: Result) -> Difference:
     """Compare the share of measured faults that cost the leadership with the simulated share."""
-    sides = elections(result.samples["leader_changes"]), elections(outcomes)
-    difference = election_difference(CHANGES, *sides)
+    simulated = elections(result.samples["leader_changes"])
+    difference = election_difference(CHANGES, simulated, elections(outcomes))
     assert difference is not None
     return difference
 
@@ -185,14 +201,14 @@ def compare_measured(
     quantiles = tuple(_side_by_side(name, measured, simulated) for name in QUANTILES)
     finite = int(np.isfinite(times_ms).sum())
     return MeasuredComparison(
-        measured.size,
-        simulated.size,
-        float(test.statistic),
-        float(test.pvalue),
-        quantiles,
-        measured.size - finite,
-        simulated.size - simulated.seen,
-        finite - measured.seen,
+        measured=measured.size,
+        simulated=simulated.size,
+        statistic=float(test.statistic),
+        p=float(test.pvalue),
+        quantiles=quantiles,
+        measured_without_leader=measured.size - finite,
+        simulated_without_leader=simulated.size - simulated.seen,
+        beyond_limit=finite - measured.seen,
     )
 
 

@@ -18,7 +18,7 @@ Chosen = Callable[[str], bool]
 QUANTILES = ("p50", "p99", "p99.9")
 """The quantiles that are compared for each time measurement."""
 
-COUNTS = tuple(x for x in METRICS if x not in (*TIMES, "leader", "violations"))
+COUNTS = tuple(name for name in METRICS if name not in (*TIMES, "leader", "violations"))
 """The measurements that are counts. Comparisons use their means."""
 
 OF_LEASES = ("lost_leases", "leaseless_ms")
@@ -41,8 +41,13 @@ ALL = "all"
 
 _MEANS = ("mean", "restricted_mean")
 _HEADLINE = {
-    *(f"{x}.mean" for x in ("messages", "leader_changes", "needless_campaigns", "lost_leases")),
-    *(f"rate.{x}" for x in ("availability", "split_first_term", "censored")),
+    "messages.mean",
+    "leader_changes.mean",
+    "needless_campaigns.mean",
+    "lost_leases.mean",
+    "rate.availability",
+    "rate.split_first_term",
+    "rate.censored",
 }
 
 
@@ -52,9 +57,13 @@ def names() -> Sequence[str]:
     listed: list[str] = []
     for name in TIMES:
         listed += (f"{name}.{statistic}" for statistic in (*_MEANS, *QUANTILES))
-        listed += AGAINST if name == "election_ms" else ()
-    listed += (f"{name}.{mean}" for name in COUNTS for mean in _MEANS)
-    return (*listed, *(f"rate.{name}" for name in RATES), "rate.availability")
+        if name == "election_ms":
+            listed += AGAINST
+    for name in COUNTS:
+        listed += (f"{name}.{mean}" for mean in _MEANS)
+    listed += (f"rate.{name}" for name in RATES)
+    listed.append("rate.availability")
+    return tuple(listed)
 
 
 def is_rate(metric: str) -> bool:
@@ -94,12 +103,13 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
     and "all". Requesting a mean also selects the restricted mean, which replaces the mean if trials
     were censored. Raises InputError for `key` if a metric is unknown.
     """
-    known, asked = names(), [*map(full_metric, asked)]
+    known = names()
+    asked = [full_metric(name) for name in asked]
     chosen: set[str] = set()
-    extra = [
-        x for x in asked if x not in known and Metric.of(x).is_computable and not Metric.of(x).end
-    ]
-    for name in (name for name in asked if name not in extra):
+    extra = [name for name in asked if name not in known and _is_computable(name)]
+    for name in asked:
+        if name in extra:
+            continue
         matching = [metric for metric in known if _is_asked(metric, name)]
         if not matching:
             groups = (Metric.of(metric).column for metric in known)
@@ -107,7 +117,12 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
             raise Origin(key).wrong(name, f"unknown metric; {meant}")
         chosen.update(matching)
     columns = frozenset(Metric.of(name).column for name in asked if name != ALL)
-    return Named(frozenset(chosen), (*dict.fromkeys(extra),), columns)
+    return Named(frozenset(chosen), tuple(dict.fromkeys(extra)), columns)
+
+
+def _is_computable(metric: str) -> bool:
+    named = Metric.of(metric)
+    return named.is_computable and not named.end
 
 
 def _is_asked(metric: str, name: str) -> bool:

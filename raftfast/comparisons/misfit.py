@@ -34,9 +34,11 @@ _BINS_FIT = 1e-3
 """The least p-value of the G-test, which is more sensitive to the shortest and longest times."""
 _LEAD = 3.0
 """The lead in the G statistic by which a change must beat every other kind."""
-_FITTED, _UNUSUAL = 2.0, 4.0
-"""What a change must gain in the G statistic for each fitted number (Akaike), and for being
-unusual, as four servers or a negative delay are."""
+_FITTED = 2.0
+"""What a change must gain in the G statistic for each fitted number (Akaike)."""
+_UNUSUAL = 4.0
+"""What a change must gain in the G statistic if it is unusual, like four servers or a negative
+delay."""
 _STEPS = 3
 """The number of kinds of change that need simulations, for the progress display."""
 
@@ -79,8 +81,8 @@ def explain(
     if np.isfinite(times_ms).sum() < _TIMES_MIN:
         return None
     search = _Changes(times_ms, result, delay_ms, jobs)
-    kinds = [search.sizes() if not is_size_known else iter(()), search.delays()]
-    kinds += (search.disks(varies) for varies in (False, True))
+    sizes = iter(()) if is_size_known else search.sizes()
+    kinds = [sizes, search.delays(), search.disks(varies=False), search.disks(varies=True)]
     candidates: list[_Candidate] = []
     if isinstance(progress, DetailedProgress):
         progress.begin("kinds of change")
@@ -88,9 +90,12 @@ def explain(
         candidates += kind
         if progress is not None:
             progress(done, _STEPS)
+    best = min(candidates, key=lambda candidate: candidate.score)
     # A constant and a varying write time are the same kind of change, but two sizes are not.
-    best = min(candidates, key=lambda x: x.score)
-    rivals = (x for x in candidates if x.kind != best.kind or (x.kind == "size" and x is not best))
+    if best.kind == "size":
+        rivals = [candidate for candidate in candidates if candidate is not best]
+    else:
+        rivals = [candidate for candidate in candidates if candidate.kind != best.kind]
     if any(rival.score - best.score < _LEAD for rival in rivals):
         return None
     from scipy import special
@@ -127,7 +132,9 @@ class _Candidate:
 
 class _Changes:
     def __init__(self, times_ms: Floats, result: Result, delay_ms: float, jobs: int | None) -> None:
-        self.result, self.delay_ms, self.jobs = result, delay_ms, jobs
+        self.result = result
+        self.delay_ms = delay_ms
+        self.jobs = jobs
         self.trials = min(result.trials, max(_TRIALS_MIN, 20 * times_ms.size))
         self.ascending = np.sort(times_ms)
         # The outer bins are narrow, because a delay shows most clearly in the shortest times.
@@ -145,10 +152,13 @@ class _Changes:
     def delays(self) -> Iterator[_Candidate]:
         simulated = np.sort(delayed(self.result, 0.0))
         shares = np.linspace(0.02, 0.7, 35)
-        both = (x[(shares * x.size).astype(int)] for x in (self.ascending, simulated))
-        gaps = np.subtract(*both)
-        gaps = gaps[np.isfinite(gaps)] if np.isfinite(gaps).any() else np.zeros(1)
-        values = {float(f"{x:.3g}") for x in np.linspace(gaps.min(), gaps.max(), 200)}
+        measured_quantiles = self.ascending[(shares * self.ascending.size).astype(int)]
+        simulated_quantiles = simulated[(shares * simulated.size).astype(int)]
+        gaps = measured_quantiles - simulated_quantiles
+        gaps = gaps[np.isfinite(gaps)]
+        if not gaps.size:
+            gaps = np.zeros(1)
+        values = {float(f"{gap:.3g}") for gap in np.linspace(gaps.min(), gaps.max(), 200)}
         for value in sorted(values):
             # No election can end before its fault.
             deviance = math.inf if simulated[0] + value < 0 else self._deviance(simulated + value)
@@ -157,11 +167,13 @@ class _Changes:
     def disks(self, varies: bool) -> Iterator[_Candidate]:
         @cache
         def at(exponent: float) -> _Candidate:
-            ms = float(f"{self.result.scenario.timeouts.scaled_ms[0] * 2**-exponent:.2g}")
+            timeout_ms = self.result.scenario.timeouts.scaled_ms[0]
+            ms = float(f"{timeout_ms * 2**-exponent:.2g}")
             value = f"{{uniform=[{ms / 2:g},{1.5 * ms:g}]}}" if varies else f"{ms:g}"
             return self._simulated("disk", ms, f"node.persist_ms={value}")
 
-        yield at(_minimum(lambda exponent: at(exponent).deviance, range(1, 11)))
+        best_exponent = _minimum(lambda exponent: at(exponent).deviance, range(1, 11))
+        yield at(best_exponent)
 
     def _simulated(self, kind: Kind, value: float, override: str) -> _Candidate:
         try:

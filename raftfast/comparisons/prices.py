@@ -82,17 +82,27 @@ def _winners(expected: dict[str, Expectation]) -> dict[str, str]:
     and a scenario could be beaten although no unbeaten one has as few needless elections. A
     scenario that never replaces a crashed leader has none, but it cannot beat any other.
     """
-    costs = {
-        side: (math.inf, math.inf) if x.leaderless == 1 else (x.failover_ms, x.needless_per_month)
-        for side, x in expected.items()
-    }
+    costs = {}
+    for side, expectation in expected.items():
+        if expectation.leaderless == 1:
+            costs[side] = math.inf, math.inf
+        else:
+            costs[side] = expectation.failover_ms, expectation.needless_per_month
     winners: dict[str, str] = {}
     left = sorted(costs, key=costs.__getitem__)
     while left:
-        best = next((x for x in left if not any(beats(costs[y], costs[x]) for y in left)), left[0])
+        best = _first_unbeaten(left, costs)
         winners |= {side: best for side in left if beats(costs[best], costs[side])}
         left = [side for side in left if side != best and side not in winners]
     return winners
+
+
+def _first_unbeaten(sides: Sequence[str], costs: Mapping[str, Sequence[float]]) -> str:
+    """Return the first side that no other side beats, or the first side if all are beaten."""
+    for side in sides:
+        if not any(beats(costs[rival], costs[side]) for rival in sides):
+            return side
+    return sides[0]
 
 
 def beats(first: Sequence[float], other: Sequence[float]) -> bool:
@@ -100,6 +110,7 @@ def beats(first: Sequence[float], other: Sequence[float]) -> bool:
 
     The two costs are the failover time and the rate of needless elections.
     """
-    pairs = [*zip(first, other, _SAME, strict=True)]
-    is_no_worse = all(a <= b * (1 + same) for a, b, same in pairs)
-    return is_no_worse and any(a < b * (1 - same) for a, b, same in pairs)
+    pairs = list(zip(first, other, _SAME, strict=True))
+    is_no_worse = all(own <= rival * (1 + same) for own, rival, same in pairs)
+    is_better = any(own < rival * (1 - same) for own, rival, same in pairs)
+    return is_no_worse and is_better

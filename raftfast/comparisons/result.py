@@ -67,10 +67,12 @@ class Side:
     def to_dict(self) -> dict[str, Any]:
         """Return the attributes without `result` and `times`, for strict JSON."""
         names = ("name", "trials", "seed", "censored", "violations", "digest")
-        head: dict[str, Any] = {} if self.point is None else {"point": self.point}
-        strategy = None if self.result is None else self.result.strategy
-        head |= {} if strategy is None else {"strategy": strategy}
-        return {**head, **{name: getattr(self, name) for name in names}}
+        document: dict[str, Any] = {}
+        if self.point is not None:
+            document["point"] = self.point
+        if self.result is not None and self.result.strategy is not None:
+            document["strategy"] = self.result.strategy
+        return document | {name: getattr(self, name) for name in names}
 
 
 @dataclass(frozen=True)
@@ -170,15 +172,17 @@ class Compared(Displayed):
         pair, *others = self.pairs
         row = (self.shown_rows(pair) or pair.rows)[0]
         names = " with ".join(repr(name) for name in (pair.name, self.reference))
-        finding = f"{row.metric} {row.verdict if row.verdict == 'undecided' else row.words}"
+        words = row.verdict if row.verdict == "undecided" else row.words
+        by = f"{self.by} " if self.by else ""
         more = f", and {len(others)} more" if others else ""
-        return f"<Compared {self.by or ''}{' ' if self.by else ''}{names}: {finding}{more}>"
+        return f"<Compared {by}{names}: {row.metric} {words}{more}>"
 
     def __getitem__(self, name: str) -> Result:
         """Return the run of the simulated side with this name, or raise KeyError."""
         runs = {side.name: side.result for side in self.sides if side.result is not None}
-        if (run := runs.get(name) or runs.get(full_name(name))) is None:
-            sides = f", or one of the sides {joined([*runs], 'or')}" if runs else ""
+        run = runs.get(name) or runs.get(full_name(name))
+        if run is None:
+            sides = f", or one of the sides {joined(list(runs), 'or')}" if runs else ""
             raise missing_item(name, f"use rows() for the values and verdicts{sides}")
         return run
 
@@ -245,16 +249,16 @@ class Compared(Displayed):
             a sweep, each dict begins with the keys that the two points share.
         """
         keys = dict.fromkeys(key for pair in self.pairs for key in pair.group)
-        return [
-            {**{key: pair.group.get(key) for key in keys}, "name": pair.name, **row.cells()}
-            for pair in self.pairs
-            for row in pair.rows
-        ]
+        rows: list[dict[str, Any]] = []
+        for pair in self.pairs:
+            group = {key: pair.group.get(key) for key in keys}
+            rows += ({**group, "name": pair.name, **row.cells()} for row in pair.rows)
+        return rows
 
     def to_dict(self) -> dict[str, Any]:
         """Return strict JSON, as `raftfast compare --format json` prints it for scenarios."""
         by = {} if self.by is None else {"by": self.by}
-        return {
+        document = {
             "raftfast": {"version": VERSION},
             **by,
             "reference": self.reference,
@@ -266,14 +270,18 @@ class Compared(Displayed):
             "looks": {"done": self.look, "planned": self.looks},
             "sides": [side.to_dict() for side in self.sides],
             "comparisons": [row for pair in self.pairs for row in pair.to_dicts()],
-            **({"prices": [price.to_dict() for price in self.prices]} if self.prices else {}),
         }
+        if self.prices:
+            document["prices"] = [price.to_dict() for price in self.prices]
+        return document
 
 
 def can_estimate(metric: str, trials: int) -> bool:
     """Return False for a percentile whose interval needs more trials."""
     quantile = Metric.of(metric).quantile
-    return quantile in (None, 0.5) or trials >= trials_for(quantile or 0.5)
+    if quantile in (None, 0.5):
+        return True
+    return trials >= trials_for(quantile or 0.5)
 
 
 def _has_change(row: Comparison, pair: PairwiseResult) -> bool:
@@ -287,16 +295,22 @@ def _has_change(row: Comparison, pair: PairwiseResult) -> bool:
         return False
     if Metric.of(row.metric).column != "leader_changes":
         return True
-    keeps_running = any(x.metric == "rate.availability" for x in pair.rows)
+    if row.ci95 == (0.0, 0.0):
+        return False
+    keeps_running = any(other.metric == "rate.availability" for other in pair.rows)
+    if keeps_running:
+        return True
     is_constant = {row.reference, row.value} <= {0, 1}
-    is_cut = row.metric.endswith("restricted_mean") and max(row.reference or 0, row.value or 0) <= 1
-    return row.ci95 != (0.0, 0.0) and (keeps_running or not (is_constant or is_cut))
+    larger = max(row.reference or 0, row.value or 0)
+    is_cut = row.metric.endswith("restricted_mean") and larger <= 1
+    return not (is_constant or is_cut)
 
 
 def _needs_more_trials(row: Comparison, band: float) -> bool:
+    if row.verdict != "undecided" or Metric.of(row.metric).statistic == "max":
+        return False
     may_fit = abs(row.difference or 0.0) < band * abs(row.reference or 0.0)
-    is_open = row.verdict == "undecided" and Metric.of(row.metric).statistic != "max"
-    return is_open and (0 < row.p < 1 or may_fit or None in row.ci95)
+    return 0 < row.p < 1 or may_fit or None in row.ci95
 
 
 def check_options(band: float, correction: str, until: str | None) -> None:
@@ -319,10 +333,12 @@ def judged(
     """Give verdicts for several sides at once. See `judge` for the arguments."""
     unjudged = [differences for *_, differences in pairs]
     rows_of_each = judge(unjudged, band=band, correction=correction, looks=looks)
-    return tuple(
-        PairwiseResult(name, group, x.trials, x.paired, tuple(rows), x.have_leaders)
-        for (name, group, x), rows in zip(pairs, rows_of_each, strict=True)
-    )
+    results = []
+    for (name, group, found), rows in zip(pairs, rows_of_each, strict=True):
+        results.append(
+            PairwiseResult(name, group, found.trials, found.paired, tuple(rows), found.have_leaders)
+        )
+    return tuple(results)
 
 
 def by_metric(rows_of_each: Iterable[Sequence[Comparison]]) -> dict[str, list[Comparison | None]]:
@@ -340,7 +356,8 @@ def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
     first = scenarios[0].stop
     for name, scenario in zip(names, scenarios, strict=True):
         for key in ("on", *_STOP_KEYS.get(first.on, ())):
-            mine, other = getattr(first, key), getattr(scenario.stop, key)
+            mine = getattr(first, key)
+            other = getattr(scenario.stop, key)
             if mine != other:
                 # Suggest the longest duration, because a shorter one might cut off some events.
                 values = (getattr(scenario.stop, key) for scenario in scenarios)

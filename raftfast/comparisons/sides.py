@@ -47,15 +47,17 @@ class HistogramColumns(Mapping[str, Floats]):
         """Return a column as `Columns.compact` does."""
         values, counts = self._stored.value_counts(name)
         is_whole = name not in TIMES and values.size and (values % 1 == 0).all()
-        return (values.astype(smallest(0, int(values.max()))) if is_whole else values).repeat(
-            counts
-        )
+        if is_whole:
+            values = values.astype(smallest(0, int(values.max())))
+        return values.repeat(counts)
 
     def first_equal(self, name: str) -> str:
         """Return the first column that has the same values as the given column."""
         own = self._stored.value_counts(name)
-        equal = (x for x in COLUMNS if np.array_equal(self._stored.value_counts(x), own))
-        return next(equal, name)
+        for column in COLUMNS:
+            if np.array_equal(self._stored.value_counts(column), own):
+                return column
+        return name
 
     def __iter__(self) -> Iterator[str]:
         return iter(COLUMNS)
@@ -93,19 +95,22 @@ class Trials:
 
     def has_outages_of_its_own(self, censored: Bools) -> bool:
         """Return whether unavailable_ms differs from election_ms in the trials with these flags."""
-        samples, names = self.samples, ("election_ms", "unavailable_ms")
+        samples = self.samples
         if (
             isinstance(samples, Columns | HistogramColumns)
-            and samples.first_equal(names[1]) == names[0]
+            and samples.first_equal("unavailable_ms") == "election_ms"
         ):
             return False
-        first, second = (self.column(name, censored).highest for name in names)
-        return not np.array_equal(first, second)
+        elections_ms = self.column("election_ms", censored).highest
+        outages_ms = self.column("unavailable_ms", censored).highest
+        return not np.array_equal(elections_ms, outages_ms)
 
     def column(self, name: str, censored: Bools | None = None) -> SideColumn:
         """Return a measurement of all trials, or of the first trials if their flags are given."""
-        censored = self.values("censored") != 0 if censored is None else censored
-        values, is_bound = self.values(name)[: censored.size], censored
+        if censored is None:
+            censored = self.values("censored") != 0
+        values = self.values(name)[: censored.size]
+        is_bound = censored
         most_ms = limit_ms(name, self.stop) if name in TIMES else np.inf
         if censored.any():
             source, is_exact, missing_ms = censoring(name, self.stop)
@@ -142,6 +147,11 @@ class SideColumn:
     def has_absent(self) -> bool:
         return bool(np.isnan(self.values.max(initial=0)))
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether no trial has a value or a bound."""
+        return self.has_absent and bool(np.isnan(self.values).all())
+
     def present(self) -> SideColumn:
         """Return the trials that have a value or a bound."""
         if not self.has_absent:
@@ -165,7 +175,8 @@ class SideColumn:
     def sample(self) -> Sample:
         """The values that are present, both in trial order and sorted."""
         own = self.present()
-        by_trial, bounds = (np.asarray(x, float) for x in (own.highest, own.values[own.is_bound]))
+        by_trial = np.asarray(own.highest, float)
+        bounds = np.asarray(own.values[own.is_bound], float)
         return Sample(by_trial, ascending(by_trial), self.limit, order(bounds))
 
     @property
@@ -187,19 +198,20 @@ class TwoSides:
         self._latest: dict[str, list[SideColumn]] = {}
         self._how: dict[str, Any] = {"paired": paired, "alpha": alpha}
         flags: list[Bools] = [side.values("censored") != 0 for side in self.both]
-        sizes = [x.size for x in flags]
+        sizes = [censored.size for censored in flags]
         self.trials = min(sizes)
         if not self.trials:
             raise ValueError("no trials to compare")
         self._sizes = [self.trials] * 2 if paired else sizes
         self.horizon_ms = min(side.stop.horizon_ms for side in self.both)
-        self._censored = [x[:size] for x, size in zip(flags, self._sizes, strict=True)]
+        self._censored = [
+            censored[:size] for censored, size in zip(flags, self._sizes, strict=True)
+        ]
         # If a trial ran past the smaller horizon, its counts include events after that horizon.
-        self._outlasted = (
-            all(side.stop.lasting_ms is None for side in self.both)
-            and reference.stop.horizon_ms != other.stop.horizon_ms
-            and any(bool(self._goes_on(i).any()) for i in range(2))
-        )
+        self._outlasted = False
+        end_early = all(side.stop.lasting_ms is None for side in self.both)
+        if end_early and reference.stop.horizon_ms != other.stop.horizon_ms:
+            self._outlasted = any(self._goes_on(i).any() for i in range(2))
 
     @property
     def are_identical(self) -> bool:
@@ -226,24 +238,40 @@ class TwoSides:
         extra = chosen.extra if isinstance(chosen, Named) else ()
         for metric in (*names(), *extra):
             column = Metric.of(metric).column
-            is_chosen = column not in ON_REQUEST if chosen is None else chosen(metric)
-            if column == "lost_leases" and not isinstance(chosen, Named):
-                is_chosen = (chosen is None or is_chosen) and self._have_leases
-            elif column in OF_LEASES and isinstance(chosen, Named) and column not in chosen.columns:
-                is_chosen = is_chosen and {x.has_leases for x in self.both} != {True, False}
-            if is_chosen and metric == "election_ms.hazard_ratio":
-                is_chosen = any(x.is_censored for x in self._restricted(column))
-            is_named = metric in extra or (
-                isinstance(chosen, Named) and self.both[0].stop.lasting_ms
-            )
-            if not is_chosen or (
-                column == "unavailable_ms" and not is_named and self._repeats_elections
-            ):
+            if not self._is_chosen(metric, column, chosen):
                 continue
-            if (difference := self._difference(metric)) is None:
+            if metric == "election_ms.hazard_ratio" and not self._is_censored(column):
+                continue
+            if column == "unavailable_ms" and self._omits_outages(metric, chosen):
+                continue
+            difference = self._difference(metric)
+            if difference is None:
                 continue
             if None in difference.at_least or difference.testable or isinstance(chosen, Named):
                 yield metric, difference
+
+    def _is_chosen(self, metric: str, column: str, chosen: Chosen | None) -> bool:
+        if chosen is None:
+            if column == "lost_leases":
+                return self._have_leases
+            return column not in ON_REQUEST
+        if not chosen(metric):
+            return False
+        if not isinstance(chosen, Named):
+            return column != "lost_leases" or self._have_leases
+        if column in OF_LEASES and column not in chosen.columns:
+            # "all" does not include the leases if only one side has them.
+            return {side.has_leases for side in self.both} != {True, False}
+        return True
+
+    def _is_censored(self, name: str) -> bool:
+        return any(column.is_censored for column in self._restricted(name))
+
+    def _omits_outages(self, metric: str, chosen: Chosen | None) -> bool:
+        """Return whether a metric of unavailable_ms is left out, as it repeats election_ms."""
+        if isinstance(chosen, Named) and (metric in chosen.extra or self.both[0].stop.lasting_ms):
+            return False
+        return self._repeats_elections
 
     def find(self, metric: str) -> Difference | None:
         """Return the difference in one metric.
@@ -261,16 +289,20 @@ class TwoSides:
         """Return a measurement for both sides, or an empty list if it cannot be compared."""
         if name not in self._latest:
             self._latest.clear()  # Large runs have no memory for more than one measurement.
-            pairs = zip(self.both, self._censored, strict=True) if self._has(name) else ()
-            self._latest[name] = [side.column(name, flags) for side, flags in pairs]
+            columns = []
+            if self._has(name):
+                for side, censored in zip(self.both, self._censored, strict=True):
+                    columns.append(side.column(name, censored))
+            self._latest[name] = columns
         return self._latest[name]
 
     def _restricted(self, name: str) -> list[SideColumn]:
         """Return the values that are present. The time of an event ends at the smaller limit."""
-        both = [x.present() for x in self._columns(name)]
+        both = [column.present() for column in self._columns(name)]
         if not is_event(name, self.both[0].stop):
             return both
-        return [x.up_to(min(y.limit for y in both)) for x in both]
+        limit = min((column.limit for column in both), default=np.inf)
+        return [column.up_to(limit) for column in both]
 
     def _has(self, name: str) -> bool:
         if name in ("followed_ms", "committed_ms"):
@@ -284,7 +316,9 @@ class TwoSides:
 
     def _goes_on(self, i: int) -> Bools:
         """Return a mask of the trials that had not ended by the horizon."""
-        name = own if (own := f"{self.both[i].stop.on}_ms") in TIMES else "election_ms"
+        name = f"{self.both[i].stop.on}_ms"
+        if name not in TIMES:
+            name = "election_ms"
         return self._censored[i] | ~(self._values(i, name) <= self.horizon_ms)
 
     @cached_property
@@ -303,14 +337,16 @@ class TwoSides:
         """
         if any(map(Trials.has_outages_of_its_own, self.both, self._censored)):
             return False
-        is_lasting = self.both[0].stop.lasting_ms is not None
-        return not is_lasting or any(self._values(i, "election_ms").any() for i in range(2))
+        if self.both[0].stop.lasting_ms is None:
+            return True
+        return any(self._values(i, "election_ms").any() for i in range(2))
 
     def _difference(self, metric: str) -> Difference | None:
         """Like `find`, but never replace a mean by the restricted mean, or vice versa."""
         named = Metric.of(metric)
         if named.winner is not None and not self._outlasted:
-            first, second = (self._wins(i, named.winner) for i in range(2))
+            first = self._wins(0, named.winner)
+            second = self._wins(1, named.winner)
             if first is None or second is None:
                 return None
             return self._rate_difference(named, first, second)
@@ -329,24 +365,31 @@ class TwoSides:
         return np.equal(winners, server)
 
     def _statistic(self, named: Metric, both: list[SideColumn]) -> Difference | None:
-        is_empty = [x.has_absent and np.isnan(x.values).all() for x in both]
+        first, second = both
+        has_empty_side = first.is_empty or second.is_empty
         # A trial without an event is not beyond its deadline, but older results lack some columns.
-        if named.over_ms is not None and not (any(is_empty) and named.column in ON_REQUEST):
-            if any((x.values[x.is_bound] < named.over_ms).any() for x in both):
-                return without_interval(*(x.observed.estimate(named) for x in both))
-            return rate_difference(*(x.highest > named.over_ms for x in both), **self._how)
-        if any(is_empty):
+        is_unrecorded = has_empty_side and named.column in ON_REQUEST
+        if named.over_ms is not None and not is_unrecorded:
+            return self._share_over(named, named.over_ms, first, second)
+        if has_empty_side:
             return None
         how = self._how
-        if any(x.has_absent for x in both) and not np.array_equal(
-            np.isnan(both[0].values), np.isnan(both[1].values)
-        ):
+        has_absent = first.has_absent or second.has_absent
+        if has_absent and not np.array_equal(np.isnan(first.values), np.isnan(second.values)):
             how = {**how, "paired": False}
         if named.quantile is not None:
-            return quantile_difference(both[0].sample, both[1].sample, named.quantile, **how)
+            return quantile_difference(first.sample, second.sample, named.quantile, **how)
         if named.statistic == "max":
-            return without_interval(*(x.observed.estimate(named) for x in both))
+            return without_interval(first.observed.estimate(named), second.observed.estimate(named))
         return _of_all_values(named.statistic, *self._restricted(named.column), **how)
+
+    def _share_over(
+        self, named: Metric, over_ms: float, first: SideColumn, second: SideColumn
+    ) -> Difference:
+        """Return the difference in the share of trials that take longer than `over_ms`."""
+        if any((column.values[column.is_bound] < over_ms).any() for column in (first, second)):
+            return without_interval(first.observed.estimate(named), second.observed.estimate(named))
+        return rate_difference(first.highest > over_ms, second.highest > over_ms, **self._how)
 
     def _rate_difference(self, named: Metric, reference: Bools, other: Bools) -> Difference:
         """Return the difference in a rate, given the hits of both sides."""
@@ -382,17 +425,17 @@ class TwoSides:
         name = named.statistic
         if name in RATES and not self._outlasted:
             column, most = RATES[name]
-            return self._rate_difference(named, *(self._values(i, column) > most for i in range(2)))
+            old_hits = self._values(0, column) > most
+            new_hits = self._values(1, column) > most
+            return self._rate_difference(named, old_hits, new_hits)
         if name == "censored":
             return rate_difference(self._goes_on(0), self._goes_on(1), **self._how)
         first, second = (side.stop.lasting_ms for side in self.both)
         if name != "availability" or first is None or second is None:
             return None
-        shares = [
-            1.0 - self._values(i, "unavailable_ms") / duration_ms
-            for i, duration_ms in enumerate((first, second))
-        ]
-        return mean_difference(*shares, **self._how)
+        old_shares = 1.0 - self._values(0, "unavailable_ms") / first
+        new_shares = 1.0 - self._values(1, "unavailable_ms") / second
+        return mean_difference(old_shares, new_shares, **self._how)
 
 
 def _with_hits(hits: Bools, censored: Bools, count: int) -> Bools:
@@ -414,9 +457,12 @@ def _of_all_values(
     if statistic == "hazard_ratio":
         return log_rank(first.values, ~first.is_bound, second.values, ~second.is_bound, **how)
     is_censored = first.is_censored or second.is_censored
-    if statistic != ("restricted_mean" if is_censored else "mean"):
+    available_mean = "restricted_mean" if is_censored else "mean"
+    if statistic != available_mean:
         return None
-    if not is_censored or not any((x.values == first.limit).any() for x in (first, second)):
-        return mean_difference(first.values, second.values, **how)
-    one, other = (np.where(x.values == first.limit, np.nan, x.values) for x in (first, second))
-    return restricted_mean_difference(one, other, first.limit, **how)
+    limit = first.limit
+    if is_censored and any((column.values == limit).any() for column in (first, second)):
+        old = np.where(first.values == limit, np.nan, first.values)
+        new = np.where(second.values == limit, np.nan, second.values)
+        return restricted_mean_difference(old, new, limit, **how)
+    return mean_difference(first.values, second.values, **how)

@@ -25,7 +25,8 @@ def is_strategy(side: object) -> bool:
         return False
     if os.path.isdir(side):
         return side in ("all", *named())
-    nearest = suggestion(side, [*preset.names(), *preset.SHORT_NAMES, *named()])
+    known_names = [*preset.names(), *preset.SHORT_NAMES, *named()]
+    nearest = suggestion(side, known_names)
     return side == "all" or nearest in named() or bool(_FORMULA.match(side))
 
 
@@ -35,6 +36,11 @@ def listed(strategies: Iterable[Any], *, is_alone: bool, has_own: bool) -> list[
     A single strategy needs that reference if its scenario `is_alone`. Several strategies get it if
     the scenario has its own strategy.
     """
-    every = [x for item in strategies for x in (named() if item == "all" else [item])]
-    every = [x for i, x in enumerate(every) if x not in every[:i]]
-    return [None, *every] if (is_alone if len(every) == 1 else has_own) else every
+    distinct: list[Any] = []
+    for item in strategies:
+        expanded = named() if item == "all" else [item]
+        for strategy in expanded:
+            if strategy not in distinct:
+                distinct.append(strategy)
+    needs_reference = is_alone if len(distinct) == 1 else has_own
+    return [None, *distinct] if needs_reference else distinct

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import accumulate, chain, groupby, islice
+from itertools import chain, groupby, islice
 from statistics import fmean
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -72,6 +72,10 @@ class _PointGroup:
     common: Mapping[str, Any]
     points: dict[str, int]
 
+    def starting_with(self, value: str) -> dict[str, int]:
+        """Return `points`, with the point of this value first."""
+        return {value: self.points[value], **self.points}
+
 
 class _StoredPoint(NamedTuple):
     """The data needed to compare a point. `samples` is None unless the trials can be paired."""
@@ -109,7 +113,8 @@ def compare_points(
     check_options(band, correction, None)
     by = key_among(by, result.keys_swept) or by
     metrics = [full_metric(name, result.main_time) for name in metrics]
-    if by not in (keys := result.keys_swept):
+    keys = result.keys_swept
+    if by not in keys:
         raise Origin("by").wrong(by, f"is not swept; {hint(by, keys)} keys: {', '.join(keys)}")
     chosen = known.choose(metrics) if metrics else None
     groups = _groups(result, by, where)
@@ -119,13 +124,16 @@ def compare_points(
     comparable = [group for group in groups if first in group.points and len(group.points) > 1]
     if not comparable:
         raise _no_pairs_error(result, by)
-    commons = [group.common for group in comparable for _ in range(len(group.points) - 1)]
-    pairs_so_far = accumulate(len(group.points) - 1 for group in comparable)
-    ends = {pairs: done for done, pairs in enumerate(pairs_so_far, 1)}
-    is_many = len(commons) > ALL_METRICS_MAX
+    common_of_pairs: list[Mapping[str, Any]] = []
+    groups_done_after = {}  # The number of finished groups, by the number of finished pairs.
+    for done, group in enumerate(comparable, 1):
+        common_of_pairs += [group.common] * (len(group.points) - 1)
+        groups_done_after[len(common_of_pairs)] = done
+    is_many = len(common_of_pairs) > ALL_METRICS_MAX
     is_reduced = only_shown and is_many and chosen is None
-    is_headline = partial(known.is_headline, main_time=result.main_time)
-    work = partial(_compare_block, is_headline if is_reduced else chosen)
+    if is_reduced:
+        chosen = partial(known.is_headline, main_time=result.main_time)
+    work = partial(_compare_block, chosen)
     sides: dict[int | None, Side] = {}
     unjudged: list[Unjudged] = []
     tasks = _blocks(result, comparable, first)
@@ -133,17 +141,17 @@ def compare_points(
     with closing(blocks):
         for base, other, differences in chain.from_iterable(pairs for _, pairs in blocks):
             sides |= {base.point: base, other.point: other}
-            unjudged.append((other.name, commons[len(unjudged)], differences))
-            if progress is not None and len(unjudged) in ends:
-                progress(ends[len(unjudged)], len(comparable))
+            unjudged.append((other.name, common_of_pairs[len(unjudged)], differences))
+            if progress is not None and len(unjudged) in groups_done_after:
+                progress(groups_done_after[len(unjudged)], len(comparable))
     pairs = judged(unjudged, band, correction)
     if not any(pair.rows for pair in pairs):
         raise known.no_metrics_error(metrics)
     warn_of_inapplicable_metrics(metrics, result.spec.kinds)
-    tests = sum(compared.tests for *_, compared in unjudged)
+    tests = sum(differences.tests for _, _, differences in unjudged)
     compared = Compared(
         first,
-        (*sides.values(),),
+        tuple(sides.values()),
         pairs,
         band,
         correction,
@@ -160,11 +168,12 @@ def _with_ties(
     result: SweepResult, compared: Compared, groups: Sequence[_PointGroup]
 ) -> Iterator[PairwiseResult]:
     """Test each group's winners now, because the file may be closed when they are shown."""
-    every, first = iter(compared.pairs), compared.reference
+    remaining = iter(compared.pairs)
     for group in groups:
-        pairs, ties = [*islice(every, len(group.points) - 1)], None
+        pairs = list(islice(remaining, len(group.points) - 1))
+        ties = None
         if len(pairs) > 1:
-            points = _read(result, {first: group.points[first], **group.points}, result.has_samples)
+            points = _read(result, group.starting_with(compared.reference), result.has_samples)
             ties = ties_of(compared, pairs, [_unpacked(point)[1] for point in points])
         yield from (replace(pair, ties=ties) for pair in pairs)
 
@@ -197,8 +206,11 @@ def _reference(groups: Sequence[_PointGroup], by: str, reference: object) -> str
     if reference is None:
         return values[0]
     same = {canonical(parse_value(name, by, "reference")): name for name in values}
-    wanted = parse_value(reference, by, "reference") if isinstance(reference, str) else reference
-    wanted = full_name(str(wanted)) if by == "preset" else wanted
+    wanted = reference
+    if isinstance(reference, str):
+        wanted = parse_value(reference, by, "reference")
+    if by == "preset":
+        wanted = full_name(str(wanted))
     if canonical(wanted) not in same:
         problem = f"not a value of {by}; it has {', '.join(values)}"
         raise Origin("reference").wrong(reference, problem)
@@ -220,21 +232,21 @@ def _blocks(
     block: list[_Pair] = []
     trials = 0
     for group in groups:
-        reference_first = {first: group.points[first], **group.points}
-        reference, *others = _read(result, reference_first, has_samples)
+        reference, *others = _read(result, group.starting_with(first), has_samples)
         for other in others:
             block.append((reference, other))
             trials += other.whole.trials
             if len(block) >= _BLOCK_PAIRS or trials >= _BLOCK_TRIALS:
                 yield block
-                block, trials = [], 0
+                block = []
+                trials = 0
     yield block
 
 
 def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> list[_StoredPoint]:
-    scenarios = [*map(result.spec.simulated, points.values())]
-    check_stops([*points], scenarios)
-    wholes = [*map(result.whole, points.values())]
+    scenarios = [result.spec.simulated(point) for point in points.values()]
+    check_stops(list(points), scenarios)
+    wholes = [result.whole(point) for point in points.values()]
     for whole in wholes:
         if whole.trials > _TRIALS_MAX:
             problem = f"point {whole.point} has {whole.trials:,} trials; "
@@ -242,13 +254,13 @@ def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> 
             raise InputError(problem, key="by")
     can_pair = has_samples and len({scenario.seed for scenario in scenarios}) == 1
     samples = [_samples(result, point) if can_pair else None for point in points.values()]
-    is_paired = all(columns is not None for columns in samples)
-    return [
-        _StoredPoint(
-            name, whole, x.stop, x.seed, x.clients.lease != "none", columns if is_paired else None
-        )
-        for name, whole, x, columns in zip(points, wholes, scenarios, samples, strict=True)
-    ]
+    if any(columns is None for columns in samples):
+        samples = [None] * len(points)
+    stored = []
+    for name, whole, scenario, columns in zip(points, wholes, scenarios, samples, strict=True):
+        has_leases = scenario.clients.lease != "none"
+        stored.append(_StoredPoint(name, whole, scenario.stop, scenario.seed, has_leases, columns))
+    return stored
 
 
 def _compare_block(
@@ -266,8 +278,9 @@ def _compare_block(
 def _unpacked(point: _StoredPoint) -> tuple[Side, Trials]:
     name, whole, stop, seed, has_leases, samples = point
     stored = whole.histograms()
-    facts = stored.censored, stored.total("violations"), digest_of(whole.trials, [whole.blocks])
-    side = Side(name, whole.trials, seed, *facts, point=whole.point)
+    violations = stored.total("violations")
+    digest = digest_of(whole.trials, [whole.blocks])
+    side = Side(name, whole.trials, seed, stored.censored, violations, digest, point=whole.point)
     if samples is None:
         return side, Trials(HistogramColumns(stored), stop, None, has_leases)
     return side, Trials(samples, stop, seed, has_leases)
@@ -287,7 +300,8 @@ def averaged_pairs(compared: Compared) -> Sequence[PairwiseResult]:
     Such a group would add the time limit to both sides, and so hide the effect in the others.
     """
     electing = {canonical(pair.group) for pair in compared.pairs if any(pair.have_leaders)}
-    return [pair for pair in compared.pairs if canonical(pair.group) in electing] or compared.pairs
+    pairs = [pair for pair in compared.pairs if canonical(pair.group) in electing]
+    return pairs or compared.pairs
 
 
 def averages(compared: Compared) -> Sequence[PairwiseResult]:
@@ -307,22 +321,16 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
         # Identity matters only for few trials, where no other pair has the verdict "same".
         identical = all(any(row.verdict == "same" for row in pair.rows) for pair in pairs)
         paired = all(pair.paired for pair in pairs)
-        first, second = map(any, zip(*(pair.have_leaders for pair in pairs), strict=True))
-        unjudged.append((name, {}, Differences(trials, paired, means, (first, second), identical)))
+        reference_elects = any(pair.have_leaders[0] for pair in pairs)
+        other_elects = any(pair.have_leaders[1] for pair in pairs)
+        have_leaders = reference_elects, other_elects
+        unjudged.append((name, {}, Differences(trials, paired, means, have_leaders, identical)))
     return judged(unjudged, compared.band, compared.correction)
 
 
 def _means(pairs: Sequence[PairwiseResult]) -> Iterator[tuple[str, Difference]]:
-    rows = [row for pair in pairs for row in pair.rows]
-    lacking = [x for x in pairs if not any(row.metric.startswith("unavail") for row in x.rows)]
-    if len(lacking) < len(pairs):  # A pair omits unavailable_ms if it equals election_ms.
-        named = {known.plain(row.metric) for row in rows}
-        for row in (row for pair in lacking for row in pair.rows):
-            metric = row.metric.replace("election_ms", "unavailable_ms")
-            if metric != row.metric and known.plain(metric) in named:
-                rows.append(replace(row, metric=metric))
     by_metric: dict[str, list[Comparison]] = {}
-    for row in rows:
+    for row in _rows_with_outages(pairs):
         # The restricted mean replaces the mean only in groups with a censored trial.
         by_metric.setdefault(known.plain(row.metric), []).append(row)
     for same in by_metric.values():
@@ -331,9 +339,33 @@ def _means(pairs: Sequence[PairwiseResult]) -> Iterator[tuple[str, Difference]]:
             yield metric, _mean(same)
 
 
+def _rows_with_outages(pairs: Sequence[PairwiseResult]) -> list[Comparison]:
+    """Return the rows of all pairs, and restore unavailable_ms if only some pairs omit it.
+
+    A pair omits unavailable_ms if it equals election_ms.
+    """
+    rows = [row for pair in pairs for row in pair.rows]
+    lacking = []
+    for pair in pairs:
+        if not any(row.metric.startswith("unavail") for row in pair.rows):
+            lacking.append(pair)
+    if len(lacking) == len(pairs):
+        return rows
+    named = {known.plain(row.metric) for row in rows}
+    for pair in lacking:
+        for row in pair.rows:
+            metric = row.metric.replace("election_ms", "unavailable_ms")
+            if metric != row.metric and known.plain(metric) in named:
+                rows.append(replace(row, metric=metric))
+    return rows
+
+
 def _mean(rows: Sequence[Comparison]) -> Difference:
-    columns = zip(*((x.reference, x.value, x.difference, *x.ci95) for x in rows), strict=True)
-    reference, value, difference, low, high = (None if None in x else fmean(x) for x in columns)
+    reference = _mean_if_known([row.reference for row in rows])
+    value = _mean_if_known([row.value for row in rows])
+    difference = _mean_if_known([row.difference for row in rows])
+    low = _mean_if_known([row.ci95[0] for row in rows])
+    high = _mean_if_known([row.ci95[1] for row in rows])
     # Derive the p-value by scaling the interval until one of its ends touches zero.
     p = 1.0
     if difference:
@@ -347,12 +379,17 @@ def _mean(rows: Sequence[Comparison]) -> Difference:
     testable = any(row.ci95 != (0.0, 0.0) for row in rows)
     ratio = quotient(value, reference)
     bounds = (
-        _mean_bound([(x.reference, x.reference_at_least) for x in rows]),
-        _mean_bound([(x.value, x.value_at_least) for x in rows]),
+        _mean_bound([(row.reference, row.reference_at_least) for row in rows]),
+        _mean_bound([(row.value, row.value_at_least) for row in rows]),
     )
     return Difference(
         reference, value, difference, (low, high), p, ratio, UNKNOWN, testable, bounds
     )
+
+
+def _mean_if_known(figures: Sequence[Any]) -> float | None:
+    """Return the mean of some numbers, or None if any of them is None."""
+    return None if None in figures else fmean(figures)
 
 
 def _mean_bound(figures: Sequence[Ends]) -> float | None:

@@ -64,8 +64,8 @@ def sides_of(
     """Return the sides in order. `items` are bases and strategies, and `common` applies to all."""
     bases = [item for item in items if not is_strategy(item)]
     own_strategies = [item for item in items if is_strategy(item)]
-    is_strategy_first = len(items) == 2 and is_strategy(items[0]) and bool(bases)
-    is_strategy_first = is_strategy_first and not (strategies or axes)
+    is_plain_pair = len(items) == 2 and not strategies and not axes
+    is_strategy_first = is_plain_pair and bool(bases) and is_strategy(items[0])
     if own_strategies or strategies:
         is_alone = len(bases) < 2 and not axes
         has_own = _has_strategy(bases, common)
@@ -92,12 +92,16 @@ def variants(
     if not axes:
         return [_unvaried(base, common) for base in bases or [None]]
     _check(bases, common, axes)
-    values_by_axis = [[axis.values(i) for i in range(len(axis))] for axis in axes]
+    values_by_axis = []
+    for axis in axes:
+        values_by_axis.append([axis.values(i) for i in range(len(axis))])
     options = {axis.keys[0]: axis.source for axis in axes}
     sides = []
     for number, base in enumerate(bases or [None], 1):
         source = _source_of(base, common)
-        origin = {_kind(base): _base_name(base) or f"side {number}"} if len(bases) > 1 else {}
+        origin = {}
+        if len(bases) > 1:
+            origin[_kind(base)] = _base_name(base) or f"side {number}"
         for parts in itertools.product(*values_by_axis):
             values = {key: value for part in parts for key, value in part.items()}
             sides.append(_variant(source, origin, values, options))
@@ -105,8 +109,9 @@ def variants(
 
 
 def _has_strategy(bases: Sequence[Any], common: Source) -> bool:
+    first = bases[0] if bases else None
     with suppress(InputError):  # If the error matters, building the variants reports it.
-        return _source_of(bases[0] if bases else None, common).describe().has_strategy
+        return _source_of(first, common).describe().has_strategy
     return False
 
 
@@ -146,8 +151,8 @@ def _unvaried(base: Any, common: AnySource) -> Variant[AnySource]:
     scenario = source.build()
     if base is None:
         return Variant(common.path or common.preset or "the default scenario", source, scenario)
-    is_named = isinstance(base, str | os.PathLike)
-    return Variant(_base_name(base) if is_named else scenario.name, source, scenario)
+    name = _base_name(base) if isinstance(base, str | os.PathLike) else scenario.name
+    return Variant(name, source, scenario)
 
 
 def _check(bases: Sequence[Any], common: Source, axes: Sequence[Axis]) -> None:
@@ -245,7 +250,9 @@ def _strategy_name(strategy: Any, base: Source, scenario: Scenario) -> str:
 def _own_name(base: Source, scenario: Scenario) -> str | None:
     if base.given is None:
         return base.path or full_name(base.preset or "")
-    return _base_name(base.given) if isinstance(base.given, str | os.PathLike) else scenario.name
+    if isinstance(base.given, str | os.PathLike):
+        return _base_name(base.given)
+    return scenario.name
 
 
 def _text(value: Any, scenario: Scenario) -> str:

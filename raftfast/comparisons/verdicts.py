@@ -57,7 +57,9 @@ def verdict(difference: Difference, p_corrected: float, band: float) -> str:
 def excludes_zero(interval: Ends) -> bool:
     """Return whether an interval lies entirely above or entirely below 0."""
     low, high = interval
-    return (low is not None and low > 0) or (high is not None and high < 0)
+    is_above = low is not None and low > 0
+    is_below = high is not None and high < 0
+    return is_above or is_below
 
 
 def level(ps_corrected: Sequence[float], correction: str) -> float:
@@ -65,10 +67,13 @@ def level(ps_corrected: Sequence[float], correction: str) -> float:
 
     The results of all other tests are assumed to stay the same.
     """
-    tests, hits = len(ps_corrected), sum(p < SIGNIFICANT for p in ps_corrected)
+    tests = len(ps_corrected)
+    hits = sum(p < SIGNIFICANT for p in ps_corrected)
     if correction == "none" or hits == tests:
         return SIGNIFICANT
-    return SIGNIFICANT * (hits + 1) / tests if correction == "bh" else SIGNIFICANT / (tests - hits)
+    if correction == "bh":
+        return SIGNIFICANT * (hits + 1) / tests
+    return SIGNIFICANT / (tests - hits)
 
 
 def more_trials(
@@ -91,9 +96,11 @@ def more_trials(
 def further_trials(trials: int, seen: float, needed: float, sure: float = SURE) -> int | None:
     """Return how many more trials give an 80 % chance that a distance of `seen` standard errors
     exceeds `needed` ones, or None if `seen` is below `sure`."""
-    # An interval narrows with the square root of the number of trials.
-    factor = ((needed + POWER) / seen) ** 2 if seen >= sure else None
-    return None if factor is None else max(1, math.ceil(trials * factor) - trials)
+    if seen >= sure:
+        # An interval narrows with the square root of the number of trials.
+        factor = ((needed + POWER) / seen) ** 2
+        return max(1, math.ceil(trials * factor) - trials)
+    return None
 
 
 def detectable(estimate: float | None, ends: Ends, factor: float = 1.0) -> float | None:
@@ -103,7 +110,8 @@ def detectable(estimate: float | None, ends: Ends, factor: float = 1.0) -> float
     """
     if estimate is None or ends[0] is None:
         return None
-    return (factor + POWER / z_of(ALPHA)) * (estimate - ends[0]) or None
+    rise = (factor + POWER / z_of(ALPHA)) * (estimate - ends[0])
+    return rise or None
 
 
 def rounded(trials: int) -> int:
@@ -114,11 +122,13 @@ def rounded(trials: int) -> int:
 
 def _to_fit(difference: Difference, trials: int, band: float, z: float) -> int | None:
     """Return the further trials with which an interval of z standard errors fits the band."""
-    (low, high), middle = difference.ci95, difference.difference
+    low, high = difference.ci95
+    middle = difference.difference
     if low is None or high is None or middle is None or difference.reference is None:
         return None
     reach = band * abs(difference.reference)
-    if not 0 < SURE * (high - low) / 2 / z <= reach or 2 * abs(middle) > reach:
+    is_precise = 0 < SURE * (high - low) / 2 / z <= reach
+    if not is_precise or 2 * abs(middle) > reach:
         return None
     overshoot = max((high - middle) / (reach - middle), (middle - low) / (reach + middle))
     return further_trials(trials, z / overshoot, z, sure=0.0)
@@ -147,7 +157,8 @@ def direction(metric: str, difference: Difference, verdict_name: str) -> str:
     lower, higher, times_as = _WAYS.get(column, ("fewer", "more", "many"))
     if difference.ratio is not None and difference.ratio >= _DOUBLE:
         return f"{number(difference.ratio, 2)} times as {times_as}"
-    return f"{_size(metric, difference)} {higher if verdict_name == 'higher' else lower}"
+    way = higher if verdict_name == "higher" else lower
+    return f"{_size(metric, difference)} {way}"
 
 
 def _faster(difference: Difference, verdict_name: str) -> str:
@@ -184,7 +195,8 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
     is_cut = difference.at_least != UNKNOWN
     if None in difference.ci95 or (is_rate(metric) and is_cut):
         which = " for this quantile" if Metric.of(metric).quantile else ""
-        return f"undecided: too {'many censored' if is_cut else 'few'} trials{which}"
+        amount = "many censored" if is_cut else "few"
+        return f"undecided: too {amount} trials{which}"
     return "undecided"
 
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from ..statistics.differences import ALPHA
 from ..statistics.metric import Metric
-from .metric_rows import Differences, judge
+from .metric_rows import Comparison, Differences, judge
 from .metrics import AGAINST, plain
 from .result import Compared, PairwiseResult, by_metric
 from .sides import Trials, TwoSides
@@ -18,16 +18,29 @@ GROUPS_MAX = 12
 
 def costs_of(pairs: Sequence[PairwiseResult], metric: str) -> list[float]:
     """Return a number for the reference and each other side: the smaller the better, or inf."""
-    # Rank means with restricted means, because they are equal if no trial is censored.
-    rows = [next((x for x in y.rows if plain(x.metric) == plain(metric)), None) for y in pairs]
+    rows = [_row_of(pair, metric) for pair in pairs]
     reference = next(row.reference for row in rows if row and row.metric == metric)
-    values = [reference, *(row.value if row else None for row in rows)]
-    electing = [pairs[0].have_leaders[0], *(pair.have_leaders[1] for pair in pairs)]
+    values = [reference]
+    electing = [pairs[0].have_leaders[0]]
+    for pair, row in zip(pairs, rows, strict=True):
+        values.append(row.value if row else None)
+        electing.append(pair.have_leaders[1])
     sign = -1 if Metric.of(metric).is_better_if_larger else 1
-    return [
-        sign * value if elects and value is not None else math.inf
-        for value, elects in zip(values, electing, strict=True)
-    ]
+    costs = []
+    for value, elects in zip(values, electing, strict=True):
+        if elects and value is not None:
+            costs.append(sign * value)
+        else:
+            costs.append(math.inf)
+    return costs
+
+
+def _row_of(pair: PairwiseResult, metric: str) -> Comparison | None:
+    # Rank means with restricted means, because they are equal if no trial is censored.
+    for row in pair.rows:
+        if plain(row.metric) == plain(metric):
+            return row
+    return None
 
 
 def ties_of(
@@ -38,9 +51,12 @@ def ties_of(
     The tests are corrected for the sides, the looks and the metrics. The reference plays no part,
     so the order of the sides does not matter.
     """
-    metrics = [x for x in by_metric(map(compared.shown_rows, pairs)) if x not in AGAINST]
-    count = len({*map(plain, metrics)})
-    return {x: _ties(compared, sides, x, costs_of(pairs, x), count) for x in metrics}
+    shown = by_metric(compared.shown_rows(pair) for pair in pairs)
+    metrics = [metric for metric in shown if metric not in AGAINST]
+    count = len({plain(metric) for metric in metrics})
+    return {
+        metric: _ties(compared, sides, metric, costs_of(pairs, metric), count) for metric in metrics
+    }
 
 
 def _ties(
@@ -49,11 +65,18 @@ def _ties(
     best = costs.index(min(costs))
     tests = {}
     for i, side in enumerate(sides):
+        if i == best:
+            continue
         paired = side.seed is not None and side.seed == sides[best].seed
         both = TwoSides(sides[best], side, paired=paired, alpha=ALPHA / compared.looks)
-        if i != best and (difference := both.find(metric)):
+        if difference := both.find(metric):
             tests[i] = Differences(both.trials, paired, ((metric, difference),))
-    looks = compared.looks * (1 if compared.correction == "none" else metrics)
-    rows = judge([*tests.values()], band=compared.band, correction=compared.correction, looks=looks)
-    beaten = {i for i, (x,) in zip(tests, rows, strict=True) if x.verdict in ("lower", "higher")}
+    looks = compared.looks
+    if compared.correction != "none":
+        looks *= metrics
+    unjudged = list(tests.values())
+    rows = judge(unjudged, band=compared.band, correction=compared.correction, looks=looks)
+    beaten = {
+        i for i, (row,) in zip(tests, rows, strict=True) if row.verdict in ("lower", "higher")
+    }
     return [i not in beaten for i in range(len(sides))]

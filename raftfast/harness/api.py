@@ -146,6 +146,7 @@ def measure(
         named = variants_of(systems, variables or {}, vary or {})
     rules = _rules(len(named), suite, check, thresholds, strict)
     if suite:
+        other_band = None if band == BAND else band
         options = {
             "--fault": fault,
             "--who": who,
@@ -155,7 +156,7 @@ def measure(
             "--stall-ms": stall_ms,
             "--until": until,
             "--max-trials": max_trials,
-            "--band": None if band == BAND else band,
+            "--band": other_band,
         }
         refuse_given("does not apply to --suite, which has its own faults and rounds", **options)
     sizes = sizes_of(trials, until, max_trials, len(named))

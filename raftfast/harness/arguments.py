@@ -19,7 +19,9 @@ from ..readers.method import FAULTS, Method
 from .network import SERVERS_MAX
 from .system import System
 
-TRIALS, FIRST_LOOK, MAX_TRIALS = 50, 20, 1000
+TRIALS = 50
+FIRST_LOOK = 20
+MAX_TRIALS = 1000
 PROCESSES_MAX = 300
 _FOR_MS = 10_000.0
 """The default length of a fault that no election ends. It exceeds most election timeouts."""
@@ -37,13 +39,15 @@ def variants_of(
             raise InputError("must have at least two values, such as A,B", key=name)
     if math.prod(map(len, vary.values())) > PROCESSES_MAX:
         raise InputError("gives too many variants to run them at the same time", key="-L")
-    names, loaded = [], []
+    names = []
+    loaded = []
     for system, *values in itertools.product(systems, *vary.values()):
         own = dict(zip(vary, values, strict=True))
         parts = [os.fspath(system)] if len(systems) > 1 or not own else []
-        names.append(" ".join([*parts, *(f"{name}={value}" for name, value in own.items())]))
+        parts += (f"{name}={value}" for name, value in own.items())
+        names.append(" ".join(parts))
         loaded.append(System.load(system, {**variables, **own}))
-    if len({*names}) < len(names):
+    if len(set(names)) < len(names):
         names = [f"{name} ({number})" for number, name in enumerate(names, 1)]
     if len({system.hold_ms for system in loaded}) > 1:
         raise InputError("must be the same for all variants", key="hold_ms")

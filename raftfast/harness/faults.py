@@ -15,9 +15,12 @@ from .cluster import RealCluster
 from .entries import AT_ONCE_S, EntryKind
 from .rows import judge
 
-_FULL_SETTLINGS, _SETTLINGS_MAX = 8, 20
-"""If this many leaders in a row do not last for `settle_s`, the wait is shortened, or given up."""
-_PATIENCE_FAILOVERS, _PATIENCE_HOLDS = 3, 12
+_FULL_SETTLINGS = 8
+"""If this many leaders in a row do not last for `settle_s`, the wait is shortened."""
+_SETTLINGS_MAX = 20
+"""If this many leaders in a row do not last, the wait is given up."""
+_PATIENCE_FAILOVERS = 3
+_PATIENCE_HOLDS = 12
 """The wait for a line that may never come is the longer of this many failovers and holds."""
 _WATCHED_HOLDS = 4
 """The next fault spares a new leader for this many holds, so that short waits hide no flapping."""
@@ -27,8 +30,10 @@ class Injector:
     """Produces the rows of one cluster. It raises the same errors as `RealCluster`."""
 
     def __init__(self, cluster: RealCluster) -> None:
-        self.cluster, self.history = cluster, cluster.history
-        self.method, self.system = cluster.method, cluster.system
+        self.cluster = cluster
+        self.history = cluster.history
+        self.method = cluster.method
+        self.system = cluster.system
         self._random = random.Random()
         self._schedule = random.Random()
         """Draws what all variants must share: the length, the victim and the latency of a fault."""
@@ -41,7 +46,8 @@ class Injector:
 
     def trial(self, seed: int | None = None) -> Failover:
         """Wait until the cluster is calm, inject the fault, repair it, and return the row."""
-        method, cluster = self.method, self.cluster
+        method = self.method
+        cluster = self.cluster
         self._schedule = random.Random(seed)
         self._length_s = self._schedule.uniform(*method.lengths_ms) / 1000
         cluster.record(EntryKind.ROW)
@@ -94,7 +100,8 @@ class Injector:
 
     def _overlap(self) -> None:
         """Kill two leaders in a row, and bring back the first one, which has missed a term."""
-        cluster, first = self.cluster, self.cluster.leader
+        cluster = self.cluster
+        first = cluster.leader
         if not self._await_election(self._inject(EntryKind.FORCE, first)):
             cluster.close()
             return
@@ -120,7 +127,9 @@ class Injector:
 
         Such a cluster is as silent as a stuck cluster, but holds an election without that leader.
         """
-        cluster, old, limit_s = self.cluster, self.history.leader, self.system.limit_s
+        cluster = self.cluster
+        old = self.history.leader
+        limit_s = self.system.limit_s
         assert old is not None
         if self.history.habits.given_up_s(old) < math.inf or limit_s < 2 * self._backoff_s:
             return
@@ -134,7 +143,8 @@ class Injector:
             )
 
     def _replace_leader(self, kind: EntryKind) -> None:
-        cluster, old = self.cluster, self.cluster.leader
+        cluster = self.cluster
+        old = cluster.leader
         began_s = self._inject(kind, old)
         cluster.start_writes(old)
         if not self._await_election(began_s):
@@ -150,7 +160,9 @@ class Injector:
 
     def _disturb(self) -> None:
         """Inject a fault that the leader may survive."""
-        cluster, history, old = self.cluster, self.history, self.history.leader
+        cluster = self.cluster
+        history = self.history
+        old = history.leader
         assert old is not None
         followers = [number for number in cluster.numbers if number != old.server]
         victim = old.server if self.method.stalls_leader else self._schedule.choice(followers)
@@ -181,7 +193,8 @@ class Injector:
 
     def _inject(self, kind: EntryKind, victim: int) -> float:
         """Begin the fault, and return its time. The victim 0 stands for all servers."""
-        cluster, fault = self.cluster, self.method.fault
+        cluster = self.cluster
+        fault = self.method.fault
         began_s = cluster.record(kind, victim)
         if fault in CUTS:
             cluster.cut(cut_links(fault, cluster.numbers, cluster.leader, victim))
@@ -194,7 +207,8 @@ class Injector:
         return began_s
 
     def _repair(self, victim: int) -> float:
-        cluster, fault = self.cluster, self.method.fault
+        cluster = self.cluster
+        fault = self.method.fault
         if fault in ("kill", "freeze", "restart"):
             cluster.kill(victim)
             if self.method.stall_ms is None:  # Vary the phase of the restarted server's ticks.
@@ -219,7 +233,9 @@ class Injector:
 
     def _await_election(self, began_s: float, earlier: int = 0) -> bool:
         """Wait for a lasting claim, its followers and a write. Return whether there was a claim."""
-        history, episode, size = self.history, self.history.episodes[-1], len(self.cluster.numbers)
+        history = self.history
+        episode = history.episodes[-1]
+        size = len(self.cluster.numbers)
         if not self.cluster.wait(lambda: episode.claims[earlier:], self.system.limit_s):
             return False
         self._failovers_s.append(episode.claims[earlier].at_s - began_s)
@@ -245,7 +261,8 @@ class Injector:
 
     def _has_change(self, wait_s: float) -> bool:
         """Wait for another claim, and for longer if the leader may have stepped down."""
-        history, old = self.history, self.history.leader
+        history = self.history
+        old = history.leader
         assert old is not None
         self.cluster.wait(lambda: history.leader is not old, wait_s)
         if (given_up_s := history.habits.given_up_s(old)) < math.inf:

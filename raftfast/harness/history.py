@@ -26,7 +26,8 @@ class ClusterHistory:
     """
 
     def __init__(self, hold_s: float, is_probed: bool = False) -> None:
-        self.hold_s, self.is_probed = hold_s, is_probed
+        self.hold_s = hold_s
+        self.is_probed = is_probed
         self.episodes = [Episode(HistoryEntry(0.0, EntryKind.ROW))]
         self.claims: dict[int, Claim] = {}
         self.leader: Claim | None = None
@@ -40,7 +41,8 @@ class ClusterHistory:
         """A repeated `leads` that counts as an election once all followers react to it."""
 
     def add(self, entry: HistoryEntry) -> None:
-        episode, own = self.episodes[-1], self.claims.get(entry.server)
+        episode = self.episodes[-1]
+        own = self.claims.get(entry.server)
         episode.add(entry)
         match entry.kind:
             case EntryKind.LEADS:
@@ -61,7 +63,9 @@ class ClusterHistory:
                 self._mark_as_hit(spared=None)
             case EntryKind.BOOT:
                 self.episodes.append(Episode(entry))
-                self.leader, self.claims, self._by_term = None, {}, {}
+                self.leader = None
+                self.claims = {}
+                self._by_term = {}
             case EntryKind.ROW:
                 self.episodes = [Episode(entry, self.leader)]
                 self._mark_as_hit(spared=self.leader)
@@ -80,8 +84,9 @@ class ClusterHistory:
     def followed_s(self, episode: Episode, claim: Claim, servers: int) -> float | None:
         """Return when the last survivor reported following a claim, if all survivors did."""
         place = episode.claims.index(claim)
-        from_s = max([claim.at_s - _OVERTAKEN_S, *(x.at_s for x in episode.claims[:place])])
-        missing = {*range(1, servers + 1)} - {episode.act.server, claim.server}
+        earlier_claims_s = [earlier.at_s for earlier in episode.claims[:place]]
+        from_s = max([claim.at_s - _OVERTAKEN_S, *earlier_claims_s])
+        missing = set(range(1, servers + 1)) - {episode.act.server, claim.server}
         for entry in () if self.is_probed else episode.followings:
             if entry.at_s >= from_s:
                 missing.discard(entry.server)
@@ -133,8 +138,13 @@ class ClusterHistory:
     def _confirm(self) -> None:
         """Count the unconfirmed line as an election if all followers have reacted to it."""
         if entry := self._unconfirmed:
-            followings, victim = self.episodes[-1].followings, self.episodes[-1].act.server
-            reacted = {x.server for x in followings if abs(x.at_s - entry.at_s) < _OVERTAKEN_S}
+            episode = self.episodes[-1]
+            victim = episode.act.server
+            reacted = {
+                following.server
+                for following in episode.followings
+                if abs(following.at_s - entry.at_s) < _OVERTAKEN_S
+            }
             if reacted and reacted >= self.joined - {entry.server, victim}:
                 self.habits.repeats = Repeats.NOTHING
                 self._elect(entry)
@@ -181,7 +191,8 @@ class ClusterHistory:
         if not self.habits.echoes:  # Only a calm cluster shows what a healthy leader prints.
             return False
         given_up_s = self.habits.given_up_s(own)
-        is_short_lived, vacancy_s = given_up_s - own.at_s <= self.hold_s, entry.at_s - given_up_s
+        is_short_lived = given_up_s - own.at_s <= self.hold_s
+        vacancy_s = entry.at_s - given_up_s
         return vacancy_s > AT_ONCE_S and (is_short_lived or vacancy_s < self.habits.vacancy_max_s)
 
     def _rivals(self) -> tuple[Claim, ...]:

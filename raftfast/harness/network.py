@@ -134,7 +134,7 @@ class SwitchedNetwork:
 
     def cut(self, links: Iterable[tuple[int, int]]) -> None:
         """Drop the packets between these pairs of servers, and repair all other links."""
-        self._ask(cut=[*links])
+        self._ask(cut=list(links))
 
     def slow(self, number: int, latency_ms: float) -> None:
         """Give the links of one server their own latency, and all other links the usual latency."""

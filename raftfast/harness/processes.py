@@ -118,7 +118,8 @@ class RunningCommand:
         folder: Path,
         environment: Mapping[str, str],
     ) -> None:
-        self._processes, self._lock = processes, threading.Lock()
+        self._processes = processes
+        self._lock = threading.Lock()
         with ExitStack() as files:
             self._output = files.enter_context(tempfile.TemporaryFile())
             self._process = processes.start(words, folder, environment, self._output.fileno())

@@ -52,7 +52,8 @@ def experiment(measured: Failovers) -> str:
     method = measured.method
     fault = _FAULTS[method.fault].format(method.who)
     if method.for_ms:
-        least = "" if method.stall_ms or method.fault in ("outage", *RESTARTS) else "at least "
+        is_exact = method.stall_ms or method.fault in ("outage", *RESTARTS)
+        least = "" if is_exact else "at least "
         way = ", away" if method.fault in ("kill", "freeze", *RESTARTS) else ""
         fault += f"{way} for {least}{_span([ms / 1000 for ms in method.lengths_ms])} s"
     elif method.stall_ms is not None:
@@ -82,7 +83,8 @@ def caveats(measured: Failovers) -> Iterator[str]:
         yield "The times count from the repair."
         if measured.elections.hits(CENSORED):
             yield "If a slow reconnection may explain the missing leaders, raise limit_s."
-    name, rows = measured.name, measured.failovers
+    name = measured.name
+    rows = measured.failovers
     if short_lived := sum(row.failover_ms not in (None, row.election_ms) for row in rows):
         yield (
             f"In {counted(short_lived, noun_of(measured.method))} of {name}, the first new "
@@ -133,15 +135,17 @@ class FailoversReport(Report):
     """If the measurement was interrupted, `is_partial` is true."""
 
     def __init__(self, measured: Failovers, is_partial: bool = False) -> None:
-        self.measured, self.is_partial = measured, is_partial
+        self.measured = measured
+        self.is_partial = is_partial
         self.summary = measured.summary()
         self.are_stalls = measured.method.stall_ms is not None
-        self.noun, self.elections = noun_of(measured.method), measured.elections
+        self.noun = noun_of(measured.method)
+        self.elections = measured.elections
         self.main = "failover_ms" if self.elections.has_own("failover_ms") else "election_ms"
 
     def document(self, width: int | None = None) -> Document:
         sections = self._stalls() if self.are_stalls else self._times(width)
-        notes = [*caveats(self.measured)]
+        notes = list(caveats(self.measured))
         return Document(
             [[Strong(self._headline())], *sections, notes, self.repeat()], [self._about()]
         )
@@ -167,8 +171,10 @@ class FailoversReport(Report):
         return f"{measured.system}: {experiment(measured)}; {counted(len(measured), self.noun)}"
 
     def _headline(self) -> str:
-        size, censored = len(self.measured), self.summary["censored"]
-        entry, rows = self.summary["metrics"][self.main], counted(size, self.noun)
+        size = len(self.measured)
+        censored = self.summary["censored"]
+        entry = self.summary["metrics"][self.main]
+        rows = counted(size, self.noun)
         texts = [f"Interrupted after {rows}."] if self.is_partial else []
         if censored:
             texts.append(
@@ -202,12 +208,15 @@ class FailoversReport(Report):
         return " ".join(texts)
 
     def _times(self, width: int | None) -> list[list[Item]]:
-        times_ms, metrics = self.elections.sample_of(self.main).by_trial, self.summary["metrics"]
+        times_ms = self.elections.sample_of(self.main).by_trial
+        metrics = self.summary["metrics"]
         shown = (self.main, "election_ms", "followed_ms", "committed_ms")
-        entries = {x: metrics[x] for x in shown if x in metrics}
+        entries = {column: metrics[column] for column in shown if column in metrics}
         # A percentile is shown only if at least one row is expected beyond it.
         names = [
-            x for x, share in PERCENTILES.items() if len(times_ms) * min(share, 1 - share) >= 0.999
+            name
+            for name, share in PERCENTILES.items()
+            if len(times_ms) * min(share, 1 - share) >= 0.999
         ]
         sections = [quantile_table(entries, width, ("mean", *names))]
         edges, counts = histogram(times_ms[np.isfinite(times_ms)], _BARS)
@@ -243,7 +252,8 @@ class VariantsReport(FilesReport):
         verdict: Verdict | None = None,
     ) -> None:
         super().__init__(compared)
-        self.variants, self.is_partial = variants, is_partial
+        self.variants = variants
+        self.is_partial = is_partial
         self.verdict = verdict
 
     def _gate(self) -> list[Item]:
@@ -256,7 +266,10 @@ class VariantsReport(FilesReport):
             return [Strong(f"The check {outcome}: {finding}.")]
         found = joined(defects(breaches) or ["elections take longer"])
         has_names = len(self.others) > 1
-        lines = [f"- {x.scenario}: {x}" if has_names else f"- {x}" for x in breaches]
+        if has_names:
+            lines = [f"- {breach.scenario}: {breach}" for breach in breaches]
+        else:
+            lines = [f"- {breach}" for breach in breaches]
         return [Strong(f"The check failed: {found}."), *lines]
 
     def json(self) -> dict[str, Any]:
@@ -264,9 +277,13 @@ class VariantsReport(FilesReport):
         if self.verdict is not None:
             partly |= {
                 "passed": self.verdict.passed,
-                "breaches": [*map(str, self.verdict.breaches)],
+                "breaches": [str(breach) for breach in self.verdict.breaches],
             }
-        return {**super().json(), "variants": [x.summary() for x in self.variants], **partly}
+        return {
+            **super().json(),
+            "variants": [variant.summary() for variant in self.variants],
+            **partly,
+        }
 
     def _sizes(self) -> str:
         systems = " and ".join(dict.fromkeys(variant.system for variant in self.variants))

@@ -13,9 +13,11 @@ from .history import ClusterHistory
 def judge(history: ClusterHistory, method: Method) -> Failover:
     """Return the current row of a history."""
     committed_ms = math.inf if history.has_writes else None
-    row, unplanned = Failover(math.inf, failover_ms=math.inf, committed_ms=committed_ms), 0
+    row = Failover(math.inf, failover_ms=math.inf, committed_ms=committed_ms)
+    unplanned = 0
     for episode in history.episodes:
-        claims, began_s = episode.claims, episode.act.at_s
+        claims = episode.claims
+        began_s = episode.act.at_s
         is_timed = episode.act.kind == (
             EntryKind.BOOT if method.fault == "start" else EntryKind.FAULT
         )
@@ -28,15 +30,21 @@ def judge(history: ClusterHistory, method: Method) -> Failover:
         unplanned += len(episode.claims)
         if claims and episode.act.kind != EntryKind.ROW:
             unplanned -= claims.index(history.lasting(claims)) + 1
+    forced = [episode for episode in history.episodes if episode.act.kind == EntryKind.FORCE]
     return row._replace(
         unplanned=unplanned,
-        restarts=sum(x.restarts for x in history.episodes),
-        reclaims=sum(x.reclaims for x in history.episodes),
-        forced_timeouts=sum(
-            x.act.kind == EntryKind.FORCE and not x.claims for x in history.episodes
-        ),
-        rivals=next((tuple(map(str, x.rivals)) for x in history.episodes if x.rivals), ()),
+        restarts=sum(episode.restarts for episode in history.episodes),
+        reclaims=sum(episode.reclaims for episode in history.episodes),
+        forced_timeouts=sum(not episode.claims for episode in forced),
+        rivals=_first_rivals(history),
     )
+
+
+def _first_rivals(history: ClusterHistory) -> tuple[str, ...]:
+    for episode in history.episodes:
+        if episode.rivals:
+            return tuple(str(rival) for rival in episode.rivals)
+    return ()
 
 
 def _outcome(

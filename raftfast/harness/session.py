@@ -39,7 +39,8 @@ class WorseVariantError(RunError):
         # The advice to check the system file is wrong if that file works for the first variant.
         problem = str(cause).rsplit("; ", 1)[0] if shares_file else cause
         super().__init__(f"{name} broke down: {problem}")
-        self.name, self.cause = name, cause
+        self.name = name
+        self.cause = cause
         self.__notes__ = getattr(cause, "__notes__", [])
 
 
@@ -58,7 +59,8 @@ def _version(system: System) -> str:
         return processes.folder if name == "dir" else 1
 
     with closing(ProcessGroups()) as processes:
-        words, environment = system.words("version", any_value), environment_of(system, any_value)
+        words = system.words("version", any_value)
+        environment = environment_of(system, any_value)
         succeeded, output = processes.run(words, processes.folder, environment, system.limit_s)
     if not succeeded:
         error = system.missing("version", "the command failed")
@@ -74,7 +76,8 @@ class Session:
     def __init__(self, systems: Mapping[str, System], variants: Variants, clusters: int) -> None:
         self._rows: list[list[list[Failover]]] = [[[] for _ in range(clusters)] for _ in variants]
         self._systems = [systems[variant.name] for variant in variants]
-        self._variants, self._clusters = variants, clusters
+        self._variants = variants
+        self._clusters = clusters
         self._changed = threading.Condition()
         self._threads: list[Background[None]] = []
         self._breakdown: WorseVariantError | None = None
@@ -95,10 +98,12 @@ class Session:
     @property
     def measured(self) -> Variants:
         """The variants with all their rows so far."""
+        variants = []
         with self._changed:
-            added = [sorted(itertools.chain(*rows), key=lambda x: x.at_s) for rows in self._rows]
-        pairs = zip(self._variants, added, strict=True)
-        return tuple(replace(x, failovers=(*x.failovers, *rows)) for x, rows in pairs)
+            for variant, clusters in zip(self._variants, self._rows, strict=True):
+                added = sorted(itertools.chain(*clusters), key=lambda row: row.at_s)
+                variants.append(replace(variant, failovers=(*variant.failovers, *added)))
+        return tuple(variants)
 
     def start(self, record: RowWriter, logs: Path | None) -> None:
         """Start the clusters. `record` gets the index of the variant and each row as it arrives."""
@@ -119,7 +124,9 @@ class Session:
 
         Raises the first error of a cluster.
         """
-        total, judged, next_s = size * len(self._systems), 0, 0.0
+        total = size * len(self._systems)
+        judged = 0
+        next_s = 0.0
         self._size = size
         while True:
             with self._changed:
@@ -140,13 +147,16 @@ class Session:
             if is_enough and is_due and not self._breakdown:
                 if is_enough(self.measured):
                     return False
-                judged, next_s = done, time.monotonic() + done / _JUDGED_ROWS_PER_S
+                judged = done
+                next_s = time.monotonic() + done / _JUDGED_ROWS_PER_S
 
     def _run(self, variant: int, index: int, record: RowWriter, logs: Path | None) -> None:
-        is_compared, method = len(self._systems) > 1, self._variants[0].method
+        is_compared = len(self._systems) > 1
+        method = self._variants[0].method
         name = f"variant{variant + 1}-cluster{index + 1}" if is_compared else f"cluster{index + 1}"
         cluster = RealCluster(self._systems[variant], method, self._processes, name, logs)
-        injector, rows = Injector(cluster), self._rows[variant][index]
+        injector = Injector(cluster)
+        rows = self._rows[variant][index]
         try:
             with suppress(StoppedError):
                 for number in itertools.count(len(self._variants[0]) + index, self._clusters):
@@ -164,7 +174,8 @@ class Session:
             shares_file = cluster.system.source == self._systems[0].source
             worse = WorseVariantError(self._variants[variant].name, error, shares_file=shares_file)
             with self._changed:
-                self._breakdown, self._is_in_step = self._breakdown or worse, False
+                self._breakdown = self._breakdown or worse
+                self._is_in_step = False
                 self._size = min(self._size, (len(rows) + _FURTHER_ROWS) * self._clusters)
         finally:
             cluster.close()
@@ -178,9 +189,13 @@ class Session:
         """
         done = len(self._rows[variant][index])
         with self._changed:
-            while done * self._clusters + index >= self._size or (
-                self._is_in_step and any(len(clusters[index]) < done for clusters in self._rows)
-            ):
+            while self._must_wait(index, done):
                 if self._processes.is_closed:
                     raise StoppedError
                 self._changed.wait(POLL_S)
+
+    def _must_wait(self, index: int, done: int) -> bool:
+        """Return whether a cluster with `done` rows has enough, or is ahead of another variant."""
+        if done * self._clusters + index >= self._size:
+            return True
+        return self._is_in_step and any(len(clusters[index]) < done for clusters in self._rows)

@@ -48,7 +48,8 @@ _CALIBRATION_SIZE = 16
 _FURTHER_ROUNDS = 3
 _SUSPICIOUS = 1.5
 """A fault can get a further round if a result exceeds its limit by this many standard errors."""
-_BUDGET_S, _BUDGET_FACTOR = 510, 1.3
+_BUDGET_S = 510
+_BUDGET_FACTOR = 1.3
 """A further round must be likely to end within this time, or this multiple of the first rounds."""
 _LOOKS = len(FAULTS) * (1 + _FURTHER_ROUNDS)
 """The chance of a false alarm is divided among all checks that the suite could come to make."""
@@ -70,7 +71,7 @@ class SuiteRun:
 
     def __post_init__(self) -> None:
         self._sizes = {name: self.trials or fault.size for name, fault in FAULTS.items()}
-        self._waiting = [*FAULTS]
+        self._waiting = list(FAULTS)
         self._done = 0
         self._began_s = time.monotonic()
         self._first_rounds_s: dict[str, float] = {}
@@ -98,11 +99,11 @@ class SuiteRun:
             return self._waiting.pop(0)
         budget_s = max(_BUDGET_S, _BUDGET_FACTOR * sum(self._first_rounds_s.values()))
         left_s = self._began_s + budget_s - time.monotonic()
-        candidates = (
-            name
-            for name, round_s in self._first_rounds_s.items()
-            if round_s < left_s and (faults[name].suspicion > _SUSPICIOUS or faults[name].is_small)
-        )
+        candidates = []
+        for name, round_s in self._first_rounds_s.items():
+            fault = faults[name]
+            if round_s < left_s and (fault.suspicion > _SUSPICIOUS or fault.is_small):
+                candidates.append(name)
         return max(candidates, key=lambda name: faults[name].suspicion, default=None)
 
     def _calibrate(self) -> float:
@@ -127,25 +128,31 @@ class SuiteRun:
             return str(error)
         return ""
 
+    def _scaled_ms(self, ends: tuple[float, float] | None) -> list[float] | None:
+        """Convert a range from median failovers to ms."""
+        if ends is None:
+            return None
+        return [_rounded(end * self.result.unit_ms) for end in ends]
+
     def _planned(self, name: str, obstacle: str) -> FaultResult:
-        fault, usual = FAULTS[name], self.result.variants[0].method
-        lengths_ms, latency_ms = (
-            ends and [_rounded(end * self.result.unit_ms) for end in ends]
-            for ends in (fault.length, None if obstacle else fault.latency)
-        )
+        fault = FAULTS[name]
+        usual = self.result.variants[0].method
+        lengths_ms = self._scaled_ms(fault.length)
+        latency_ms = None if obstacle else self._scaled_ms(fault.latency)
         method = method_of(usual.servers or 0, name, None, lengths_ms, None)
         method = with_network(method, latency_ms, 0)
         method = msgspec.structs.replace(
             method, looks=_LOOKS, hold_ms=usual.hold_ms, write_ms=usual.write_ms
         )
-        variants = tuple(replace(x, method=method) for x in self.result.variants)
+        variants = tuple(replace(variant, method=method) for variant in self.result.variants)
         omission = obstacle if name in CUTS else ""
         if obstacle and fault.latency:
             omission = "the follower returned without latency"
         return FaultResult(variants, self.result.rules, omission=omission)
 
     def _run_round(self, name: str, record: RowWriter) -> None:
-        fault, began_s = self.result.faults[name], time.monotonic()
+        fault = self.result.faults[name]
+        began_s = time.monotonic()
         session = Session(self.systems, fault.variants, self.clusters)
         try:
             self._collect(session, self._sizes[name], name, record)
@@ -159,7 +166,7 @@ class SuiteRun:
         self, session: Session, size: int, name: str, record: RowWriter = lambda *_: None
     ) -> None:
         before = self._done
-        after = len(self.systems) * sum(self._sizes[x] for x in self._waiting)
+        after = len(self.systems) * sum(self._sizes[waiting] for waiting in self._waiting)
 
         def progress(done: int, total: int) -> None:
             self._done = before + done

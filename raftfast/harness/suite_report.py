@@ -16,7 +16,8 @@ from ..version import VERSION
 from .report import experiment
 from .verdicts import FaultResult, SuiteResult
 
-_MEDIAN, _WRITE = "failover_ms.p50", "committed_ms.p50"
+_MEDIAN = "failover_ms.p50"
+_WRITE = "committed_ms.p50"
 _LABELS = {
     _MEDIAN: "median (ms)",
     _WRITE: "first write (ms)",
@@ -33,10 +34,11 @@ class FaultSuiteReport(Report):
     def document(self, width: int | None = None) -> Document:
         # The names of builds are often long paths that differ in a few letters.
         numbers = [f"variant {place}" for place in range(1, len(self.names) + 1)]
-        rows = [row for name, x in self.result.faults.items() for row in _rows(name, x)]
+        rows = [row for name, fault in self.result.faults.items() for row in _rows(name, fault)]
         header = ["fault", "verdict", "result", *numbers]
         table = Table(header, rows, left=(0, 1, 2), vital=range(len(header)))
-        key = joined([f"{x} is {name}" for x, name in zip(numbers, self.names, strict=True)])
+        numbered = zip(numbers, self.names, strict=True)
+        key = joined([f"{number} is {name}" for number, name in numbered])
         sections: list[list[Item]] = [[Strong(self._headline())], [table, f"V{key[1:]}."]]
         sections += map(self._breach, self.result.breached)
         if caveats := self.result.caveats:
@@ -45,17 +47,20 @@ class FaultSuiteReport(Report):
 
     def json(self) -> object:
         result = self.result
-        faults = [
-            {
-                "fault": name,
-                "status": fault.status,
-                "error": fault.error and str(fault.error),
-                "breaches": [f"{x.scenario}: {x}" for x in fault.breaches],
-                "command": shlex.join(result.command(name)),
-                "variants": [variant.summary() for variant in fault.variants if variant],
-            }
-            for name, fault in result.faults.items()
-        ]
+        faults = []
+        for name, fault in result.faults.items():
+            breaches = [f"{breach.scenario}: {breach}" for breach in fault.breaches]
+            summaries = [variant.summary() for variant in fault.variants if variant]
+            faults.append(
+                {
+                    "fault": name,
+                    "status": fault.status,
+                    "error": fault.error and str(fault.error),
+                    "breaches": breaches,
+                    "command": shlex.join(result.command(name)),
+                    "variants": summaries,
+                }
+            )
         return {
             "raftfast": {"version": VERSION},
             "passed": result.passed,
@@ -68,7 +73,7 @@ class FaultSuiteReport(Report):
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         rows = self.result.rows()
-        return [*rows[0]], [[*row.values()] for row in rows]
+        return list(rows[0]), [list(row.values()) for row in rows]
 
     def figure(self) -> Figure:
         from ..output.plots.elections import draw_faults
@@ -82,14 +87,17 @@ class FaultSuiteReport(Report):
     def _about(self) -> str:
         variants = self.result.variants
         systems = " and ".join(dict.fromkeys(variant.system for variant in variants))
-        size = sum(len(x) for fault in self.result.faults.values() for x in fault.variants)
+        size = sum(
+            len(variant) for fault in self.result.faults.values() for variant in fault.variants
+        )
         return (
             f"{systems}: {counted(variants[0].method.servers or 0, 'server')}; "
             f"{counted(size, 'fault')}, scaled to a failover of {self.result.unit_ms:g} ms"
         )
 
     def _headline(self) -> str:
-        result, first = self.result, self.names[0]
+        result = self.result
+        first = self.names[0]
         if result.breached:
             return f"The suite failed under {joined(result.breached)}."
         if result.is_interrupted:
@@ -109,7 +117,8 @@ class FaultSuiteReport(Report):
         finding = fault.error or joined(defects(fault.breaches) or ["elections take longer"])
         items: list[Item] = [f"{name} ({experiment(fault.variants[0])}): {finding}."]
         items += (f"- {result.scenario}: {result}" for result in fault.breaches)
-        items += (Lines(x.split("\n"), indent=0) for x in getattr(fault.error, "__notes__", ()))
+        notes = getattr(fault.error, "__notes__", ())
+        items += (Lines(note.split("\n"), indent=0) for note in notes)
         return [*items, "To repeat this fault alone:", Lines(shell(self.result.command(name)))]
 
 
@@ -125,7 +134,8 @@ def _rows(name: str, fault: FaultResult) -> Iterator[list[str]]:
             metrics.append(rate)
     for metric in metrics:
         label = _LABELS.get(metric) or CodeText(metric.removeprefix("rate."))
-        yield [*start, label, *(_cell(metric, variant) for variant in fault.variants)]
+        cells = [_cell(metric, variant) for variant in fault.variants]
+        yield [*start, label, *cells]
         start = ["", ""]
 
 

@@ -21,8 +21,13 @@ import subprocess
 import sys
 import time
 
-FIRST_PORT, BLOCK, LISTENING = 10_000, 2_000, 300
-_CLONE_NEWNET, _SOL_PACKET, _PACKET_VNET_HDR, _SO_TIMESTAMPNS = 0x40000000, 263, 15, 35
+FIRST_PORT = 10_000
+BLOCK = 2_000
+LISTENING = 300
+_CLONE_NEWNET = 0x40000000
+_SOL_PACKET = 263
+_PACKET_VNET_HDR = 15
+_SO_TIMESTAMPNS = 35
 _ETH_P_IP = 0x0800
 _IP = 10 + 14
 """The IP header follows the offload header, which carries unfinished checksums, and Ethernet's."""
@@ -49,7 +54,8 @@ def _make_host(number: int, size: int) -> tuple[int, socket.socket]:
     """Enter a new network namespace. Return its descriptor, and the socket for its packets."""
     _call("unshare", _CLONE_NEWNET)
     low = FIRST_PORT + BLOCK * number
-    high, last = low + BLOCK - 1, FIRST_PORT + BLOCK * (size + 1) - 1
+    high = low + BLOCK - 1
+    last = FIRST_PORT + BLOCK * (size + 1) - 1
     settings = {
         "conf/all/route_localnet": 1,
         "conf/all/accept_local": 1,
@@ -73,10 +79,12 @@ def _make_host(number: int, size: int) -> tuple[int, socket.socket]:
 
 class PacketSwitch:
     def __init__(self, size: int, latency_ms: tuple[float, float], loss: float) -> None:
-        self.latency_ms, self.loss = latency_ms, loss
+        self.latency_ms = latency_ms
+        self.loss = loss
         self.hosts = {number: _make_host(number, size) for number in range(1, size + 1)}
         self.cut: set[frozenset[int]] = set()
-        self.slow_server, self.slow_ms = 0, 0.0
+        self.slow_server = 0
+        self.slow_ms = 0.0
         self.flying: list[tuple[float, int, int, bytes]] = []
         self.last_due_s: dict[tuple[int, int], float] = {}
         self.packets = 0
@@ -105,7 +113,7 @@ class PacketSwitch:
         (port,) = struct.unpack_from("!H", frame, _IP + 4 * (frame[_IP] & 15) + 2)
         link = sender, (port - FIRST_PORT) // BLOCK
         self.packets += 1
-        if link[1] not in self.hosts or {*link} in self.cut or random.random() < self.loss:
+        if link[1] not in self.hosts or set(link) in self.cut or random.random() < self.loss:
             return
         # The delay counts from the kernel's timestamp, so a late read adds nothing.
         seconds, nanoseconds = struct.unpack("ll", notes[0][2])
@@ -117,16 +125,19 @@ class PacketSwitch:
         heapq.heappush(self.flying, (due_s, self.packets, link[1], frame))
 
     def _respond(self, control: socket.socket, text: bytes) -> None:
-        request, opened = json.loads(text), []
+        request = json.loads(text)
+        opened = []
         if "cut" in request:
-            self.cut = {*map(frozenset, request["cut"])}
+            self.cut = {frozenset(link) for link in request["cut"]}
         if "slow" in request:
             self.slow_server, self.slow_ms = request["slow"]
         if "socket" in request:
             _call("setns", self.hosts[request["socket"]][0], _CLONE_NEWNET)
             opened.append(socket.socket())
-        state = {"packets": self.packets, "namespaces": [x for x, _ in self.hosts.values()]}
-        socket.send_fds(control, [json.dumps(state).encode()], [x.fileno() for x in opened])
+        namespaces = [namespace for namespace, _ in self.hosts.values()]
+        state = {"packets": self.packets, "namespaces": namespaces}
+        descriptors = [opened_socket.fileno() for opened_socket in opened]
+        socket.send_fds(control, [json.dumps(state).encode()], descriptors)
 
 
 if __name__ == "__main__":

@@ -25,11 +25,13 @@ def writing(
     An existing file keeps its contents until the first row arrives.
     """
     method = variants[0].method
-    names = [[x.name] if len(variants) > 1 else [] for x in variants]
+    has_names = len(variants) > 1
     systems = " | ".join(dict.fromkeys(variant.system for variant in variants))
     lines = comments_of(systems, method, [variant.name for variant in variants])
     comments = "".join(f"# {line}\n" for line in lines)
-    heading = [*Failover(0.0).cells(method), *([VARIANT] if len(variants) > 1 else [])]
+    heading = list(Failover(0.0).cells(method))
+    if has_names:
+        heading.append(VARIANT)
     start = comments + csv_text([heading])
     path = os.devnull if path is None else path
     is_new = not os.path.lexists(path)
@@ -44,9 +46,11 @@ def writing(
         nonlocal start
         if start and os.path.isfile(path):
             file.truncate(0)
-        cells = ["timeout" if x == math.inf else x for x in row.cells(method).values()]
-        cells += map(in_line, names[variant])
-        rest, size = (start + csv_text([cells])).encode(), os.fstat(file.fileno()).st_size
+        cells = ["timeout" if cell == math.inf else cell for cell in row.cells(method).values()]
+        if has_names:
+            cells.append(in_line(variants[variant].name))
+        rest = (start + csv_text([cells])).encode()
+        size = os.fstat(file.fileno()).st_size
         try:
             while rest:
                 rest = rest[file.write(rest) :]

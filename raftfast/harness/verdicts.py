@@ -25,8 +25,11 @@ from ..readers.method import Method
 from ..statistics.intervals import Z
 from .session import Variants, WorseVariantError
 
-EXIT_BREACHED, EXIT_INCOMPLETE = 3, 4
-PARTLY_CHECKED, NOT_RUN, MEASURED = "partly checked", "not run", "measured"
+EXIT_BREACHED = 3
+EXIT_INCOMPLETE = 4
+PARTLY_CHECKED = "partly checked"
+NOT_RUN = "not run"
+MEASURED = "measured"
 
 _INTERIM_LOOKS = 200
 """A check after every row counts as this many checks, so it adds hardly any false alarms."""
@@ -60,12 +63,15 @@ class GateRules:
         method = msgspec.structs.replace(first.method, looks=_INTERIM_LOOKS)
         # A check fails if no election found a leader, which the next row could still change.
         flawless = Failover(0.0, failover_ms=0.0)
-        hoped = [replace(x, method=method, failovers=(*x.failovers, flawless)) for x in others]
-        return any(
-            is_rate(x.metric) or x.metric.endswith(".max")
-            for x in self.judged(first, hoped).breaches
-            if x.threshold and x.threshold.low is None
-        )
+        hoped = [
+            replace(other, method=method, failovers=(*other.failovers, flawless))
+            for other in others
+        ]
+        for breach in self.judged(first, hoped).breaches:
+            is_upper_limit = breach.threshold and breach.threshold.low is None
+            if is_upper_limit and (is_rate(breach.metric) or breach.metric.endswith(".max")):
+                return True
+        return False
 
 
 @dataclass(frozen=True)
@@ -106,7 +112,9 @@ class FaultResult:
     def results(self) -> list[CheckResult]:
         """The result for each threshold. Its `scenario` is the name of the variant."""
         parts = self._check.measured if self._check else ()
-        return [replace(x, scenario=part.benchmark) for part in parts for x in part.results]
+        return [
+            replace(result, scenario=part.benchmark) for part in parts for result in part.results
+        ]
 
     @property
     def breaches(self) -> list[CheckResult]:
@@ -115,7 +123,9 @@ class FaultResult:
     @property
     def gaps(self) -> list[str]:
         """A clause for each reason why a regression could have passed this fault."""
-        return [] if self.has_worse_variant or self.breaches else [*dict.fromkeys(self._gaps())]
+        if self.has_worse_variant or self.breaches:
+            return []
+        return list(dict.fromkeys(self._gaps()))
 
     def _gaps(self) -> Iterator[str]:
         first = self.variants[0]
@@ -155,8 +165,12 @@ class FaultResult:
     def suspicion(self) -> float:
         """The most standard errors by which an undecided result exceeds its limit."""
         excesses = [0.0]
-        for evidence in (x.evidence for x in self.results if x.status == UNDECIDED):
-            estimate, low, limit = evidence.estimate, evidence.ends[0], evidence.high
+        for result in self.results:
+            if result.status != UNDECIDED:
+                continue
+            estimate = result.evidence.estimate
+            low = result.evidence.ends[0]
+            limit = result.evidence.high
             if estimate is not None and low is not None and limit is not None and low < estimate:
                 excesses.append(Z * (estimate - limit) / (estimate - low))
         return 0.0 if self.breaches else max(excesses)
@@ -164,19 +178,21 @@ class FaultResult:
     @property
     def options(self) -> list[str]:
         """The options of `raftfast measure` that repeat this fault."""
-        method, words = self.method, ["--fault", self.method.fault]
+        method = self.method
+        words = ["--fault", method.fault]
         if method.for_ms:
             words += ["--for", "{:g}ms..{:g}ms".format(*method.lengths_ms)]
         if method.latency_ms:
             words += ["--latency-ms", "{:g}..{:g}".format(*method.latency_ms)]
         for metric, own in self.rules.applying_to(self.variants[0]).items():
-            for text in [*map(str, own)] or [f"{metric} off"]:
+            texts = [str(threshold) for threshold in own]
+            for text in texts or [f"{metric} off"]:
                 words += ["--threshold", text]
         return [*words, "-n", str(max(1, *map(len, self.variants)))]
 
 
 def _has_terms(variant: Failovers) -> bool:
-    return all(x.terms is not None or x.election_ms == math.inf for x in variant.failovers)
+    return all(row.terms is not None or row.election_ms == math.inf for row in variant.failovers)
 
 
 class SuiteResult(Displayed):
@@ -196,13 +212,16 @@ class SuiteResult(Displayed):
     _ATTRIBUTES = "passed, faults, exit_code, rows()"
 
     def __init__(self, variants: Variants, rules: GateRules, command: Sequence[str]) -> None:
-        self.variants, self.rules, self._command = variants, rules, command
+        self.variants = variants
+        self.rules = rules
+        self._command = command
         self.faults: dict[str, FaultResult] = {}
         self.unit_ms = math.nan
         self.is_interrupted = False
 
     def __repr__(self) -> str:
-        return f"<SuiteResult: {', '.join(f'{x} {y.status}' for x, y in self.faults.items())}>"
+        statuses = [f"{name} {fault.status}" for name, fault in self.faults.items()]
+        return f"<SuiteResult: {', '.join(statuses)}>"
 
     def __bool__(self) -> bool:
         return self.passed
@@ -225,9 +244,9 @@ class SuiteResult(Displayed):
             for gap in fault.gaps:
                 names.setdefault(gap, []).append(name)
         if not self.breached and not self.is_interrupted:
-            checked = {x.metric for fault in self.faults.values() for x in fault.results}
-            for metric in (x for x, own in self.rules.thresholds.items() if own):
-                if metric not in checked:
+            checked = {result.metric for fault in self.faults.values() for result in fault.results}
+            for metric, own in self.rules.thresholds.items():
+                if own and metric not in checked:
                     names[f"{metric} was not measured"] = ["all faults"]
         return [f"{', '.join(own)}: {gap}" for gap, own in names.items()]
 
@@ -239,7 +258,9 @@ class SuiteResult(Displayed):
         if len(self.variants) == 1 and any(fault.error for fault in self.faults.values()):
             return RunError.exit_code
         is_empty = all(fault.status == UNCHECKED for fault in self.faults.values())
-        return EXIT_INCOMPLETE if is_empty or (self.rules.is_strict and self.caveats) else 0
+        if is_empty or (self.rules.is_strict and self.caveats):
+            return EXIT_INCOMPLETE
+        return 0
 
     def command(self, fault: str) -> list[str]:
         """Return the words of the command that repeats one fault alone.
@@ -247,7 +268,10 @@ class SuiteResult(Displayed):
         Args:
             fault: A key of `faults`.
         """
-        return [*self._command, *self.faults[fault].options, *["--check"] * bool(self.variants[1:])]
+        words = [*self._command, *self.faults[fault].options]
+        if len(self.variants) > 1:
+            words.append("--check")
+        return words
 
     def rows(self) -> list[dict[str, Any]]:
         """Return a dict for each threshold of each fault and variant, with its status and values.
@@ -256,8 +280,9 @@ class SuiteResult(Displayed):
         """
         rows: list[tuple[Any, ...]] = []
         for name, fault in self.faults.items():
-            for x in fault.results:
-                rows.append((name, x.scenario, x.metric, x.status, x.reference, x.value))
+            for result in fault.results:
+                values = result.reference, result.value
+                rows.append((name, result.scenario, result.metric, result.status, *values))
             if not fault.results:
                 variant = getattr(fault.error, "name", None)
                 rows.append((name, variant, None, fault.status, None, None))

@@ -41,7 +41,8 @@ class WriteAttempts:
         self.successes: list[HistoryEntry] = []
         self.has_lagged = False
         self.outputs: dict[int, str] = {}
-        self._commands, self._is_running = commands, is_running
+        self._commands = commands
+        self._is_running = is_running
         self._attempts: dict[int, list[_Attempt]] = {number: [] for number in commands}
         self._is_over = threading.Event()
         self._starter = Background(partial(self._start_in_turn, interval_s))
@@ -61,7 +62,7 @@ class WriteAttempts:
     def _start_in_turn(self, interval_s: float) -> None:
         step_s = interval_s / len(self._commands)
         # A fixed order or phase would round all times in the same direction.
-        turns = itertools.cycle(random.sample([*self._commands], len(self._commands)))
+        turns = itertools.cycle(random.sample(list(self._commands), len(self._commands)))
         due_s = time.monotonic() + random.uniform(0, step_s)
         try:
             while not self._is_over.wait(due_s - time.monotonic()):
@@ -69,16 +70,18 @@ class WriteAttempts:
                     self._start(number)
                 due_s += step_s
                 if time.monotonic() > due_s + interval_s:  # Catching up would add to the load.
-                    self.has_lagged, due_s = True, time.monotonic()
+                    self.has_lagged = True
+                    due_s = time.monotonic()
         finally:
-            _end([*itertools.chain(*self._attempts.values())])
+            _end(list(itertools.chain(*self._attempts.values())))
 
     def _start(self, number: int) -> None:
         attempts = self._attempts[number]
-        attempts[:] = (x for x in attempts if x.thread.is_alive())
+        attempts[:] = (attempt for attempt in attempts if attempt.thread.is_alive())
         if len(attempts) == ATTEMPTS_MAX:
             now_s = time.monotonic()
-            _end([attempts.pop(most_redundant([now_s - x.command.began_s for x in attempts]))])
+            ages_s = [now_s - attempt.command.began_s for attempt in attempts]
+            _end([attempts.pop(most_redundant(ages_s))])
         command = self._commands[number]()
         thread = Background(partial(self._follow, number, command))
         thread.start()

@@ -58,7 +58,8 @@ def statistics(
     lowest = _Samples(Tallies(samples[ascending], values[ascending], counts[ascending]), count)
     highest = _Samples(exact, count)
     shares = [0.0, *percentiles.values(), 1.0]
-    least, most = (quantiles(lowest.sizes, shares, x.pick) for x in (lowest, highest))
+    least = quantiles(lowest.sizes, shares, lowest.pick)
+    most = quantiles(lowest.sizes, shares, highest.pick)
     ranks = interval_ranks(lowest.sizes)
     ends = lowest.pick(ranks)
     ends[:, 1::2] = highest.pick(ranks[:, 1::2])

@@ -67,7 +67,8 @@ def censoring(column: str, stop: StopRule) -> Censoring:
     if is_event(column, stop):
         return Censoring(column, True, stop.horizon_ms)
     # Counts and outages would have grown further, unless trials have a fixed duration.
-    return Censoring(column, not could_go_on(stop) or column in (*_SERVER_IDS, *_FINAL))
+    is_exact = not could_go_on(stop) or column in _SERVER_IDS + _FINAL
+    return Censoring(column, is_exact)
 
 
 def could_go_on(stop: StopRule) -> bool:

@@ -54,7 +54,8 @@ def event_size(name: str, outage_ms: float | None) -> float:
     if outage_ms is None or name == "leader":
         return math.nan
     if name in TIMES:
-        return outage_ms if name in ("unavailable_ms", "longest_outage_ms") else math.nan
+        is_outage = name in ("unavailable_ms", "longest_outage_ms")
+        return outage_ms if is_outage else math.nan
     return 1.0
 
 
@@ -75,7 +76,8 @@ class _UnloadedColumn:
     """What an encoder finds if it looks into the dict directly. It can load its column."""
 
     def __init__(self, columns: Columns, name: str) -> None:
-        self._columns, self._name = weakref.proxy(columns), name
+        self._columns = weakref.proxy(columns)
+        self._name = name
 
     def __array__(self, *_: object, **__: object) -> Any:
         return self._columns[self._name]
@@ -105,9 +107,11 @@ class _Memory:
         with self._lock:
             if self._slab is None or self._used + size > self._slab.size:
                 grown = 0 if self._slab is None else min(8 * self._slab.size, self._SLAB_MAX)
-                self._slab, self._used = np.empty(max(size, grown), dtype=np.uint8), 0
+                self._slab = np.empty(max(size, grown), dtype=np.uint8)
+                self._used = 0
             copy: NDArray[np.integer] = self._slab[self._used : self._used + size].view(dtype)
-            self._used += size + -size % 64
+            padding = -size % 64
+            self._used += size + padding
         copy[:] = values
         return copy
 
@@ -127,7 +131,7 @@ class Columns(_Arrays):
         self._firsts: list[int] = []  # The keys of `_chunks` in order; see `_pieces`.
         self._memory = _Memory()
         # Encoders written in C would take an empty dict for empty results.
-        dict.update(self, {x: _UnloadedColumn(self, x) for x in COLUMNS})
+        dict.update(self, {name: _UnloadedColumn(self, name) for name in COLUMNS})
 
     def __repr__(self) -> str:
         return f"<Columns of {self.trials} trials: {', '.join(COLUMNS)}>"
@@ -158,12 +162,16 @@ class Columns(_Arrays):
         packed: list[_Packed] = []
         seen: dict[tuple[int, int], int] = {}
         for column, (low, high, is_copy) in enumerate(bounds):
-            if is_copy or low == high:
-                packed.append(packed[0] if is_copy else low)
+            if is_copy:
+                packed.append(packed[0])
+                continue
+            if low == high:
+                packed.append(low)
                 continue
             if constant is not None and constant.bits >> column & 1:
-                usual, rows = constant.values[column], constant.exceptions
-                packed.append(SparseColumn(block[column], usual, rows, smallest(low, high)))
+                usual = constant.values[column]
+                dtype = smallest(low, high)
+                packed.append(SparseColumn(block[column], usual, constant.exceptions, dtype))
                 continue
             # Compare only times: they take the most memory, and two time columns with the same
             # first value and upper bound are probably equal.
@@ -195,10 +203,12 @@ class Columns(_Arrays):
 
         if name not in COLUMNS:
             raise KeyError(name)
-        out, column = np.empty(self.trials), COLUMNS.index(name)
-        for there, here, packed in self._pieces(0, out.size):
-            values = _part(packed[column], here)
-            part = np.divide(values, NS_PER_MS if name in TIMES else 1, out=out[there])
+        column = COLUMNS.index(name)
+        unit = NS_PER_MS if name in TIMES else 1
+        out = np.empty(self.trials)
+        for in_range, in_chunk, packed in self._pieces(0, out.size):
+            values = _part(packed[column], in_chunk)
+            part = np.divide(values, unit, out=out[in_range])
             part[part < 0] = np.nan
         return out
 
@@ -209,8 +219,10 @@ class Columns(_Arrays):
         if name in TIMES:
             return self[name]
         chunks = (packed[COLUMNS.index(name)] for _, packed in self._chunks.values())
-        kinds = {smallest(x, x) if isinstance(x, int) else x.dtype for x in chunks}
-        counts = self.integers(name, 0, self.trials, np.result_type("i1", *kinds).str)
+        dtypes = {
+            smallest(chunk, chunk) if isinstance(chunk, int) else chunk.dtype for chunk in chunks
+        }
+        counts = self.integers(name, 0, self.trials, np.result_type("i1", *dtypes).str)
         return counts if counts.min(initial=0) >= 0 else self[name]
 
     def __iter__(self) -> Iterator[str]:
@@ -243,18 +255,19 @@ class Columns(_Arrays):
         size = len(COLUMNS) * (end - start)
         memory = np.empty(size, dtype=np.int64) if buffer is None else buffer[:size]
         out = memory.reshape(len(COLUMNS), end - start)
-        for there, here, packed in self._pieces(start, end):
-            for row, values in zip(out[:, there], packed, strict=True):
-                row[:] = _part(values, here)
+        for in_range, in_chunk, packed in self._pieces(start, end):
+            for row, values in zip(out[:, in_range], packed, strict=True):
+                row[:] = _part(values, in_chunk)
         return out
 
     def integers(self, name: str, start: int, end: int, dtype: str = "i8") -> NDArray[Any]:
         """Return the engine's values of one measurement: times in ns, and -1 if it is missing."""
         import numpy as np
 
-        out, column = np.empty(end - start, dtype=dtype), COLUMNS.index(name)
-        for there, here, packed in self._pieces(start, end):
-            out[there] = _part(packed[column], here)
+        out = np.empty(end - start, dtype=dtype)
+        column = COLUMNS.index(name)
+        for in_range, in_chunk, packed in self._pieces(start, end):
+            out[in_range] = _part(packed[column], in_chunk)
         return out
 
     def _pieces(self, start: int, end: int) -> Iterator[tuple[slice, slice, list[_Packed]]]:
@@ -268,27 +281,42 @@ class Columns(_Arrays):
         firsts = self._firsts
         for first in firsts[bisect_right(firsts, start) - 1 : bisect_left(firsts, end)]:
             count, packed = self._chunks[first]
-            low, high = max(first, start), min(first + count, end)
-            yield slice(low - start, high - start), slice(low - first, high - first), packed
+            low = max(first, start)
+            high = min(first + count, end)
+            in_range = slice(low - start, high - start)
+            in_chunk = slice(low - first, high - first)
+            yield in_range, in_chunk, packed
 
     def first_equal(self, name: str) -> str:
         """Return the first column that shares its stored values with the given column."""
         column = COLUMNS.index(name)
         for other in range(column):
-            pairs = ((packed[other], packed[column]) for _, packed in self._chunks.values())
-            if all(x is y or (type(x) is type(y) is int and x == y) for x, y in pairs):
+            if all(_is_same(packed[other], packed[column]) for _, packed in self._chunks.values()):
                 return COLUMNS[other]
         return name
 
     def total(self, name: str) -> int:
         """Return the exact sum of a column of counts."""
         column = COLUMNS.index(name)
-        chunks = ((count, packed[column]) for count, packed in self._chunks.values())
-        return sum(x * n if isinstance(x, int) else int(x[:].sum(dtype="i8")) for n, x in chunks)
+        total = 0
+        for count, packed in self._chunks.values():
+            values = packed[column]
+            if isinstance(values, int):
+                total += values * count
+            else:
+                total += int(values[:].sum(dtype="i8"))
+        return total
 
 
-def _part(column: _Packed, here: slice) -> int | NDArray[Any]:
-    return column if isinstance(column, int) else column[here]
+def _is_same(first: _Packed, second: _Packed) -> bool:
+    """Return whether two columns of a chunk are the same constant or share their storage."""
+    if type(first) is int and type(second) is int:
+        return first == second
+    return first is second
+
+
+def _part(column: _Packed, in_chunk: slice) -> int | NDArray[Any]:
+    return column if isinstance(column, int) else column[in_chunk]
 
 
 def weighted_sums(values: NDArray[np.int64]) -> NDArray[np.uint64]:
@@ -318,7 +346,8 @@ def block_digest(sums: NDArray[np.uint64]) -> bytes:
     """
     import numpy as np
 
-    if missing := -len(sums) % FOLD_SIZE:
+    missing = -len(sums) % FOLD_SIZE
+    if missing:
         sums = np.concatenate([sums, np.zeros(missing, dtype=np.uint64)])
     powers = np.uint64(TRIAL_WEIGHT) ** np.arange(FOLD_SIZE, dtype=np.uint64)
     numbers = (sums.reshape(-1, FOLD_SIZE) @ powers).astype("<u8", copy=False).data
@@ -332,7 +361,8 @@ def weights() -> NDArray[np.uint64]:
     """Return the weight of each column (see `_weight`), or 0 if digests leave the column out."""
     import numpy as np
 
-    return np.array([_weight(x) if x in _DIGESTED else 0 for x in COLUMNS], dtype=np.uint64)
+    by_column = [_weight(name) if name in _DIGESTED else 0 for name in COLUMNS]
+    return np.array(by_column, dtype=np.uint64)
 
 
 def _weight(name: str) -> int:

@@ -33,7 +33,9 @@ class SparseColumn:
         self, values: NDArray[np.int64], usual: int, rows: NDArray[np.int64], dtype: str
     ) -> None:
         self.dtype = dtype
-        self._size, self._usual, self._rows = values.size, usual, rows
+        self._size = values.size
+        self._usual = usual
+        self._rows = rows
         self._values = values.take(rows)
 
     def __getitem__(self, part: slice) -> NDArray[Any]:

@@ -18,7 +18,12 @@ def holm(ps: Sequence[float]) -> list[float]:
 
     Source: Holm, Scand. J. Statist. 6 (1979) 65-70. In R: p.adjust(ps, "holm").
     """
-    return _corrected(ps, lambda p: np.maximum.accumulate(p * np.arange(p.size, 0, -1)))
+
+    def correct(ascending: Floats) -> Floats:
+        factors = np.arange(ascending.size, 0, -1)
+        return np.maximum.accumulate(ascending * factors)
+
+    return _corrected(ps, correct)
 
 
 def benjamini_hochberg(ps: Sequence[float]) -> list[float]:
@@ -30,9 +35,13 @@ def benjamini_hochberg(ps: Sequence[float]) -> list[float]:
 
     Source: J. R. Statist. Soc. B 57 (1995) 289-300. In R: p.adjust(ps, "BH").
     """
-    return _corrected(
-        ps, lambda p: np.minimum.accumulate((p * (p.size / np.arange(1, p.size + 1)))[::-1])[::-1]
-    )
+
+    def correct(ascending: Floats) -> Floats:
+        factors = ascending.size / np.arange(1, ascending.size + 1)
+        from_largest = (ascending * factors)[::-1]
+        return np.minimum.accumulate(from_largest)[::-1]
+
+    return _corrected(ps, correct)
 
 
 def _corrected(ps: Sequence[float], correct: Callable[[Floats], Floats]) -> list[float]:

@@ -73,7 +73,8 @@ class Difference:
         def times(end: float | None, plus: float = 0.0) -> float | None:
             return None if end is None else factor * end + plus
 
-        reference, value = times(self.reference, offset), times(self.value, offset)
+        reference = times(self.reference, offset)
+        value = times(self.value, offset)
         ends = (times(self.ci95[0]), times(self.ci95[1]))
         ratio = quotient(value, reference)
         difference = times(self.difference)
@@ -82,21 +83,28 @@ class Difference:
 
 def quotient(value: float | None, reference: float | None) -> float | None:
     """Return value / reference, or None if either is unknown or the reference is 0."""
-    return None if value is None or not reference else value / reference
+    if value is None or not reference:
+        return None
+    return value / reference
 
 
 def unchanged(number: float | None) -> Difference:
     """Return a difference of exactly 0, for samples that are equal in every trial."""
-    ratio = None if not number else 1.0
+    ratio = 1.0 if number else None
     return Difference(number, number, 0.0, (0.0, 0.0), 1.0, ratio, (ratio, ratio), testable=False)
 
 
 def without_interval(reference: Estimate, other: Estimate) -> Difference:
     """Return the difference of two statistics that no test can compare, such as maxima."""
     first, second = reference.value, other.value
-    difference = None if first is None or second is None else second - first
-    bounds, ratio = (reference.at_least, other.at_least), quotient(second, first)
-    return Difference(first, second, difference, UNKNOWN, 1.0, ratio, UNKNOWN, False, bounds)
+    difference = None
+    if first is not None and second is not None:
+        difference = second - first
+    ratio = quotient(second, first)
+    bounds = reference.at_least, other.at_least
+    return Difference(
+        first, second, difference, UNKNOWN, 1.0, ratio, testable=False, at_least=bounds
+    )
 
 
 _STEPS = 42
@@ -155,7 +163,8 @@ def count_difference(hits: tuple[int, int], sizes: tuple[int, int], alpha: float
     return Difference(before, after, after - before, ends, p, ratio, testable=testable)
 
 
-_LAGS_MAX, _CARRY_OVER_MAX = 8, 2 / 3
+_LAGS_MAX = 8
+_CARRY_OVER_MAX = 2 / 3
 """The limits of a burst. Events that persist for longer show a lasting defect."""
 
 
@@ -164,8 +173,10 @@ def bursty_rate_difference(
 ) -> Difference:
     """Return the unpaired `rate_difference` of two series whose events may come in bursts."""
     difference = rate_difference(reference, other, paired=False, alpha=alpha)
-    hits, sizes = (int(reference.sum()), int(other.sum())), (reference.size, other.size)
-    if (widening := burst_factor(reference, other)) == 1:
+    hits = int(reference.sum()), int(other.sum())
+    sizes = reference.size, other.size
+    widening = burst_factor(reference, other)
+    if widening == 1:
         return difference
 
     def interval(z: float) -> tuple[float, float]:
@@ -184,10 +195,16 @@ def burst_factor(reference: NDArray[np.bool_], other: NDArray[np.bool_]) -> floa
     size = min(reference.size, other.size)
     centred = [side - side.mean() for side in (reference, other)]
     lags = range(1, min(_LAGS_MAX, math.isqrt(size)) + 1)
-    covariance = max(sum(x[lag:] @ x[:-lag] for x in centred) for lag in lags)
-    r = min(_CARRY_OVER_MAX, covariance / (sum(x @ x for x in centred) or 1))
-    # Independent rows show some correlation by chance.
-    return 1.0 if r < Z / math.sqrt(size) else math.sqrt((1 + r) / (1 - r))
+
+    def autocovariance(lag: int) -> float:
+        return sum(side[lag:] @ side[:-lag] for side in centred)
+
+    covariance = max(autocovariance(lag) for lag in lags)
+    variance = sum(side @ side for side in centred)
+    r = min(_CARRY_OVER_MAX, covariance / (variance or 1))
+    if r < Z / math.sqrt(size):  # Independent rows show some correlation by chance.
+        return 1.0
+    return math.sqrt((1 + r) / (1 - r))
 
 
 def balance(ups: int, downs: int, trials: int, alpha: float = ALPHA) -> Difference:
@@ -198,10 +215,11 @@ def balance(ups: int, downs: int, trials: int, alpha: float = ALPHA) -> Differen
     from scipy import special
 
     difference = (ups - downs) / trials
-    z = abs(ups - downs) / math.sqrt(ups + downs) if ups + downs else 0.0
+    discordant = ups + downs
+    z = abs(ups - downs) / math.sqrt(discordant) if discordant else 0.0
     p = 2 * float(special.ndtr(-z))
     ends = tango(ups, downs, trials, z_of(alpha))
-    return Difference(0.0, difference, difference, ends, p, testable=ups + downs > 0)
+    return Difference(0.0, difference, difference, ends, p, testable=discordant > 0)
 
 
 def tango(ups: int, downs: int, trials: int, z: float) -> tuple[float, float]:
@@ -218,7 +236,9 @@ def tango(ups: int, downs: int, trials: int, z: float) -> tuple[float, float]:
         share = (math.sqrt(max(0.0, b * b + 8 * trials * downs * d * (1 - d))) - b) / (4 * trials)
         variance = trials * (2 * share + d * (1 - d))
         away = ups - downs - trials * d
-        return away / math.sqrt(variance) if variance > 0 else math.copysign(math.inf, away)
+        if variance > 0:
+            return away / math.sqrt(variance)
+        return math.copysign(math.inf, away)
 
     difference = (ups - downs) / trials
     low = _bisect(lambda d: score(d) <= z, -1.0, difference)
@@ -230,10 +250,11 @@ def newcombe(
     hits: tuple[int, int], sizes: tuple[int, int], z: float, factor: float = 1.0
 ) -> tuple[float, float]:
     """Return Newcombe's interval for a difference of two proportions, second - factor * first."""
-    p, low, high = (factor * x for x in wilson(hits[0], sizes[0], z))
-    q, floor, top = wilson(hits[1], sizes[1], z)
-    below, above = math.hypot(q - floor, high - p), math.hypot(top - q, p - low)
-    return float(q - p - below), float(q - p + above)
+    first, first_low, first_high = (factor * part for part in wilson(hits[0], sizes[0], z))
+    second, second_low, second_high = wilson(hits[1], sizes[1], z)
+    below = math.hypot(second - second_low, first_high - first)
+    above = math.hypot(second_high - second, first - first_low)
+    return float(second - first - below), float(second - first + above)
 
 
 def p_of_interval(interval: Callable[[float], tuple[float, float]]) -> float:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -20,11 +21,20 @@ VALUES_MAX = 1000
 """The maximum number of values that a setting may take in a grid with gaps. With more values,
 estimating the effect of the setting would take too long."""
 
-_RANK = 1e-9
+_RANK_TOLERANCE = 1e-9
 _KNOTS_MAX = 5
-_POINTS_A_KNOT = 4
+_POINTS_PER_KNOT = 4
 _INDEPENDENT = 0.05
 """The minimum fraction of a setting's variance that the other settings must leave unexplained."""
+
+
+class Spread(NamedTuple):
+    """The indices of the lowest and the highest level, their difference, and its interval."""
+
+    lowest: int
+    highest: int
+    difference: float
+    ends: Ends
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +57,7 @@ class Levels:
     model: Floats | None = None
     paired: Mapping[tuple[int, int], float] = field(default_factory=dict)
 
-    def spread(self, tests: int = 1) -> tuple[int, int, float, Ends]:
+    def spread(self, tests: int = 1) -> Spread:
         """Return the indices of the lowest and highest levels, their difference, and its interval.
 
         The interval is valid for the largest true difference, even though the two levels were
@@ -65,10 +75,11 @@ class Levels:
         z = z_of(ALPHA / (tests * pairs))
         above = self.means[known] - self.means[low] + z * self._errors(low)[known]
         below = self.means[high] - self.means[known] + z * self._errors(high)[known]
-        ends = difference - z * self._errors(low)[high], max(above.max(), below.max())
-        if not np.isfinite(ends).all():
-            return low, high, difference, UNKNOWN
-        return low, high, difference, (max(0.0, float(ends[0])), float(ends[1]))
+        least = difference - z * self._errors(low)[high]
+        most = max(above.max(), below.max())
+        if not np.isfinite([least, most]).all():
+            return Spread(low, high, difference, UNKNOWN)
+        return Spread(low, high, difference, (max(0.0, float(least)), float(most)))
 
     def _errors(self, i: int) -> Floats:
         variances = self.noise**2 + self.noise[i] ** 2
@@ -76,7 +87,7 @@ class Levels:
             variances = variances * self.detours[i]
         for pair, share in self.paired.items():
             if i in pair:
-                variances[[*pair]] *= share
+                variances[list(pair)] *= share
         if self.model is not None:
             own = self.model.diagonal()
             variances = variances + own + own[i] - 2 * self.model[i]
@@ -90,27 +101,30 @@ def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
     the settings. With gaps, the result is None if they separate some positions entirely, or if the
     axis has more than VALUES_MAX positions.
     """
-    rows, noise = (np.moveaxis(x, axis, 0).reshape(x.shape[axis], -1) for x in (values, errors))
-    there = np.isfinite(rows)
-    has_value = there.any(axis=1)
+    rows = np.moveaxis(values, axis, 0).reshape(values.shape[axis], -1)
+    noise = np.moveaxis(errors, axis, 0).reshape(errors.shape[axis], -1)
+    is_known = np.isfinite(rows)
+    has_value = is_known.any(axis=1)
     means = np.full(len(rows), np.nan)
     mean_noise = means.copy()
-    full = np.ix_(has_value, there.any(axis=0))
-    rows, noise, there = rows[full], noise[full], there[full]
-    mean_noise[has_value] = np.where(there, noise, 0).sum(axis=1) / there.sum(axis=1)
-    if there.all():
+    full = np.ix_(has_value, is_known.any(axis=0))
+    rows = rows[full]
+    noise = noise[full]
+    is_known = is_known[full]
+    mean_noise[has_value] = np.where(is_known, noise, 0).sum(axis=1) / is_known.sum(axis=1)
+    if is_known.all():
         means[has_value] = rows.mean(axis=1)
         return Levels(means, mean_noise)
-    laplacian = _laplacian(there)
+    laplacian = _laplacian(is_known)
     if laplacian is None:
         return None
-    filled = np.where(there, rows, 0.0)
-    common = filled.sum(axis=0) / np.maximum(1, there.sum(axis=0))
+    filled = np.where(is_known, rows, 0.0)
+    common = filled.sum(axis=0) / np.maximum(1, is_known.sum(axis=0))
     # The solution is determined only up to a constant. Choose the constant that preserves the mean
     # of all values.
     inverse = np.linalg.inv(laplacian + 1 / len(rows))
-    own = inverse @ (filled - there * common).sum(axis=1)
-    counts = there.sum(axis=1)
+    own = inverse @ (filled - is_known * common).sum(axis=1)
+    counts = is_known.sum(axis=1)
     means[has_value] = own + (filled.sum() - own @ counts) / counts.sum()
     # Compute the variance of the difference between each pair of levels, relative to the variance
     # of a single value.
@@ -120,21 +134,21 @@ def levels_in_grid(values: Floats, errors: Floats, axis: int) -> Levels | None:
     return Levels(means, mean_noise, detours)
 
 
-def are_linked(there: NDArray[np.bool_]) -> bool:
+def are_linked(is_known: NDArray[np.bool_]) -> bool:
     """Return whether all non-empty rows are connected by shared columns, directly or not."""
-    return _laplacian(there[there.any(axis=1)]) is not None
+    return _laplacian(is_known[is_known.any(axis=1)]) is not None
 
 
-def _laplacian(there: NDArray[np.bool_]) -> Floats | None:
+def _laplacian(is_known: NDArray[np.bool_]) -> Floats | None:
     """Return the Laplacian matrix of the graph that links rows with a shared column.
 
     Return None if the graph is not connected, or if there are more than VALUES_MAX rows.
     """
-    if len(there) > VALUES_MAX:
+    if len(is_known) > VALUES_MAX:
         return None
-    links = there.astype(np.float64)
+    links = is_known.astype(np.float64)
     laplacian = np.diag(links.sum(axis=1)) - links / np.maximum(1, links.sum(axis=0)) @ links.T
-    if len(there) > 1 and np.linalg.eigvalsh(laplacian)[1] < _RANK * len(there):
+    if len(is_known) > 1 and np.linalg.eigvalsh(laplacian)[1] < _RANK_TOLERANCE * len(is_known):
         return None
     return np.asarray(laplacian)
 
@@ -145,7 +159,7 @@ def knots_of(numbers: Floats, settings: int) -> Floats:
     If the setting has too many distinct values for the number of points, only some are returned.
     """
     distinct = np.unique(numbers)
-    most = min(_KNOTS_MAX, max(2, numbers.size // (_POINTS_A_KNOT * settings)))
+    most = min(_KNOTS_MAX, max(2, numbers.size // (_POINTS_PER_KNOT * settings)))
     if distinct.size <= most:
         return distinct
     return np.unique(np.quantile(numbers, np.linspace(0, 1, most), method="nearest"))
@@ -196,21 +210,24 @@ def product_of_scattered(
     _, design = _design(settings)
     inverse = np.linalg.pinv(design)
     product = parts[0] * parts[1]
-    own, rest = (x - design @ (inverse @ x) for x in (product, values))
+    # Remove from both what the additive effects explain.
+    own = product - design @ (inverse @ product)
+    rest = values - design @ (inverse @ values)
     size = float(own @ own)
-    if size <= _RANK * float(product @ product):
+    if size <= _RANK_TOLERANCE * float(product @ product):
         return 0.0, np.inf
     factor = float(own @ rest) / size
-    spare = values.size / (values.size - design.shape[1])
-    return factor, float(np.sqrt(spare * np.sum((own * (rest - factor * own)) ** 2))) / size
+    correction = values.size / (values.size - design.shape[1])  # for the fitted coefficients
+    squares = np.sum((own * (rest - factor * own)) ** 2)
+    return factor, float(np.sqrt(correction * squares)) / size
 
 
 def _design(settings: Sequence[tuple[Floats, Floats]]) -> tuple[list[Floats], Floats]:
     """Return the weight of each setting's knots at each point, and the design matrix."""
-    bases = [
-        np.column_stack([np.interp(numbers, knots, unit) for unit in np.eye(knots.size)])
-        for numbers, knots in settings
-    ]
+    bases = []
+    for numbers, knots in settings:
+        weights = [np.interp(numbers, knots, unit) for unit in np.eye(knots.size)]
+        bases.append(np.column_stack(weights))
     ones = np.ones(settings[0][0].size)
     return bases, np.column_stack([ones, *(basis[:, 1:] for basis in bases)])
 
@@ -222,11 +239,11 @@ def _is_independent(design: Floats, own: NDArray[np.intp]) -> bool:
     explain.
     """
     others = np.delete(design, own, axis=1)
-    mine = design[:, own] - design[:, own].mean(axis=0)
-    rest = mine - others @ np.linalg.lstsq(others, mine, rcond=None)[0]
+    centred = design[:, own] - design[:, own].mean(axis=0)
+    rest = centred - others @ np.linalg.lstsq(others, centred, rcond=None)[0]
     # Change to coordinates in which the columns in `own` are uncorrelated.
-    sizes, axes = np.linalg.eigh(mine.T @ mine)
-    if not own.size or sizes[0] <= _RANK * sizes[-1]:
+    sizes, axes = np.linalg.eigh(centred.T @ centred)
+    if not own.size or sizes[0] <= _RANK_TOLERANCE * sizes[-1]:
         return False
     rest = rest @ (axes / np.sqrt(sizes))
     return bool(np.linalg.eigvalsh(rest.T @ rest)[0] > _INDEPENDENT)

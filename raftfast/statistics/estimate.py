@@ -36,14 +36,17 @@ class Estimate(_Triple):
 
     def __repr__(self) -> str:
         text = super().__repr__()
-        return text if self.at_least is None else f"{text[:-1]}, at_least={self.at_least!r})"
+        if self.at_least is None:
+            return text
+        return f"{text[:-1]}, at_least={self.at_least!r})"
 
 
 def between(
     least: float, most: float, low: float | None = None, high: float | None = None
 ) -> Estimate:
     """Return a statistic, given the extremes that the censored trials allow. Equal ones fix it."""
-    high = None if high == math.inf else high
+    if high == math.inf:
+        high = None
     if least == most < math.inf:
         return Estimate(least, low, high)
     estimate = Estimate(None, low, high)
@@ -53,7 +56,8 @@ def between(
 
 def share(hits: int, trials: int, unknown: int = 0) -> Estimate:
     """Return the share of hits, if `unknown` further trials may be hits."""
-    low, high = float(wilson(hits, trials)[1]), float(wilson(hits + unknown, trials)[2])
+    low = float(wilson(hits, trials).low)
+    high = float(wilson(hits + unknown, trials).high)
     if hits < len(_FEW_HITS):
         low = min(low, _FEW_HITS[hits] / trials)
     return between(hits / trials, (hits + unknown) / trials, low, high)

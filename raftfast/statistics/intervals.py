@@ -24,9 +24,11 @@ T_SMALL = (12.706205, 4.302653, 3.182446, 2.776445, 2.570582, 2.446912, 2.364624
 """The .975 quantiles of Student's t for 1 to 7 degrees of freedom, where the series expansion is
 too inaccurate."""
 
-COVERAGE, COVERAGE_WIDE = 0.95, 0.97
-"""The minimum coverage of an interval between order statistics, and the coverage above which the
-interval is narrowed."""
+COVERAGE = 0.95
+"""The minimum coverage of an interval between order statistics."""
+
+COVERAGE_WIDE = 0.97
+"""The coverage above which such an interval is narrowed."""
 
 
 @functools.lru_cache(maxsize=1024)
@@ -66,20 +68,29 @@ def quantile_ranks(size: int, share: float) -> tuple[int | None, int | None]:
     """
     # Ignore ranks more than ten standard deviations away. Their binomial probabilities are
     # negligible in double precision.
-    centre, reach = size * share, 10 * math.sqrt(size * share * (1 - share)) + 40
-    first, last = max(0, math.floor(centre - reach)), min(size, math.ceil(centre + reach))
+    centre = size * share
+    reach = 10 * math.sqrt(size * share * (1 - share)) + 40
+    first = max(0, math.floor(centre - reach))
+    last = min(size, math.ceil(centre + reach))
     hits = np.arange(first + 1, last + 1)
     ratios = np.log((size - hits + 1) / hits) + math.log(share / (1 - share))
     weights = np.cumsum(np.append(0.0, ratios))
     chance = np.exp(weights - weights.max())
     chance /= chance.sum()
     upto = np.cumsum(chance)
-    low, high = int(np.searchsorted(upto, 0.025, side="right")), int(np.searchsorted(upto, 0.975))
+    low = int(np.searchsorted(upto, 0.025, side="right"))
+    high = int(np.searchsorted(upto, 0.975))
     if low + first < 1 or high + first >= size:
-        low = min(low + first, math.floor((size - 1) * share) + 1)
-        return (low or None), (high + first + 1 if high + first < size else None)
+        low_rank = min(low + first, math.floor((size - 1) * share) + 1)
+        high_rank = high + first + 1 if high + first < size else None
+        return low_rank or None, high_rank
     covered = upto[high] - upto[low - 1]
     if covered > COVERAGE_WIDE:
-        spare = [x if covered - x >= COVERAGE else 0 for x in (chance[low], chance[high])]
-        low, high = low + (spare[0] > spare[1]), high - (0 < spare[1] >= spare[0])
+        # Move the end that gives up more coverage, of the ends that may move.
+        spare_low = chance[low] if covered - chance[low] >= COVERAGE else 0
+        spare_high = chance[high] if covered - chance[high] >= COVERAGE else 0
+        if spare_low > spare_high:
+            low += 1
+        elif spare_high > 0:
+            high -= 1
     return low + first, high + first + 1

@@ -11,7 +11,7 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -24,6 +24,20 @@ from .summary import Ordered, moments, order, summarise_complete, wilson
 
 Moments = tuple[float, float | None]
 """A mean, and the standard deviation if there are several values."""
+
+
+class _MeanInterval(NamedTuple):
+    mean: float
+    low: float | None = None
+    high: float | None = None
+
+
+class _Part(NamedTuple):
+    """The exact values of a sample, or its bounds."""
+
+    size: int
+    mean: float
+    sd: float
 
 
 @dataclass(frozen=True)
@@ -55,7 +69,8 @@ class Observed:
 
     def highest(self, ranks: Ints) -> Floats:
         """Return the values at these ranks, if each censored value is infinite."""
-        values, is_exact = np.full(ranks.shape, np.inf), ranks <= self.exact.size
+        values = np.full(ranks.shape, np.inf)
+        is_exact = ranks <= self.exact.size
         values[is_exact] = self.exact.pick(ranks[is_exact])
         return values
 
@@ -77,14 +92,19 @@ class Observed:
 
     def _statistic(self, name: str) -> Estimate:
         if name in ("min", "max"):
-            return between(*self.quantile_range(float(name == "max")))
+            position = 1.0 if name == "max" else 0.0
+            return between(*self.quantile_range(position))
         if not self.bounds.size:
-            entry, name = self.entry(), name.removeprefix("restricted_")
-            return Estimate(entry[name], *entry["ci95"].get(name) or ())
+            entry = self.entry()
+            name = name.removeprefix("restricted_")
+            ends = entry["ci95"].get(name) or ()
+            return Estimate(entry[name], *ends)
         if name == "sd":
             return Estimate(None)
         mean, low, high = self._restricted_mean()
-        return between(mean, math.inf, low) if name == "mean" else Estimate(mean, low, high)
+        if name == "mean":
+            return between(mean, math.inf, low)
+        return Estimate(mean, low, high)
 
     def quantile_range(self, share: float) -> tuple[float, float]:
         """Return the smallest and the largest value that the sample's quantile can have."""
@@ -93,18 +113,28 @@ class Observed:
 
         def of(sample: Ordered) -> float:
             # This is `uncensored.quantiles` for one number, for which numpy would be much slower.
-            if high > sample.size or (top := sample.at(high)) == math.inf:
+            if high > sample.size:
                 return math.inf
-            part, step = place % 1, top - sample.at(low)
-            return top - step * (1 - part) if part >= 0.5 else sample.at(low) + step * part
+            top = sample.at(high)
+            if top == math.inf:
+                return math.inf
+            bottom = sample.at(low)
+            part = place % 1
+            step = top - bottom
+            if part >= 0.5:
+                return top - step * (1 - part)
+            return bottom + step * part
 
         return of(self.lowest), of(self.exact)
 
     def quantile(self, share: float) -> Estimate:
         """Return numpy's default quantile, with an interval between two order statistics."""
         first, last = quantile_ranks(self.size, share)
-        low = self.lowest.at(first) if first else None
-        high = self.exact.at(last) if last and last <= self.exact.size else None
+        low = high = None
+        if first:
+            low = self.lowest.at(first)
+        if last and last <= self.exact.size:
+            high = self.exact.at(last)
         return between(*self.quantile_range(share), low, high)
 
     def above(self, mark: float, *, is_time: bool = True) -> tuple[int, int]:
@@ -113,27 +143,34 @@ class Observed:
         A time that has begun to run exceeds its bound, whereas a count may equal its bound.
         """
         is_exceeded = is_time and mark > 0
-        unknown = int(self.bounds.below(np.array([mark]), "left" if is_exceeded else "right")[0])
-        return self.size - unknown - int(self.exact.below(np.array([mark]), "right")[0]), unknown
+        marks = np.array([mark])
+        unknown = int(self.bounds.below(marks, "left" if is_exceeded else "right")[0])
+        not_above = int(self.exact.below(marks, "right")[0])
+        return self.size - unknown - not_above, unknown
 
-    def _restricted_mean(self) -> tuple[float, float | None, float | None]:
+    def _restricted_mean(self) -> _MeanInterval:
         """Return the mean of `lowest`, and its interval.
 
         A few trials at a distant limit can dominate that mean, and Student's interval is then too
         narrow. Their share therefore has Wilson's interval, as in `restricted_mean_difference`.
         """
-        size, parts = self.size, []
+        size = self.size
+        parts = []
         for sample, known in zip((self.exact, self.bounds), self.known, strict=True):
             if sample.size:
-                parts.append((sample.size, *(known or moments(*sample.value_counts()))))
-        mean = sum(count / size * own for count, own, _ in parts)
+                own_mean, sd = known or moments(*sample.value_counts())
+                parts.append(_Part(sample.size, own_mean, sd or 0.0))
+        mean = sum(part.size / size * part.mean for part in parts)
         if size < 2:
-            return mean, None, None
-        squares = sum((count - 1) * (sd or 0.0) ** 2 for count, _, sd in parts)
+            return _MeanInterval(mean)
+        squares = sum((part.size - 1) * part.sd**2 for part in parts)
         half = t_quantile(size - 1) * math.sqrt(squares / size / (size - 1))
         censored, *ends = wilson(self.bounds.size, size)
-        down, up = sorted((end - censored) * (parts[-1][1] - parts[0][1]) for end in ends)
-        return mean, max(0.0, mean - math.hypot(half, down)), mean + math.hypot(half, up)
+        distance = parts[-1].mean - parts[0].mean
+        down, up = sorted((end - censored) * distance for end in ends)
+        low = max(0.0, mean - math.hypot(half, down))
+        high = mean + math.hypot(half, up)
+        return _MeanInterval(mean, low, high)
 
     def entry(self, percentiles: Mapping[str, float] = PERCENTILES) -> dict[str, Any]:
         """Return one metric's entry in "metrics", as a dict that can be written as strict JSON.
@@ -147,16 +184,29 @@ class Observed:
         found = {name: self._statistic(name) for name in ("mean", "sd", "restricted_mean", "min")}
         found |= {name: self.quantile(share) for name, share in percentiles.items()}
         found["max"] = self._statistic("max")
+
+        values = {name: estimate.value for name, estimate in found.items()}
+        intervals = {name: uncensored.interval(*found[name].ends) for name in INTERVALS}
+        at_least = {
+            name: estimate.at_least
+            for name, estimate in found.items()
+            if estimate.at_least is not None
+        }
         return {
             "count": self.exact.size,
-            **{name: x.value for name, x in found.items()},
-            "ci95": {"mean": None} | {x: uncensored.interval(*found[x].ends) for x in INTERVALS},
-            "at_least": {name: x.at_least for name, x in found.items() if x.at_least is not None},
+            **values,
+            "ci95": {"mean": None, **intervals},
+            "at_least": at_least,
         }
 
 
 def observed(values: Floats, is_bound: Bools | None = None, event: float = math.nan) -> Observed:
     """Return the sample of these values, in which nan is absent."""
-    parts = (values, values[:0]) if is_bound is None else (values[~is_bound], values[is_bound])
-    exact, bounds = map(order, parts)
-    return Observed(exact, bounds, values.size - exact.size - bounds.size, event=event)
+    if is_bound is None:
+        exact = order(values)
+        bounds = order(values[:0])
+    else:
+        exact = order(values[~is_bound])
+        bounds = order(values[is_bound])
+    absent = values.size - exact.size - bounds.size
+    return Observed(exact, bounds, absent, event=event)

@@ -38,26 +38,38 @@ def scored_column(metric: Metric) -> str | None:
     if metric.name == "rate.availability":
         return "unavailable_ms"
     if metric.column == RATE:
-        return RATES[metric.statistic][0] if metric.statistic in RATES else None
+        if metric.statistic not in RATES:
+            return None
+        column, _ = RATES[metric.statistic]
+        return column
+    if metric.column not in COLUMNS:
+        return None
     # The percentiles of counts move in steps, which scores do not describe.
     is_smooth = metric.statistic == "mean" or (metric.is_time and metric.quantile)
-    return metric.column if metric.column in COLUMNS and (is_smooth or metric.is_share) else None
+    return metric.column if is_smooth or metric.is_share else None
 
 
 def scores_of(metric: Metric, trials: Columns, timeout_ms: float) -> Scores | None:
     """Return the scores of the trials, or None if values are censored or constant."""
     column = scored_column(metric) or ""
     values = trials[column]
-    if np.isnan(values).any() or (metric.column != RATE and trials.total("censored")):
+    if np.isnan(values).any():
         return None
-    threshold = RATES[metric.statistic][1] if metric.statistic in RATES else metric.over_ms
+    if metric.column != RATE and trials.total("censored"):
+        return None
+    threshold = metric.over_ms
+    if metric.statistic in RATES:
+        _, threshold = RATES[metric.statistic]
     if metric.quantile:
         threshold = float(np.quantile(values, metric.quantile))
     if threshold is not None:
         values = (values > threshold).astype(np.float64)
-    if not (span := float(np.ptp(values))):
+    span = float(np.ptp(values))
+    if not span:
         return None
-    jump, sd = timeout_ms if column in TIMES and threshold is None else span, float(values.std())
+    is_time = column in TIMES and threshold is None
+    jump = timeout_ms if is_time else span
+    sd = float(values.std())
     return Scores((values - values.mean()) / sd, max(jump / sd, _JUMP_MIN))
 
 
@@ -67,7 +79,9 @@ def remaining_variance(pairs: Sequence[tuple[Side, Side]]) -> float:
     The result is 1 if a few trials dominate the differences. A sample may also miss such trials
     altogether, so one more trial is assumed to differ by a `jump`.
     """
-    parts, unseen, unpaired = [], 0.0, 0.0
+    parts = []
+    unseen = 0.0
+    unpaired = 0.0
     for (error, scores), (other_error, other_scores) in pairs:
         if scores is None or other_scores is None:
             unpaired += math.hypot(error, other_error)
@@ -79,5 +93,7 @@ def remaining_variance(pairs: Sequence[tuple[Side, Side]]) -> float:
     if squares.sum() ** 2 <= _CARRIERS_MIN * np.sum(squares**2):
         return 1.0
     error = math.sqrt((squares.sum() + unseen**2) / squares.size) + unpaired
-    before = math.hypot(*(sum(pair[side][0] for pair in pairs) for side in (0, 1)))
+    first_error = sum(first[0] for first, _ in pairs)
+    second_error = sum(second[0] for _, second in pairs)
+    before = math.hypot(first_error, second_error)
     return min(1.0, error / before) ** 2

@@ -92,7 +92,9 @@ class Sample:
     def interval(self, share: float) -> Ends:
         """Return the 95 % interval of a quantile. An unknown or infinite end is None."""
         low, high = self.observed.quantile(share).ends
-        return None if low == math.inf else low, high
+        if low == math.inf:
+            return None, high
+        return low, high
 
 
 def quantile_difference(
@@ -111,13 +113,16 @@ def quantile_difference(
         return unchanged(plain.value)
     scores = _OTHER_SCORES
     if paired:
-        together = _correlation(reference, other, share)
-        scores = together * _SCORES + math.sqrt(1 - together**2) * _OTHER_SCORES
+        correlation = _correlation(reference, other, share)
+        scores = correlation * _SCORES + math.sqrt(1 - correlation**2) * _OTHER_SCORES
     least, most = _confidence_bounds(first, share, _SCORES)
     other_least, other_most = _confidence_bounds(second, share, scores)
     with np.errstate(invalid="ignore"):  # Two infinite values can differ by any amount.
-        lows, highs = np.fmax(other_least - most, -np.inf), np.fmin(other_most - least, np.inf)
-    p = min(1.0, 2 * float(min(_WEIGHTS.compress(x).sum() for x in (lows <= 0, highs >= 0))))
+        lows = np.fmax(other_least - most, -np.inf)
+        highs = np.fmin(other_most - least, np.inf)
+    not_larger = _WEIGHTS.compress(lows <= 0).sum()
+    not_smaller = _WEIGHTS.compress(highs >= 0).sum()
+    p = min(1.0, 2 * float(min(not_larger, not_smaller)))
     # With small samples, both ends are often unbounded. Check that first, because it is much faster
     # than computing the ends.
     is_open = min(_WEIGHTS @ np.isinf(lows), _WEIGHTS @ np.isinf(highs)) > alpha
@@ -136,10 +141,10 @@ def chance_within(
     reference: Observed, other: Observed, share: float, factor: float, offset: float
 ) -> float:
     """Return the confidence that other's quantile is at most factor * the reference's + offset."""
-    most = factor * _confidence_bounds(reference, share, _SCORES)[1] + offset
-    return float(
-        _WEIGHTS.compress(_confidence_bounds(other, share, _OTHER_SCORES)[0] <= most).sum()
-    )
+    _, most = _confidence_bounds(reference, share, _SCORES)
+    other_least, _ = _confidence_bounds(other, share, _OTHER_SCORES)
+    is_within = other_least <= factor * most + offset
+    return float(_WEIGHTS.compress(is_within).sum())
 
 
 def _middle(lows: Floats, highs: Floats, alpha: float) -> Ends:
@@ -165,18 +170,22 @@ def _confidence_bounds(sample: Observed, share: float, scores: Floats) -> tuple[
 
     The two differ only where the quantile may lie beyond the sample, or beyond a censored value.
     """
-    first, at = _rank_scores(sample.size, share)
-    ranks = np.arange(first + 1, first + 1 + at.size)
+    first, rank_scores = _rank_scores(sample.size, share)
+    ranks = np.arange(first + 1, first + 1 + rank_scores.size)
 
     def interpolated(values: Floats) -> Floats:
         finite = int(values.searchsorted(np.inf))
         if not finite:
             return np.full(scores.size, np.inf)
-        return np.asarray(np.interp(scores, at[:finite], values[:finite], right=values[-1]))
+        return np.asarray(
+            np.interp(scores, rank_scores[:finite], values[:finite], right=values[-1])
+        )
 
     least = interpolated(sample.lowest.pick(ranks))
     most = interpolated(sample.highest(ranks)) if sample.bounds.size else least
-    return np.where(scores < at[0], -np.inf, least), np.where(scores > at[-1], np.inf, most)
+    least = np.where(scores < rank_scores[0], -np.inf, least)
+    most = np.where(scores > rank_scores[-1], np.inf, most)
+    return least, most
 
 
 @lru_cache(maxsize=64)
@@ -191,7 +200,8 @@ def _rank_scores(size: int, share: float) -> tuple[int, Floats]:
     reach = 9 * math.sqrt(size * share * (1 - share)) + 40
     first = max(0, math.floor(size * share - reach))
     counts = np.arange(first, min(size, math.ceil(size * share + reach)), dtype=np.float64)
-    upto, beyond = special.bdtr(counts, size, share), special.bdtrc(counts, size, share)
+    upto = special.bdtr(counts, size, share)
+    beyond = special.bdtrc(counts, size, share)
     scores = np.where(upto < 0.5, special.ndtri(upto), -special.ndtri(beyond))
     return first, np.maximum.accumulate(np.clip(scores, -_SCORE_MAX, _SCORE_MAX))
 
@@ -205,18 +215,15 @@ def _correlation(reference: Sample, other: Sample, share: float) -> float:
     size = reference.size
     spread = math.sqrt(size * share * (1 - share))
     ranks = np.clip(np.rint((size - 1) * share + _CUTS * spread).astype(int), 0, size - 1)
-    sides = reference, other
-    cuts = [side.ascending[ranks] for side in sides]
+    cuts = reference.ascending[ranks]
+    other_cuts = other.ascending[ranks]
     # Nearly all pairs lie below all cuts or above them, and so cannot be discordant.
-    is_near = (reference.by_trial > cuts[0][0]) | (other.by_trial > cuts[1][0])
-    is_near &= (reference.by_trial <= cuts[0][-1]) | (other.by_trial <= cuts[1][-1])
-    passed, passed_other = (
-        np.searchsorted(cut, side.by_trial.compress(is_near))
-        for cut, side in zip(cuts, sides, strict=True)
-    )
-    below, below_other = (
-        np.searchsorted(side.ascending, cut, "right") for cut, side in zip(cuts, sides, strict=True)
-    )
+    is_near = (reference.by_trial > cuts[0]) | (other.by_trial > other_cuts[0])
+    is_near &= (reference.by_trial <= cuts[-1]) | (other.by_trial <= other_cuts[-1])
+    passed = np.searchsorted(cuts, reference.by_trial.compress(is_near))
+    passed_other = np.searchsorted(other_cuts, other.by_trial.compress(is_near))
+    below = np.searchsorted(reference.ascending, cuts, "right")
+    below_other = np.searchsorted(other.ascending, other_cuts, "right")
     discordant = float(np.abs(passed - passed_other).sum()) + _DISCORDANT * _CUTS.size
     discordant -= float(((below - below_other) ** 2 / size).sum())
     total = float((below * (1 - below / size) + below_other * (1 - below_other / size)).sum())

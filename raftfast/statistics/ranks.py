@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from functools import lru_cache
 
 import numpy as np
@@ -12,7 +13,8 @@ from .._util.array_types import Floats
 def chance_of_ranks(reference: Floats, other: Floats) -> float:
     """Return the one-sided p-value for `other` being larger. Ties count against that."""
     inversions = int(np.sort(other).searchsorted(reference, side="right").sum())
-    return _chance_of_inversions(inversions, *sorted((reference.size, other.size)))
+    fewer, more = sorted((reference.size, other.size))
+    return _chance_of_inversions(inversions, fewer, more)
 
 
 @lru_cache(maxsize=2**14)  # All benchmarks of a suite have the same numbers of runs.
@@ -25,7 +27,8 @@ def _chance_of_inversions(most: int, fewer: int, more: int) -> float:
     chances[0] = 1.0
     for i in range(1, fewer + 1):
         chances[more + i :] -= chances[: -(more + i)].copy()
-        rows = chances[: -(-size // i) * i].reshape(-1, i)
+        row_count = math.ceil(size / i)
+        rows = chances[: row_count * i].reshape(-1, i)
         rows[:] = rows.cumsum(axis=0)
         chances *= i / (more + i)
     return float(chances[:size].sum())

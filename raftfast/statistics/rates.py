@@ -16,7 +16,7 @@ import numpy as np
 from .censoring import OPEN_RATES, open_outcomes
 from .estimate import Estimate, between
 from .intervals import Z
-from .summary import RATES, wilson
+from .summary import RATES, Proportion, wilson
 
 Count = Callable[[str, int], Any]
 """A function that counts the trials in which a column exceeds a number."""
@@ -36,14 +36,14 @@ class Tally(NamedTuple):
     most: Any
     trials: Any
 
-    def figures(self) -> tuple[Any, Any, Any]:
+    def figures(self) -> Proportion:
         """Return the value, or nan if it is unknown, and both ends of the interval."""
         least, low, above_least = wilson(self.least, self.trials)
         most, below_most, high = wilson(self.most, self.trials)
         usual_width = np.maximum(above_least - low, high - below_most)
         with np.errstate(invalid="ignore", divide="ignore"):
             value = np.where(most - least > usual_width, np.nan, self.seen / self.trials)
-        return value, low, high
+        return Proportion(value, low, high)
 
     def estimate(self) -> Estimate:
         if not self.trials:

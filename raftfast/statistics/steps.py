@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from itertools import pairwise
 
 import numpy as np
 
@@ -56,32 +57,47 @@ def find_steps(
     if size < 2:
         return []
     chance = alpha / 2 / (size - 1)
-    limit = -(special.ndtri(chance) if degrees == math.inf else special.stdtrit(degrees, chance))
-    weights = 1 / np.maximum(variances, (1e-9 * max(float(np.abs(values).max()), 1e-9)) ** 2)
+    if degrees == math.inf:
+        limit = -special.ndtri(chance)
+    else:
+        limit = -special.stdtrit(degrees, chance)
+    scale = max(float(np.abs(values).max()), 1e-9)
+    weights = 1 / np.maximum(variances, (1e-9 * scale) ** 2)
 
-    def best(start: int, end: int) -> tuple[int, float]:
-        weight, value = weights[start:end], values[start:end] - values[start]
-        left, right = np.cumsum(weight)[:-1], np.cumsum(weight[::-1])[::-1][1:]
+    def best_split(start: int, end: int) -> tuple[int, float]:
+        weight = weights[start:end]
+        value = values[start:end] - values[start]
+        left = np.cumsum(weight)[:-1]
+        right = np.cumsum(weight[::-1])[::-1][1:]
         before = np.cumsum(weight * value)[:-1] / left
         after = np.cumsum((weight * value)[::-1])[::-1][1:] / right
         scores = np.abs(after - before) / np.sqrt(1 / left + 1 / right)
         return start + 1 + int(scores.argmax()), float(scores.max())
 
-    steps = [*known]
-    waiting = [*zip([0, *known], [*known, size], strict=True)]
+    steps = list(known)
+    waiting = list(pairwise([0, *known, size]))
     while waiting:
         start, end = waiting.pop()
-        if end - start > 1 and (step := best(start, end))[1] > limit:
-            steps.append(step[0])
-            waiting += [(start, step[0]), (step[0], end)]
+        if end - start <= 1:
+            continue
+        place, score = best_split(start, end)
+        if score > limit:
+            steps.append(place)
+            waiting += [(start, place), (place, end)]
     # Locate each step again between its neighbours, because with several steps an early split can
     # miss the true position.
     ends = [0, *sorted(steps), size]
     i = 1
     while i < len(ends) - 1:
-        place, score = (ends[i], math.inf) if ends[i] in known else best(ends[i - 1], ends[i + 1])
-        ends[i : i + 1] = [place] if score > limit else []
-        i += score > limit
+        if ends[i] in known:
+            place, score = ends[i], math.inf
+        else:
+            place, score = best_split(ends[i - 1], ends[i + 1])
+        if score > limit:
+            ends[i] = place
+            i += 1
+        else:
+            del ends[i]
     return ends[1:-1]
 
 
@@ -97,7 +113,9 @@ def fits_a_drift(
         return False
     order = np.arange(values.size)
     # A line bends on the scale of the values, which shows only in a drift that spans many steps.
-    curve = np.polyval(np.polyfit(order, values, 1 if len(places) < 3 else 2), order)
-    of_steps = sum(part.size * part.var() for part in np.split(values, places))
-    of_steps += 4 * (len(places) - free_steps) * variances.mean()
-    return len({*np.sign(np.diff(curve))}) == 1 and bool(((values - curve) ** 2).sum() < of_steps)
+    degree = 1 if len(places) < 3 else 2
+    curve = np.polyval(np.polyfit(order, values, degree), order)
+    cost_of_steps = sum(part.size * part.var() for part in np.split(values, places))
+    cost_of_steps += 4 * (len(places) - free_steps) * variances.mean()
+    is_monotonic = len(set(np.sign(np.diff(curve)))) == 1
+    return is_monotonic and bool(((values - curve) ** 2).sum() < cost_of_steps)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
@@ -33,6 +33,14 @@ LEVELS_MAX = 1 << 16
 """A sample of integers with a smaller range than this is counted, which is faster than sorting."""
 
 
+class Proportion(NamedTuple):
+    """A proportion and both ends of its interval, as numbers or as arrays."""
+
+    value: Any
+    low: Any
+    high: Any
+
+
 @dataclass(frozen=True, slots=True)
 class Ordered:
     """A sample in ascending order.
@@ -50,19 +58,22 @@ class Ordered:
 
     def pick(self, ranks: Ints | int) -> Floats:
         """Return the values at the given ranks. The smallest value has rank 1."""
-        entries = ranks - 1 if self.cumulative is None else self.cumulative.searchsorted(ranks)
-        return self.values[entries]
+        if self.cumulative is None:
+            return self.values[ranks - 1]
+        return self.values[self.cumulative.searchsorted(ranks)]
 
     def at(self, rank: int) -> float:
         return float(self.pick(rank))
 
     def value_counts(self) -> tuple[Floats, Ints]:
         """Return the distinct values, ascending, and how often each occurs."""
-        values, cumulative = self.values, self.cumulative
+        values = self.values
+        cumulative = self.cumulative
         if cumulative is None:
             is_last = np.append(values[1:] != values[:-1], [True] if values.size > 0 else [])
             cumulative = np.flatnonzero(is_last)
-            values = values if cumulative.size == values.size else values[cumulative]
+            if cumulative.size != values.size:
+                values = values[cumulative]
             cumulative += 1
         counts = cumulative.copy()
         counts[1:] -= cumulative[:-1]
@@ -70,12 +81,16 @@ class Ordered:
 
     def joined(self, other: Ordered) -> Ordered:
         """Return the sample that has the values of both samples."""
-        if not self.size or not other.size:
-            return self if self.size else other
+        if not self.size:
+            return other
+        if not other.size:
+            return self
         if self.cumulative is None and other.cumulative is None:
             return Ordered(np.sort(np.append(self.values, other.values), kind="stable"))
-        first, second = self.value_counts(), other.value_counts()
-        values, counts = np.append(first[0], second[0]), np.append(first[1], second[1])
+        own_values, own_counts = self.value_counts()
+        other_values, other_counts = other.value_counts()
+        values = np.append(own_values, other_values)
+        counts = np.append(own_counts, other_counts)
         ascending = values.argsort(kind="stable")  # A stable sort is fast on two sorted runs.
         return Ordered(values[ascending], counts[ascending].cumsum())
 
@@ -96,7 +111,9 @@ def ascending(values: Floats) -> Floats:
 
 
 def repeated(value: float, count: int) -> Ordered:
-    return Ordered(np.array([value]), np.array([count])) if count else Ordered(np.empty(0))
+    if not count:
+        return Ordered(np.empty(0))
+    return Ordered(np.array([value]), np.array([count]))
 
 
 def moments(values: Floats, weights: Ints | None = None) -> tuple[float, float | None]:
@@ -106,13 +123,19 @@ def moments(values: Floats, weights: Ints | None = None) -> tuple[float, float |
     """
     # Use sums instead of dot products, because BLAS's order of summation depends on the number
     # of threads.
-    size = values.size if weights is None else int(weights.sum())
-    mean = float((values if weights is None else values * weights).sum()) / size
+    if weights is None:
+        size = values.size
+        mean = float(values.sum()) / size
+    else:
+        size = int(weights.sum())
+        mean = float((values * weights).sum()) / size
     squares = values - mean
     squares *= squares
     if weights is not None:
         squares *= weights
-    return mean, math.sqrt(float(squares.sum()) / (size - 1)) if size > 1 else None
+    if size <= 1:
+        return mean, None
+    return mean, math.sqrt(float(squares.sum()) / (size - 1))
 
 
 def order(values: Floats) -> Ordered:
@@ -185,18 +208,20 @@ def rate(hits: int, trials: int) -> dict[str, Any]:
     return {"value": value, "ci95": [low, high]}
 
 
-def wilson(hits: Any, trials: Any, z: float = Z) -> tuple[Any, Any, Any]:
+def wilson(hits: Any, trials: Any, z: float = Z) -> Proportion:
     """Return proportions and the ends of their Wilson score intervals, at `z` standard errors.
 
     The arguments may be numbers or arrays. The results are nan where an array has 0 trials.
     """
     with np.errstate(invalid="ignore", divide="ignore"):
-        share, weight = hits / trials, z * z / trials
+        share = hits / trials
+        weight = z * z / trials
         centre = (share + weight / 2) / (1 + weight)
         half = np.sqrt(weight * (share * (1 - share) + weight / 4)) / (1 + weight)
         # Rounding must not move an end away from 0 or 1.
+        low = (centre - half) * (hits > 0)
         high = (centre + half) * (hits < trials) + (hits == trials)
-        return share, (centre - half) * (hits > 0), high
+        return Proportion(share, low, high)
 
 
 def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str, Any]:
@@ -207,8 +232,8 @@ def availability(unavailable: Mapping[str, Any], duration_ms: float) -> dict[str
     with an outage.
     """
     low_ms, high_ms = unavailable["ci95"]["mean"] or (math.nan, math.nan)
-    value, *ends = map(float, availabilities(unavailable["mean"], low_ms, high_ms, duration_ms))
-    return {"value": value, "ci95": ends}
+    value, low, high = availabilities(unavailable["mean"], low_ms, high_ms, duration_ms)
+    return {"value": float(value), "ci95": [float(low), float(high)]}
 
 
 def availabilities(mean_ms: Any, low_ms: Any, high_ms: Any, duration_ms: Any) -> list[Any]:
@@ -218,8 +243,10 @@ def availabilities(mean_ms: Any, low_ms: Any, high_ms: Any, duration_ms: Any) ->
     interval, and may be nan. If the duration is nan, the results are nan.
     """
     worst_ms = np.where(np.isnan(high_ms), duration_ms, high_ms)
-    ends = (np.maximum(0.0, 1.0 - ms / duration_ms) for ms in (worst_ms, np.nan_to_num(low_ms)))
-    return [1.0 - mean_ms / duration_ms, *ends]
+    best_ms = np.nan_to_num(low_ms)
+    low = np.maximum(0.0, 1.0 - worst_ms / duration_ms)
+    high = np.maximum(0.0, 1.0 - best_ms / duration_ms)
+    return [1.0 - mean_ms / duration_ms, low, high]
 
 
 def histogram(values: Floats, bins: int) -> tuple[Floats, Ints]:
@@ -244,13 +271,15 @@ def histogram_edges(sample: Ordered, bins: int) -> Floats:
     if not sample.size:
         return np.linspace(0.0, 1.0, bins + 1)
     low, high = sample.at(1), sample.at(sample.size)
-    hair = 4 * bins * float(np.spacing(max(abs(low), abs(high))))
+    resolution = 4 * bins * float(np.spacing(max(abs(low), abs(high))))
     median, p90, end = uncensored.quantiles(sample.size, (0.5, 0.9, 0.999), sample.pick).tolist()
     if p90 > median:
         end = min(end, p90 + 10 * (p90 - median))
-    if high - low <= hair:
-        low, high, end = low - 0.5, high + 0.5, high + 0.5
-    if bins == 1 or end - low <= hair or high - low <= 1.5 * (end - low):
+    if high - low <= resolution:
+        low -= 0.5
+        high += 0.5
+        end = high
+    if bins == 1 or end - low <= resolution or high - low <= 1.5 * (end - low):
         return np.linspace(low, high, bins + 1)
     return np.append(np.linspace(low, end, bins), np.inf)
 

@@ -37,7 +37,8 @@ def quantiles(sizes: Ints | int, shares: Sequence[float], pick: Pick) -> Floats:
     """
     places = np.multiply.outer(sizes - 1, shares)
     low, high = pick(np.array([np.floor(places), np.ceil(places)], dtype=np.int64) + 1)
-    part, step = places - np.floor(places), high - low
+    part = places - np.floor(places)
+    step = high - low
     values: Floats = np.where(part >= 0.5, high - step * (1 - part), low + step * part)
     return values
 
@@ -45,12 +46,17 @@ def quantiles(sizes: Ints | int, shares: Sequence[float], pick: Pick) -> Floats:
 def interval_ranks(sizes: Ints) -> Ints:
     """Return, for each sample size, the ranks of both ends of every interval, or 0 if unknown."""
     distinct, which = np.unique(sizes, return_inverse=True)
-    return np.array([*map(_interval_ranks, distinct.tolist())])[which]
+    ranks = [_interval_ranks(size) for size in distinct.tolist()]
+    return np.array(ranks)[which]
 
 
 @functools.lru_cache(maxsize=1024)
 def _interval_ranks(size: int) -> list[int]:
-    return [end or 0 for name in INTERVALS for end in quantile_ranks(size, PERCENTILES[name])]
+    ranks = []
+    for name in INTERVALS:
+        low, high = quantile_ranks(size, PERCENTILES[name])
+        ranks += [low or 0, high or 0]
+    return ranks
 
 
 def statistics(
@@ -70,7 +76,8 @@ def statistics(
     distinct, which = np.unique(sizes, return_inverse=True)
     ranks = np.column_stack([np.ones_like(sizes), sizes, interval_ranks(sizes)])
     least, most, *ends = np.where(ranks > 0, pick(np.maximum(ranks, 1)), np.nan).T
-    t = np.array([t_quantile(n - 1) if n > 1 else math.nan for n in distinct.tolist()])[which]
+    t_by_size = [t_quantile(size - 1) if size > 1 else math.nan for size in distinct.tolist()]
+    t = np.array(t_by_size)[which]
     half = t * sds / np.sqrt(sizes)
     lows, highs = means - half, means + half
     lows = np.where(least < 0, lows, np.maximum(lows, 0.0))  # No count or time is negative.
@@ -79,7 +86,7 @@ def statistics(
         lows[adds_up], highs[adds_up] = _event_interval(
             sizes[adds_up], means[adds_up], sds[adds_up], t[adds_up], events[adds_up]
         )
-    between = quantiles(sizes, [*percentiles.values()], pick)
+    between = quantiles(sizes, list(percentiles.values()), pick)
     return np.column_stack([sizes, means, sds, least, between, most, lows, highs, *ends])
 
 
@@ -108,7 +115,10 @@ def entry(row: Sequence[float], percentiles: Mapping[str, float] = PERCENTILES) 
         for name, value in zip(names(percentiles), row, strict=True)
     }
     cells["count"] = int(row[0])
-    ci95 = {n: interval(cells.pop(f"{n}.low"), cells.pop(f"{n}.high")) for n in WITH_INTERVAL}
+    ci95 = {
+        name: interval(cells.pop(f"{name}.low"), cells.pop(f"{name}.high"))
+        for name in WITH_INTERVAL
+    }
     return {**cells, "ci95": ci95}
 
 
@@ -119,4 +129,4 @@ def interval(*ends: float | None) -> IntervalEnds:
 
 def nothing(percentiles: Mapping[str, float] = PERCENTILES) -> list[float]:
     """Return the row of statistics for an empty sample."""
-    return [0.0, *[math.nan] * (len(names(percentiles)) - 1)]
+    return [0.0] + [math.nan] * (len(names(percentiles)) - 1)

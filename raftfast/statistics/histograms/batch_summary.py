@@ -39,7 +39,7 @@ class BatchSummary:
     ) -> None:
         self._first_series = np.arange(block.size)[:, np.newaxis] * SERIES_COUNT
         self._series = self._first_series + _METRIC_SERIES  # points x METRICS
-        self._events = np.array([*map(_event_sizes, outages_ms)])
+        self._events = np.array([_event_sizes(outage_ms) for outage_ms in outages_ms])
         self._use(block)
         self.censored = self._count(self._first_series + 1).ravel()
         self.trials = self._count(self._first_series).ravel() + self.censored
@@ -48,7 +48,8 @@ class BatchSummary:
         large_series = block.large_series
         self._is_cut = np.zeros(self._series.shape, dtype=bool)
         if self.censored.any():
-            sources, is_exact, self._missing_ms = np.stack([*map(_censorings, stops)], axis=1)
+            rules = [_censorings(stop) for stop in stops]
+            sources, is_exact, self._missing_ms = np.stack(rules, axis=1)
             # Move values that are exact despite censoring into the series for trials that ended.
             is_final = np.zeros(block.size * SERIES_COUNT, dtype=bool)
             is_final[self._series + 1] = is_exact
@@ -72,8 +73,11 @@ class BatchSummary:
         self._sums = np.vstack([np.add.reduceat(block.sums(), starts), [0, 0]]).T
 
     def _use(self, block: HistogramBlock) -> None:
-        self._table, self._keys, self._counts = block.table, block.keys, block.counts
-        self._before, self._starts = block.before, block.starts
+        self._table = block.table
+        self._keys = block.keys
+        self._counts = block.counts
+        self._before = block.before
+        self._starts = block.starts
 
     def _find(self, series: Ints, first_bin: Ints | int) -> Ints:
         """Return, for each series, the index of its first key whose bin is at least `first_bin`."""
@@ -94,7 +98,9 @@ class BatchSummary:
         return totals
 
     def _rates(self, stops: Sequence[StopRule]) -> Floats:
-        goes_on = np.array([could_go_on(stop) for stop in stops]) if self.censored.any() else None
+        goes_on = None
+        if self.censored.any():
+            goes_on = np.array([could_go_on(stop) for stop in stops])
 
         def count(column: str, most: int, *, is_censored: bool) -> Ints:
             series = self._first_series + 2 * COLUMNS.index(column) + is_censored
@@ -120,9 +126,11 @@ class BatchSummary:
         """
         sizes = self._count(self._series, 1)
         has_censored = np.broadcast_to(self.censored[:, np.newaxis] > 0, sizes.shape)
-        tables, restricted = [np.array([uncensored.nothing(PERCENTILES)])], [np.array([np.nan])]
+        tables = [np.array([uncensored.nothing(PERCENTILES)])]
+        restricted = [np.array([np.nan])]
         numbers = np.zeros_like(sizes)
-        if (is_complete := (sizes > 0) & ~self._is_cut).any():
+        is_complete = (sizes > 0) & ~self._is_cut
+        if is_complete.any():
             equal = self._equal(is_complete, has_censored)
             is_first = equal == np.arange(equal.size)
             numbers[is_complete] = is_first.cumsum()[equal]
@@ -148,7 +156,8 @@ class BatchSummary:
         series = self._series[chosen]
         events = np.unique(self._events, return_inverse=True)[1].reshape(chosen.shape)
         kinds = (4 * events + 2 * (_UNITS > 1) + has_censored)[chosen]
-        seen, equal = (np.zeros(series.size, dtype=np.int64) for _ in range(2))
+        seen = np.zeros(series.size, dtype=np.int64)
+        equal = np.zeros(series.size, dtype=np.int64)
         self._table.find_equal(series.data, kinds.data, series.size, seen.data, equal.data)
         # Series whose values share bins can still differ in their exact extremes and sums.
         (large,) = (self._ranges[series, 1] > 0).nonzero()
@@ -159,7 +168,8 @@ class BatchSummary:
         return equal
 
     def _complete(self, chosen: NDArray[np.bool_], sizes: Ints) -> Floats:
-        series, units = self._series[chosen], _UNITS[chosen.nonzero()[1]]
+        series = self._series[chosen]
+        units = _UNITS[chosen.nonzero()[1]]
         known = bin_centers().data, self._ranges.ravel().data
 
         def pick(ranks: Ints) -> Floats:
@@ -170,8 +180,9 @@ class BatchSummary:
             """
             values = np.empty(ranks.shape)
             size = series.size * ranks.shape[-1]
-            matrices = ranks.reshape(-1, size), values.reshape(-1, size)
-            for matrix, found in zip(*matrices, strict=True):
+            for matrix, found in zip(
+                ranks.reshape(-1, size), values.reshape(-1, size), strict=True
+            ):
                 wanted = series.data, series.size, matrix.data, size
                 self._table.values_of_ranks(*wanted, *known, found.data)
             values /= units[:, np.newaxis]
@@ -181,7 +192,8 @@ class BatchSummary:
         return uncensored.statistics(sizes, means, sds, pick, self._events[chosen], PERCENTILES)
 
     def _moments(self, series: Ints, sizes: Ints, units: Ints) -> Floats:
-        totals, squares = small = self._small_sums(series)
+        small = self._small_sums(series)
+        totals, squares = small
         with np.errstate(invalid="ignore", divide="ignore"):
             spread = sizes * squares - totals * totals
             moments = np.array([totals / sizes, np.sqrt(spread / (sizes * (sizes - 1)))])
@@ -207,27 +219,37 @@ class BatchSummary:
     # Metrics with censored values.
 
     def _censored(self, chosen: NDArray[np.bool_]) -> tuple[Floats, Floats]:
-        series, units = self._series[chosen], _UNITS[chosen.nonzero()[1]]
-        cut, missing = self._bound_series[chosen], self._missing[chosen]
+        series = self._series[chosen]
+        units = _UNITS[chosen.nonzero()[1]]
+        cut = self._bound_series[chosen]
+        missing = self._missing[chosen]
         missing_ms = np.nan_to_num(self._missing_ms[chosen])
         bounds = self._tallies(cut, units), Tallies(np.arange(series.size), missing_ms, missing)
         table = censored.statistics(self._tallies(series, units), bounds, series.size, PERCENTILES)
-        sums = [self._small_sums(x)[0] + self._large_sums(x)[0] for x in (series, cut)]
-        totals = (sums[0] + sums[1]).astype(np.float64) / units + missing * missing_ms
-        return table, totals / (self._count(series, 1) + self._count(cut, 1) + missing)
+
+        exact_totals = self._small_sums(series)[0] + self._large_sums(series)[0]
+        bound_totals = self._small_sums(cut)[0] + self._large_sums(cut)[0]
+        totals = (exact_totals + bound_totals).astype(np.float64) / units + missing * missing_ms
+        sizes = self._count(series, 1) + self._count(cut, 1) + missing
+        return table, totals / sizes
 
     def _tallies(self, series: Ints, units: Ints) -> Tallies:
         """Return the values of the given series as `BinnedSeries.ordered` does."""
         end = self._starts[series + 1]
         owners, entries = _entries(self._find(series, 1), end)
-        centers, counts = bin_centers()[self._keys[entries] % HISTOGRAM_BINS], self._counts[entries]
+        centers = bin_centers()[self._keys[entries] % HISTOGRAM_BINS]
+        counts = self._counts[entries]
         first_shared = self._find(series, EXACT_END + 1)[owners]
         is_shared = entries >= first_shared
-        is_first, is_last = entries == first_shared, is_shared & (entries == end[owners] - 1)
+        is_first = entries == first_shared
+        is_last = is_shared & (entries == end[owners] - 1)
         least, most = np.where(is_shared, self._ranges[series[owners]].T, centers)
         centers = np.clip(centers, least, most)
-        below, above = is_first & (centers > least), is_last & (centers < most)
-        places, shares = [least, centers, most], [below, counts - below - above, above]
+        # Split the exact minimum and maximum off their bins.
+        below = is_first & (centers > least)
+        above = is_last & (centers < most)
+        places = [least, centers, most]
+        shares = [below, counts - below - above, above]
         counts = np.column_stack(shares).ravel()
         used = np.flatnonzero(counts)
         owners = owners[used // len(shares)]
@@ -250,5 +272,5 @@ def _event_sizes(outage_ms: float | None) -> Floats:
 def _censorings(stop: StopRule) -> Floats:
     """Return the fields of each metric's `Censoring` as three rows. A source is a series here."""
     rules = (censoring(name, stop) for name in METRICS)
-    rows = [(2 * COLUMNS.index(x.source) + 1, x.is_exact, x.missing_ms) for x in rules]
+    rows = [(2 * COLUMNS.index(rule.source) + 1, rule.is_exact, rule.missing_ms) for rule in rules]
     return np.array(rows, dtype=np.float64).T

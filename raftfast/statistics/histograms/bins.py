@@ -71,7 +71,7 @@ def bin_edges(bins: Ints) -> tuple[Ints, Ints]:
     """
     shifts = np.maximum((bins - 1) // constants.OCTAVE_BINS - 1, 0)
     steps = bins - 1 - constants.OCTAVE_BINS * shifts
-    return steps << shifts, steps + 1 << shifts
+    return steps << shifts, (steps + 1) << shifts
 
 
 def merged_bins(keys: Ints, counts: Ints) -> tuple[Ints, Ints]:
@@ -89,7 +89,7 @@ def exact_moments(counts: Any, totals: Any, squares: Any, units: Any) -> Floats:
     with a single value is nan.
     """
     counts, totals, squares, units = (
-        np.asarray(x).astype(object) for x in (counts, totals, squares, units)
+        np.asarray(numbers).astype(object) for numbers in (counts, totals, squares, units)
     )
     scales = counts * units
     # Python's quotient of two integers is rounded correctly.
@@ -113,7 +113,8 @@ class BinnedSeries:
         self.missing = 0
         if bins.size and bins[0] == 0:
             self.missing = int(counts[0])
-            bins, counts = bins[1:], counts[1:]
+            bins = bins[1:]
+            counts = counts[1:]
         self.bins = bins
         self.counts = counts
         self.size = int(counts.sum())
@@ -128,18 +129,20 @@ class BinnedSeries:
 
     def moments(self) -> tuple[float, float | None] | None:
         """Return the `exact_moments` of the values, or None if there are none."""
-        small = self.bins[: self.first_shared] - 1
-        squares = int(self.counts[: self.first_shared] @ (small * small))
-        squares += 0 if self.large is None else self.large.squares
         if not self.size:
             return None
+        small = self.bins[: self.first_shared] - 1
+        squares = int(self.counts[: self.first_shared] @ (small * small))
+        if self.large is not None:
+            squares += self.large.squares
         sums = np.array([[self.size], [self.total()], [squares], [self.unit]], dtype=object)
         mean, sd = exact_moments(*sums).ravel().tolist()
-        return mean, sd if self.size > 1 else None
+        return mean, (sd if self.size > 1 else None)
 
     def ordered(self) -> Ordered:
         """Return the values as a sample, with an exact minimum and maximum."""
-        values, counts = bin_centers()[self.bins], self.counts
+        values = bin_centers()[self.bins]
+        counts = self.counts
         if self.large is not None:
             values, counts = _with_ends(values, counts, self.first_shared, self.large)
         values /= self.unit
@@ -164,11 +167,13 @@ def _with_ends(values: Floats, counts: Ints, first: int, large: LargeValues) -> 
             values[first] = large.minimum
         else:
             counts[first] -= 1
-            values, counts = np.insert(values, first, large.minimum), np.insert(counts, first, 1)
+            values = np.insert(values, first, large.minimum)
+            counts = np.insert(counts, first, 1)
     if values[-1] < large.maximum:
         if counts[-1] == 1:
             values[-1] = large.maximum
         else:
             counts[-1] -= 1
-            values, counts = np.append(values, large.maximum), np.append(counts, 1)
+            values = np.append(values, large.maximum)
+            counts = np.append(counts, 1)
     return values, counts

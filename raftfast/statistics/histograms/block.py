@@ -46,7 +46,8 @@ class HistogramBlock:
     @cached_property
     def table(self) -> Any:
         series_count = self.size * SERIES_COUNT
-        before, starts = (np.empty(n + 1, dtype=np.int64) for n in (self.keys.size, series_count))
+        before = np.empty(self.keys.size + 1, dtype=np.int64)
+        starts = np.empty(series_count + 1, dtype=np.int64)
         return engine.load().BinTable(self.keys.data, self.counts.data, before.data, starts.data)
 
     @property
@@ -81,8 +82,10 @@ class Collector:
 
     def __init__(self, bins: int = 0) -> None:
         """Start without any points, and with room for about `bins` bins."""
-        self._keys, self._counts = (np.empty(2 * bins, dtype=np.int64).data for _ in range(2))
-        self._series, self._large = np.empty(0, dtype=np.int64).data, bytearray()
+        self._keys = np.empty(2 * bins, dtype=np.int64).data
+        self._counts = np.empty(2 * bins, dtype=np.int64).data
+        self._series = np.empty(0, dtype=np.int64).data
+        self._large = bytearray()
         self._size = self.bins = self._entries = 0
 
     def add(self, builder: Any) -> None:
@@ -92,10 +95,12 @@ class Collector:
                 "a histogram can count 2**31 - 1 trials (2**27 if they last for weeks) "
                 "and values below 2**60"
             )
-        if len(self._keys) <= (end := self.bins + min(len(COLUMNS) * builder.trials, POINT_KEYS)):
+        end = self.bins + min(len(COLUMNS) * builder.trials, POINT_KEYS)
+        if len(self._keys) <= end:
             self._keys = _grown(self._keys, self.bins, end)
             self._counts = _grown(self._counts, self.bins, end)
-        if len(self._series) < (end := self._entries + SERIES_COUNT):
+        end = self._entries + SERIES_COUNT
+        if len(self._series) < end:
             self._series = _grown(self._series, self._entries, end)
             self._large = self._large.ljust(_ENTRY_BYTES * len(self._series), b"\0")
         self.bins = builder.read_bins(self._keys, self._counts, self.bins, self._size * POINT_KEYS)
@@ -105,7 +110,8 @@ class Collector:
 
     def block(self) -> HistogramBlock:
         """Return a block with the points collected so far. It shares this collector's memory."""
-        keys, counts = np.asarray(self._keys[: self.bins]), np.asarray(self._counts[: self.bins])
+        keys = np.asarray(self._keys[: self.bins])
+        counts = np.asarray(self._counts[: self.bins])
         series = np.asarray(self._series[: self._entries])
         large = large_entries(self._large)[: self._entries]
         return HistogramBlock(self._size, keys, counts, series, large)

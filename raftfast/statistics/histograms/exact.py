@@ -69,17 +69,23 @@ class ExactSummary:
 
         Rates include censored trials. `outage_ms` is as for `Histograms.summary`.
         """
-        metrics = {x: self.observed(Metric.of(x), stop, outage_ms).entry() for x in summary.METRICS}
-        for entry in metrics.values() if self.histograms.censored else ():
-            entry.setdefault("restricted_mean", entry["mean"])
+        metrics = {
+            name: self.observed(Metric.of(name), stop, outage_ms).entry()
+            for name in summary.METRICS
+        }
+        if self.histograms.censored:
+            for entry in metrics.values():
+                entry.setdefault("restricted_mean", entry["mean"])
         metrics |= {name: self.histograms.observed(name, stop).entry() for name in summary.FLAGS}
         return metrics, self.histograms.rates(stop)
 
     def observed(self, metric: Metric, stop: StopRule, outage_ms: float | None) -> Observed:
         """Return a metric's column, with exact values wherever it or a summary needs them."""
         binned = self.histograms.observed(metric.column, stop, outage_ms)
-        if not binned.size or (metric.column not in TIMES and binned.lowest.values[-1] < EXACT_END):
+        if not binned.size:
             return binned
+        if metric.column not in TIMES and binned.lowest.values[-1] < EXACT_END:
+            return binned  # Each small count has its own bin.
         ranks = _wanted_ranks(binned.size, metric.quantile)
         marks = np.append(binned.lowest.pick(ranks), binned.highest(ranks))
         marks = np.append(marks, metric.over_ms or 0.0)
@@ -105,10 +111,14 @@ class ExactSummary:
         # The margin of 1 ns allows for the rounding of a mark.
         near = np.add.outer(marks * series.unit, [-1, 1]).ravel()
         is_wanted = np.zeros(series.bins.size, dtype=bool)
-        is_wanted[[0, *bin_edges(series.bins)[0].searchsorted(near) - 1]] = True
-        is_wanted[series.counts.cumsum().searchsorted(_TAIL * series.size) :] = True
+        lower_edges, _ = bin_edges(series.bins)
+        is_wanted[0] = True
+        is_wanted[lower_edges.searchsorted(near) - 1] = True
+        tail_start = series.counts.cumsum().searchsorted(_TAIL * series.size)
+        is_wanted[tail_start:] = True
         is_wanted &= series.bins > EXACT_END
-        values, counts = bin_edges(series.bins[~is_wanted])[0], series.counts[~is_wanted]
+        values = lower_edges[~is_wanted]
+        counts = series.counts[~is_wanted]
         if is_wanted.any():
             exact = self._values_in(name, series.bins[is_wanted], censored)
             values, counts = _joined(exact, (values, counts))
@@ -116,7 +126,8 @@ class ExactSummary:
 
     @cached_property
     def _first_pass(self) -> tuple[Histograms, str]:
-        counted, trials = CountedTrials(), self._columns.trials
+        counted = CountedTrials()
+        trials = self._columns.trials
 
         def count(first: int) -> None:
             counted.add(first, self._columns.cut(first, min(first + CHUNK_MAX, trials)))
@@ -126,10 +137,13 @@ class ExactSummary:
 
     def _values_in(self, name: str, bins: Ints, censored: int | None) -> tuple[Ints, Ints]:
         """Return a column's distinct values in some bins, and how often each occurs."""
-        censored = censored if self.histograms.censored else None
+        if not self.histograms.censored:
+            censored = None
         key = self._columns.first_equal(name), censored
-        known, values, counts = self._collected.get(key, (bins[:0],) * 3)
-        if (new := bins[~np.isin(bins, known, kind="table")]).size:
+        empty = bins[:0]
+        known, values, counts = self._collected.get(key, (empty, empty, empty))
+        new = bins[~np.isin(bins, known, kind="table")]
+        if new.size:
             values, counts = _joined(self._collect(name, new, censored), (values, counts))
             self._collected[key] = np.concatenate([known, new]), values, counts
         return _within(bins, values, counts)
@@ -140,7 +154,8 @@ class ExactSummary:
         sieve = np.zeros((int(edges.max()) >> shift) + 2, dtype=np.bool_)
         for low, end in (edges >> shift).tolist():
             sieve[low : end + 1] = True
-        dtype = smallest(0, max(x.large.maximum for x in self.histograms.both(name) if x.large))
+        maxima = [series.large.maximum for series in self.histograms.both(name) if series.large]
+        dtype = smallest(0, max(maxima))
         trials = self._columns.trials
 
         def collect(first: int) -> tuple[Ints, Ints]:
@@ -156,9 +171,10 @@ class ExactSummary:
 
         parts = map_on_cores(collect, range(0, trials, _TASK_TRIALS), self._jobs)
         # Each worker then merges the values that lie between two adjacent borders.
-        some = max((values for values, _ in parts), key=len)
-        borders = [0, *some[:: math.ceil(some.size / len(parts))][1:], edges.max()]
-        joined = map_on_cores(partial(_tally, parts), [*pairwise(borders)], self._jobs)
+        longest = max((values for values, _ in parts), key=len)
+        step = math.ceil(longest.size / len(parts))
+        borders = [0, *longest[step::step], edges.max()]
+        joined = map_on_cores(partial(_tally, parts), list(pairwise(borders)), self._jobs)
         values, counts = map(np.concatenate, zip(*joined, strict=True))
         return values, counts
 
@@ -176,7 +192,8 @@ def _wanted_ranks(size: int, quantile: float | None = None) -> Ints:
     more = [quantile] if quantile else []
     shares = *PERCENTILES.values(), *more
     ranks = [round(size * share) + step for share in shares for step in range(-2, 3)]
-    for share in (*(PERCENTILES[name] for name in INTERVALS), *more):
+    with_interval = [PERCENTILES[name] for name in INTERVALS]
+    for share in with_interval + more:
         ranks += filter(None, quantile_ranks(size, share))
     return np.array(ranks).clip(1, size)
 
@@ -189,6 +206,10 @@ def _joined(many: tuple[Ints, Ints], few: tuple[Ints, Ints]) -> tuple[Ints, Ints
 
 def _tally(parts: list[tuple[Ints, Ints]], ends: tuple[int, int]) -> tuple[Ints, Ints]:
     """Merge pairs of ascending values and their counts, from ends[0] to just below ends[1]."""
-    cuts = [slice(*values.searchsorted(ends)) for values, _ in parts]
-    parts = [(x[cut], counts[cut]) for (x, counts), cut in zip(parts, cuts, strict=True)]
-    return merged_bins(*map(np.concatenate, zip(*parts, strict=True)))
+    kept_values = []
+    kept_counts = []
+    for values, counts in parts:
+        start, end = values.searchsorted(ends)
+        kept_values.append(values[start:end])
+        kept_counts.append(counts[start:end])
+    return merged_bins(np.concatenate(kept_values), np.concatenate(kept_counts))

@@ -24,7 +24,7 @@ from ..._util.array_types import Ints
 from ...core import constants
 from .bins import LargeValues, series_starts
 from .histograms import Histograms
-from .packing import TRIALS_MAX, inflate, pack_samples
+from .packing import TRIALS_MAX, HistogramFields, inflate, pack_samples
 
 _VERSION = 2
 _COLUMNS = 17
@@ -35,7 +35,8 @@ equal, the second series is not stored."""
 
 _HEAD = struct.Struct("<HQQ")
 _LONG = 255  # A byte with this value is a placeholder for a larger number that is stored later.
-_GAP_BYTES, _COUNT_BYTES = 2, 8
+_GAP_BYTES = 2
+_COUNT_BYTES = 8
 _LARGE_BYTES = (7, 7, 12, 18)  # minimum, maximum, sum, sum of squares
 _SIZE_MAX = 12 * _SERIES * constants.HISTOGRAM_BINS
 
@@ -47,7 +48,9 @@ def to_format_3(record: bytes) -> bytes:
     if zlib.crc32(record[5:]) != int.from_bytes(record[1:5], "little"):
         raise ValueError("it does not match its checksum")
     try:
-        return Histograms(*_Reader(inflate(record[5:], _SIZE_MAX, wbits=-15)).read()).to_bytes()
+        payload = inflate(record[5:], _SIZE_MAX, wbits=-15)
+        fields = _Reader(payload).read()
+        return Histograms(*fields).to_bytes()
     except (struct.error, IndexError, OverflowError) as error:
         raise ValueError(str(error)) from None
 
@@ -60,7 +63,8 @@ def samples_to_format_3(packed: bytes, count: int) -> bytes:
     if not 0 < count <= TRIALS_MAX:
         raise ValueError(f"a block of {count} trials")
     raw = inflate(packed, _COLUMNS * (2 + 8 * count))
-    values, start = [], 0
+    values = []
+    start = 0
     for _ in range(_COLUMNS):
         kind = raw[start : start + 2].decode("ascii", "replace")
         if kind not in ("i1", "i2", "i4", "i8"):
@@ -77,15 +81,17 @@ class _Reader:
         self.payload = payload
         self.start = 0
 
-    def read(self) -> tuple[Ints, Ints, dict[int, LargeValues]]:
+    def read(self) -> HistogramFields:
         """Return the fields of `Histograms`."""
         series_count, *trials = _HEAD.unpack_from(self.payload)
         self.start = _HEAD.size
         if series_count != _SERIES:
             raise ValueError(f"{series_count} series instead of {_SERIES}")
-        sizes, firsts = (self._numbers(_SERIES, 2).reshape(2, -1).T.ravel() for _ in range(2))
+        sizes = self._numbers(_SERIES, 2).reshape(2, -1).T.ravel()
+        firsts = self._numbers(_SERIES, 2).reshape(2, -1).T.ravel()
         (used,) = sizes.nonzero()
-        sizes, starts = sizes[used], series_starts(_SERIES)[used]
+        sizes = sizes[used]
+        starts = series_starts(_SERIES)[used]
         ends = sizes.cumsum()
         begins = ends - sizes
         is_later = np.ones(int(sizes.sum()), dtype=np.bool_)
@@ -128,9 +134,7 @@ class _Reader:
         return LargeValues(*numbers)
 
 
-def _with_copies(
-    keys: Ints, counts: Ints, large: dict[int, LargeValues]
-) -> tuple[Ints, Ints, dict[int, LargeValues]]:
+def _with_copies(keys: Ints, counts: Ints, large: dict[int, LargeValues]) -> HistogramFields:
     """Restore the series that were not stored because they equal another series."""
     bounds = keys.searchsorted(series_starts(_SERIES))
     for original, copy in _COPIES:
@@ -141,4 +145,4 @@ def _with_copies(
             counts = np.insert(counts, bounds[copy], counts[start:end])
             if original in large:
                 large[copy] = large[original]
-    return keys, counts, dict(sorted(large.items()))
+    return HistogramFields(keys, counts, dict(sorted(large.items())))

@@ -13,6 +13,7 @@ import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import chain
 from typing import Any
 
 import numpy as np
@@ -158,7 +159,8 @@ class Histograms:
         """Return the values of `column` without their repetitions, and how often each occurs."""
         series = 2 * COLUMNS.index(name)
         start, end = self.bounds[series], self.bounds[series + 2]
-        bins, counts = self.keys[start:end] % constants.HISTOGRAM_BINS, self.counts[start:end]
+        bins = self.keys[start:end] % constants.HISTOGRAM_BINS
+        counts = self.counts[start:end]
         values = bin_centers()[bins]
         if large := self.large.get(series + 1):  # A time limit must not move to its bin's centre.
             cut = values[self.bounds[series + 1] - start :]
@@ -168,7 +170,8 @@ class Histograms:
         if np.count_nonzero(bins) < bins.size:
             values[bins == 0] = np.nan
             order = np.lexsort((bins == 0, self.keys[start:end] // constants.HISTOGRAM_BINS))
-            values, counts = values[order], counts[order]
+            values = values[order]
+            counts = counts[order]
         return values, counts
 
     def samples(self) -> dict[str, Floats]:
@@ -191,9 +194,12 @@ class Histograms:
         self, stop: StopRule, outage_ms: float | None = None
     ) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the `summary` of trials that were ended by a scenario's `stop`."""
-        entries = {x: self.observed(x, stop, outage_ms).entry(PERCENTILES) for x in METRICS}
-        for entry in entries.values() if self.censored else ():
-            entry.setdefault("restricted_mean", entry["mean"])
+        entries = {
+            name: self.observed(name, stop, outage_ms).entry(PERCENTILES) for name in METRICS
+        }
+        if self.censored:
+            for entry in entries.values():
+                entry.setdefault("restricted_mean", entry["mean"])
         return entries, self.rates(stop)
 
     def observed(
@@ -205,7 +211,8 @@ class Histograms:
     ) -> Observed:
         """Return a column's exact values and its lower bounds, given a scenario's `stop`."""
         rule = censoring(name, stop)
-        ended, cut = self.both(name)[0], self.both(rule.source)[1]
+        ended, _ = self.both(name)
+        _, cut = self.both(rule.source)
         is_joined = rule.is_exact and cut.size
         if is_joined:
             ended, cut = self.as_ended([name]).both(name)
@@ -214,7 +221,8 @@ class Histograms:
         else:
             bounds = repeated(rule.missing_ms, cut.missing)
         exact = values_of(name, ended, None if is_joined else 0)
-        absent, known = self.trials - exact.size - bounds.size, (ended.moments(), cut.moments())
+        absent = self.trials - exact.size - bounds.size
+        known = ended.moments(), cut.moments()
         return Observed(exact, bounds, absent, known, event_size(name, outage_ms))
 
     def rates(self, stop: StopRule | None = None) -> dict[str, Any]:
@@ -279,7 +287,8 @@ def merge(parts: Iterable[Histograms]) -> Histograms:
     nothing = np.empty(0, dtype=np.int64)
     keys = np.concatenate([nothing, *(part.keys for part in parts)])
     counts = np.concatenate([nothing, *(part.counts for part in parts)])
-    return _added_up(keys, counts, [item for part in parts for item in part.large.items()])
+    large = [item for part in parts for item in part.large.items()]
+    return _added_up(keys, counts, large)
 
 
 def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]]) -> Histograms:
@@ -291,14 +300,16 @@ def _added_up(keys: Ints, counts: Ints, sums: Iterable[tuple[int, LargeValues]])
 
 
 def block_of(records: Sequence[Histograms]) -> HistogramBlock:
-    large = {
-        point * SERIES_COUNT + series: values
-        for point, record in enumerate(records)
-        for series, values in sorted(record.large.items())
-    }
-    fields = (x.to_bytes(constants.SUM_BYTES, "little") for row in large.values() for x in row)
-    keys = np.concatenate([x.keys + point * POINT_KEYS for point, x in enumerate(records)])
+    large = {}
+    for point, record in enumerate(records):
+        for series, values in sorted(record.large.items()):
+            large[point * SERIES_COUNT + series] = values
+    numbers = chain.from_iterable(large.values())
+    fields = (number.to_bytes(constants.SUM_BYTES, "little") for number in numbers)
+    keys = np.concatenate(
+        [record.keys + point * POINT_KEYS for point, record in enumerate(records)]
+    )
     counts = np.concatenate([record.counts for record in records])
-    series = np.array([*large], dtype=np.int64)
+    large_series = np.array(list(large), dtype=np.int64)
     entries = large_entries(bytearray().join(fields))
-    return HistogramBlock(len(records), keys, counts, series, entries)
+    return HistogramBlock(len(records), keys, counts, large_series, entries)

@@ -13,19 +13,22 @@ def estimate(metric: Metric, histograms: Histograms, stop: StopRule) -> Estimate
     """Return a statistic of a measurement, or a share of trials. Large values are within 0.05 %."""
     if metric.column != RATE:
         return histograms.observed(metric.column, stop).estimate(metric)
-    if (hits := tally_of(metric, histograms, stop)) is None:
+    hits = tally_of(metric, histograms, stop)
+    if hits is None:
         return Estimate(None)
     estimated = hits.estimate()
     if metric.winner is None or estimated.value is None:
         return estimated
-    return Estimate(estimated.value, *share(hits.least, hits.trials, hits.most - hits.least).ends)
+    low, high = share(hits.least, hits.trials, hits.most - hits.least).ends
+    return Estimate(estimated.value, low, high)
 
 
 def tally_of(metric: Metric, histograms: Histograms, stop: StopRule) -> Tally | None:
     """Return the hits of a share of trials, or None if the histograms do not show them."""
     if metric.winner is None:
         return histograms.tally(metric.statistic, stop)
-    if (wins := _wins(metric.winner, histograms)) is None:
+    wins = _wins(metric.winner, histograms)
+    if wins is None:
         return None
     undecided = histograms.censored if could_go_on(stop) else 0
     return Tally(wins, wins, wins + undecided, histograms.trials)
@@ -35,7 +38,8 @@ def _wins(server: int, histograms: Histograms) -> int | None:
     """Return the number of trials that a server won. The initial leader has won nothing."""
 
     def trials_with(column: str, value: int) -> int:
-        return int(sum(x.counts[x.bins == value + 1].sum() for x in histograms.both(column)))
+        both = histograms.both(column)
+        return int(sum(series.counts[series.bins == value + 1].sum() for series in both))
 
     trials = histograms.trials
     if trials_with("election_ms", 0) < trials:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import struct
 import zlib
 from itertools import pairwise
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import msgspec
 import numpy as np
@@ -41,6 +41,14 @@ _THREE_FIELDS = 0x93  # The first byte of a `_Stored` in MessagePack.
 _TrialCount = Annotated[int, msgspec.Meta(ge=1, le=TRIALS_MAX)]
 
 
+class HistogramFields(NamedTuple):
+    """The fields of `Histograms`."""
+
+    keys: Ints
+    counts: Ints
+    large: dict[int, LargeValues]
+
+
 class _Stored(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
     """The stored form of one point's histograms.
 
@@ -59,9 +67,11 @@ class _Stored(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
 def pack(block: HistogramBlock) -> list[bytes]:
     """Serialise the histograms of each point of a block, in the format that `unpack` reads."""
     points, series = np.divmod(block.large_series, SERIES_COUNT)
-    long_points = {*points[block.ranges[:, 1] >= constants.LONG_VALUE].tolist()}
+    long_points = set(points[block.ranges[:, 1] >= constants.LONG_VALUE].tolist())
     entries = points.searchsorted(np.arange(block.size + 1)).tolist()
-    table, names, numbers = block.table, series.data, block.large.ravel().data
+    table = block.table
+    names = series.data
+    numbers = block.large.ravel().data
     bins_max = int(np.diff(block.starts[::SERIES_COUNT]).max())
     out = memoryview(bytearray(_size_max(bins_max, SERIES_COUNT)))
     out[0] = _THREE_FIELDS
@@ -90,7 +100,7 @@ def _as_stored(raw: memoryview) -> bytes:
     return b"".join((header, raw, zlib.adler32(raw).to_bytes(4, "big")))
 
 
-def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeValues]]:
+def unpack(data: bytes, series_count: int) -> HistogramFields:
     """Return the fields of the `Histograms` that `pack` serialised.
 
     Columns that were added to raftfast after the bytes were written get a missing value in every
@@ -120,12 +130,13 @@ def unpack(data: bytes, series_count: int) -> tuple[Ints, Ints, dict[int, LargeV
     firsts = keys.searchsorted(series_starts(series_count)[:-1] + constants.EXACT_END + 1)
     for series in (firsts < bounds[1:]).nonzero()[0].tolist():
         _require(series in stored.large, "large values without sums")
-        first, end, base = firsts[series], bounds[series + 1], series * constants.HISTOGRAM_BINS
+        first, end = firsts[series], bounds[series + 1]
+        base = series * constants.HISTOGRAM_BINS
         ends = int(keys[first]) - base, int(keys[end - 1]) - base
         count = int(counts[first:end].sum())
         large[series] = _large_values(stored.large[series], width, ends, count)
     _require(len(large) == len(stored.large), "sums without large values")
-    return keys, counts, large
+    return HistogramFields(keys, counts, large)
 
 
 def with_new_columns(keys: Ints, counts: Ints, series_count: int) -> tuple[Ints, Ints]:

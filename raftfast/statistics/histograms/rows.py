@@ -28,8 +28,11 @@ COUNTS = ("trials", "censored", "violations", "digest")
 
 
 def statistics(metrics: Sequence[str] = METRICS) -> list[str]:
-    names = [f"{metric}.{name}" for metric in metrics for name in (*STATISTICS, *ENDS)]
-    return names + [f"rate.{rate}{end}" for rate in RATES for end in ("", ".low", ".high")]
+    suffixes = (*STATISTICS, *ENDS)
+    names = [f"{metric}.{suffix}" for metric in metrics for suffix in suffixes]
+    for rate in RATES:
+        names += [f"rate.{rate}", f"rate.{rate}.low", f"rate.{rate}.high"]
+    return names
 
 
 def header(keys: Sequence[str], metrics: Sequence[str] = METRICS) -> list[str]:

@@ -223,7 +223,8 @@ def whole_lines(file: BinaryIO, start: bytes, source: str) -> Iterator[bytes]:
         end = block.rfind(b"\n") + 1
         if end:
             yield b"".join([*rest, block[:end]])
-            rest, size = [], 0
+            rest = []
+            size = 0
         rest.append(block[end:])
         size += len(block) - end
         if size > LINE_MAX:

@@ -303,7 +303,9 @@ class ClusterData:
     @property
     def lacks_leader(self) -> bool:
         """Whether the cluster, or one of its members, has no leader at the end of the data."""
-        return any(x.is_ongoing for x in self.outages) or any(x.is_ongoing for x in self.shutdowns)
+        if any(outage.is_ongoing for outage in self.outages):
+            return True
+        return any(shutdown.is_ongoing for shutdown in self.shutdowns)
 
     @property
     def needless(self) -> tuple[int, int]:

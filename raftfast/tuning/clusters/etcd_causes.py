@@ -21,7 +21,8 @@ from .term_history import Succession, TermHistory
 
 _CLOCKS_S = 1.0
 """The assumed error of a timestamp in seconds. Some logs have no fractions of a second."""
-_end_s, _term = attrgetter("end_s"), attrgetter("term")
+_end_s = attrgetter("end_s")
+_term = attrgetter("term")
 
 
 class EtcdCauses:
@@ -40,7 +41,9 @@ class EtcdCauses:
         size: int,
         heartbeat_ms: float,
     ) -> None:
-        self._history, self._size, self._heartbeat_ms = history, size, heartbeat_ms
+        self._history = history
+        self._size = size
+        self._heartbeat_ms = heartbeat_ms
         self._stalls = stalls
         self._longest_s = max((stall.length_ms for stall in stalls), default=0.0) / 1000
         self._began_s: defaultdict[str, float] = defaultdict(lambda: math.inf)
@@ -49,8 +52,10 @@ class EtcdCauses:
             if log.span:
                 for member in log.own_ids:
                     self._began_s[member] = min(self._began_s[member], log.span[0])
-        self._campaigns = sorted({x for log in logs for x in log.campaigns}, key=_term)
-        self._step_downs = sorted({x for log in logs for x in log.step_downs})
+        self._campaigns = sorted(
+            {campaign for log in logs for campaign in log.campaigns}, key=_term
+        )
+        self._step_downs = sorted({step_down for log in logs for step_down in log.step_downs})
         self._downtimes: defaultdict[str | None, list[Downtime]] = defaultdict(list)
         for downtime in sorted(downtimes):
             self._downtimes[downtime.member].append(downtime)
@@ -65,7 +70,11 @@ class EtcdCauses:
         unmatched = dict.fromkeys(self._step_downs)
         for change in self._history.successions():
             timeout_ms = timeout_at(change.at_s)
-            step_downs = (x for x in self._step_downs_in(change, timeout_ms) if x in unmatched)
+            step_downs = (
+                step_down
+                for step_down in self._step_downs_in(change, timeout_ms)
+                if step_down in unmatched
+            )
             if step_down := next(step_downs, None):
                 del unmatched[step_down]
             elections.append(self._election(change, timeout_ms, has_stepped_down=bool(step_down)))
@@ -80,12 +89,13 @@ class EtcdCauses:
         if not (end := self._history.last_step_down()):
             return None
         own_s = (at_s for at_s, member in self._step_downs if member == end.member)
-        return "quorum" if any(abs(end.at_s - x) <= _CLOCKS_S for x in own_s) else "unknown"
+        return "quorum" if any(abs(end.at_s - at_s) <= _CLOCKS_S for at_s in own_s) else "unknown"
 
     def _election(
         self, change: Succession, timeout_ms: float, *, has_stepped_down: bool
     ) -> Election:
-        old, end = change.old_leader, change.end
+        old = change.old_leader
+        end = change.end
         election = Election(change.at_s, change.term, old, change.leader, "unknown", timeout_ms)
         cause: Cause
         if self._is_first(change):
@@ -109,28 +119,36 @@ class EtcdCauses:
         """Return the step-downs that can belong to the old leader's term."""
         # A leader that is cut off may step down after the others have replaced it.
         until_s = min(change.ended_s + _reaction_s(timeout_ms), change.led_again_s)
-        first = bisect_left(self._step_downs, change.since_s, key=lambda x: x[0])
-        last = bisect_right(self._step_downs, until_s, key=lambda x: x[0])
-        return [x for x in self._step_downs[first:last] if change.old_leader in (x[1], None)]
+        first = bisect_left(self._step_downs, change.since_s, key=lambda step_down: step_down[0])
+        last = bisect_right(self._step_downs, until_s, key=lambda step_down: step_down[0])
+        return [
+            step_down
+            for step_down in self._step_downs[first:last]
+            if change.old_leader in (step_down[1], None)
+        ]
 
     def _is_first(self, change: Succession) -> bool:
         """Return whether the cluster is new, or the logs begin with the start of its members."""
         if change.old_leader:
             return False
         starts = _opening_starts(change)
-        if change.term <= FIRST_TERM or any(x.term == 0 for x in starts):
+        if change.term <= FIRST_TERM or any(start.term == 0 for start in starts):
             return True
         has_exit = any(own[0].start_s < change.at_s for own in self._downtimes.values())
-        are_opening = all(x.at_s < self._began_s[x.member] + OPENING_S for x in starts)
+        are_opening = all(start.at_s < self._began_s[start.member] + OPENING_S for start in starts)
         return bool(starts) and are_opening and not has_exit
 
     def _was_transferred(self, change: Succession, timeout_ms: float) -> bool:
         for events in change.events.values():
-            transfers = [x for x in events if x.kind == "transfer" and x.term < change.term]
+            transfers = [
+                event for event in events if event.kind == "transfer" and event.term < change.term
+            ]
             if transfers:
                 # etcd abandons a transfer that has not raised the term within a timeout.
                 last = transfers[-1]
-                raised_s = next((x.at_s for x in events if x.term > last.term), change.at_s)
+                raised_s = next(
+                    (event.at_s for event in events if event.term > last.term), change.at_s
+                )
                 if raised_s - last.at_s <= timeout_ms / 1000 + _CLOCKS_S:
                     return True
         return False
@@ -145,7 +163,7 @@ class EtcdCauses:
             if end.term < change.term and change.old_term in (end.term, None):
                 return True
         own = self._downtimes.get(change.old_leader, [])
-        count = bisect_right(own, change.at_s + _CLOCKS_S, key=lambda x: x.start_s)
+        count = bisect_right(own, change.at_s + _CLOCKS_S, key=lambda downtime: downtime.start_s)
         return count > 0 and own[count - 1].end_s > max(change.since_s, change.at_s - GAP_S)
 
     def _had_stalled(self, change: Succession, timeout_ms: float) -> bool:
@@ -168,7 +186,8 @@ class EtcdCauses:
         old_term = end.term if end.kind in ("response", "request") else change.old_term
         if old_term is None:
             return None
-        first, last = (bisect_left(self._campaigns, x, key=_term) for x in (old_term, change.term))
+        first = bisect_left(self._campaigns, old_term, key=_term)
+        last = bisect_left(self._campaigns, change.term, key=_term)
         campaigns = self._campaigns[first:last]
         if end.kind in ("response", "request"):
             # A request for the very next term is an ordinary election, and so is a term that
@@ -176,10 +195,17 @@ class EtcdCauses:
             lowest = old_term + (1 if end.kind == "response" else 2)
             follower = end.peer if lowest <= end.peer_term < change.term else None
         else:
-            failed = [x.member for x in campaigns if x.kind == "vote" and x.term > old_term]
-            follower = failed[0] if len(failed) > 1 and len({*failed}) == 1 else None
+            failed = [
+                campaign.member
+                for campaign in campaigns
+                if campaign.kind == "vote" and campaign.term > old_term
+            ]
+            is_one_member = len(failed) > 1 and len(set(failed)) == 1
+            follower = failed[0] if is_one_member else None
         # With pre-vote, a member raises its term only if a majority has lost the leader.
-        has_pre_vote = any(x.kind == "pre-vote" and x.member == follower for x in campaigns)
+        has_pre_vote = any(
+            campaign.kind == "pre-vote" and campaign.member == follower for campaign in campaigns
+        )
         if has_pre_vote or follower == change.old_leader:
             return None
         return follower if len({follower, *_leaderless(change, end)}) <= self._size // 2 else None
@@ -193,15 +219,17 @@ def _reaction_s(timeout_ms: float) -> float:
 def _opening_starts(change: Succession) -> list[RaftEvent]:
     """Return each member's first event if all of these are starts before the election."""
     firsts = [events[0] for events in change.events.values() if events]
-    return firsts if all(x.kind == "started" and x.term < change.term for x in firsts) else []
+    are_starts = all(event.kind == "started" and event.term < change.term for event in firsts)
+    return firsts if are_starts else []
 
 
 def _leaderless(change: Succession, end: RaftEvent) -> set[str | None]:
     """Return the followers that had lost the old leader before its term ended."""
     own = change.events[end.member]
-    members = {x.peer for x in own if x.kind == "asked" and x.term < change.term}
+    members = {event.peer for event in own if event.kind == "asked" and event.term < change.term}
     for member, events in change.events.items():
-        earlier = [x for x in events if x.at_s < end.at_s and (x.leader or x.kind == "started")]
+        before_end = [event for event in events if event.at_s < end.at_s]
+        earlier = [event for event in before_end if event.leader or event.kind == "started"]
         if earlier and (earlier[-1].kind in ("lost", "started") or earlier[-1].term == change.term):
             members.add(member)
     return members

@@ -333,11 +333,15 @@ class EtcdLog:
         """Use the start of a block to detect the program, platform and host that wrote the log."""
         systems = (name for name, pattern in _SYSTEMS.items() if pattern.search(start))
         self.system = self.system or next(systems, None)
-        platforms = (name for name, marks in _PLATFORMS.items() if any(x in start for x in marks))
+        platforms = (
+            name for name, marks in _PLATFORMS.items() if any(mark in start for mark in marks)
+        )
         self.platform = self.platform or next(platforms, None)
         self.has_old_format = self.has_old_format or _OLD_FORMAT.search(start) is not None
-        if self.host is None and len(hosts := {*_HOST.findall(start)}) == 1:
-            self.host = hosts.pop().decode()
+        if self.host is None:
+            hosts = set(_HOST.findall(start))
+            if len(hosts) == 1:
+                self.host = hosts.pop().decode()
 
     def _add_sample(self, block: bytes, match: re.Match[bytes] | None) -> None:
         """Extend the period that the log covers to include the time of the matched line."""
@@ -420,7 +424,8 @@ class EtcdLog:
         return None
 
     def _add_late_heartbeat(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
-        heartbeat_ms, exceeded_ms = _duration(_INTERVAL, line), _duration(_EXCEEDED, line)
+        heartbeat_ms = _duration(_INTERVAL, line)
+        exceeded_ms = _duration(_EXCEEDED, line)
         if not exceeded_ms:
             return False
         if heartbeat_ms:
@@ -451,7 +456,9 @@ class EtcdLog:
             self.campaigns_s.append((at_s, _id(match)))
             self.own_ids.add(_id(match))
         if match := _IGNORED_VOTE.search(line):
-            member, peer, term = match[1].decode(), match[3].decode(), int(match[4])
+            member = match[1].decode()
+            peer = match[3].decode()
+            term = int(match[4])
             if match[2]:
                 self.campaigns.add(LoggedCampaign("pre-vote", peer, term))
             else:
@@ -476,7 +483,8 @@ class EtcdLog:
         if election_ms := _duration(_TIMEOUT, line):
             self._set("election_ms", at_s, election_ms)
         is_start = b"an etcd server" in line or b": name = " in line
-        if (match := _NAME.search(line)) and (member := self._writers.get(entry.writer)):
+        member = self._writers.get(entry.writer)
+        if member and (match := _NAME.search(line)):
             self.names[member] = match[1].decode(errors="replace")
         elif is_start and (own := _OWN_NAME.search(line)):
             self.own_name = own[own.lastindex or 1].decode(errors="replace")
@@ -490,7 +498,8 @@ class EtcdLog:
 
 def _voters(match: re.Match[bytes]) -> frozenset[str]:
     """Return the voters' ids in hexadecimal. etcd logged them in decimal before version 3.7."""
-    own, ids = match[1], match[2].split()
+    own = match[1]
+    ids = match[2].split()
     if own in ids or any(re.search(rb"[a-f]", id_) for id_ in ids):
         return frozenset(id_.decode() for id_ in ids)
     return frozenset(f"{int(id_):x}" for id_ in ids)
@@ -499,7 +508,8 @@ def _voters(match: re.Match[bytes]) -> frozenset[str]:
 def _higher_term(line: bytes, at_s: float) -> RaftEvent | None:
     if match := _HIGHER_TERM.search(line):
         kind: Literal["request", "response"] = "response" if b"Resp" in match[3] else "request"
-        member, peer = match[1].decode(), match[4].decode()
+        member = match[1].decode()
+        peer = match[4].decode()
         return RaftEvent(kind, at_s, member, int(match[2]), peer=peer, peer_term=int(match[5]))
     return None
 

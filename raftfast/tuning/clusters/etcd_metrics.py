@@ -98,11 +98,13 @@ class Cumulative:
         if (histogram := self.histogram()) is None:
             return None
         total = sum(histogram.counts)
-        below, low_ms = 0, 0.0
+        below = 0
+        low_ms = 0.0
         for limit_ms, count in zip(histogram.limits_ms, histogram.counts, strict=True):
             if count and 2 * (below + count) >= total:
                 break
-            below, low_ms = below + count, limit_ms
+            below += count
+            low_ms = limit_ms
         mean_ms = 1000 * self.sum_s / total
         if low_ms < mean_ms <= limit_ms:
             return mean_ms
@@ -142,7 +144,10 @@ class Page:
 
     @property
     def ids(self) -> set[str]:
-        return {*self.round_trips, *([self.member] if self.member else [])}
+        ids = set(self.round_trips)
+        if self.member:
+            ids.add(self.member)
+        return ids
 
     @property
     def has_history(self) -> bool:
@@ -163,7 +168,8 @@ class Page:
             if limit_s and limit_s > _SLOW_PING_S:
                 self.pings[labels["To"], limit_s] = points
         elif name == MEMBER:
-            self.member, self.has_id = labels.get("server_id"), True
+            self.member = labels.get("server_id")
+            self.has_id = True
         elif name == "etcd_server_version" and _VERSION.match(labels.get("server_version", "")):
             self.version = labels["server_version"]
         elif name == "go_memstats_last_gc_time_seconds" and value > 0:
@@ -209,7 +215,8 @@ def _parsed(lines: Iterable[bytes]) -> Iterator[tuple[MetricSeries, bytes]]:
         if match := _SERIES.match(line) if line.startswith(_PREFIXES) else None:
             with suppress(ValueError):  # The value only resembles a number.
                 if points := _points([(match[4] or "nan", match[3])]):
-                    name, labels = match[1].decode(), dict(_labels(match[2] or b""))
+                    name = match[1].decode()
+                    labels = dict(_labels(match[2] or b""))
                     key = line[: match.end(2) if match[2] else match.end(1)]
                     yield MetricSeries(name, labels, points), key
 
@@ -227,9 +234,12 @@ def series_in(text: bytes, notes: list[str]) -> list[MetricSeries]:
     try:
         answer = json.loads(text)
         if answer["status"] == "success":
-            warnings = (f"Prometheus warns: {str(x)[:200]}." for x in answer.get("warnings") or ())
+            warnings = (
+                f"Prometheus warns: {str(warning)[:200]}."
+                for warning in answer.get("warnings") or ()
+            )
             notes += [note for note in dict.fromkeys(warnings) if note not in notes][:_WARNINGS_MAX]
-            return [*map(_series, answer["data"]["result"])]
+            return [_series(result) for result in answer["data"]["result"]]
         reason = str(answer["error"])
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
         reason = ""
@@ -260,7 +270,7 @@ def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
         probes = [round_trip.total for round_trip in page.round_trips.values()]
         if page.taken_s is None and page.started_s and probes and min(probes) >= _PROBES_LEAST:
             page.taken_s = page.started_s + _PROBE_S * median(probes)
-    return [*pages.values()]
+    return list(pages.values())
 
 
 def _points(written: Iterable[tuple[Any, Any]]) -> list[TimedValue]:

@@ -78,13 +78,17 @@ class EtcdSettings:
         if any(campaign.kind == "pre-vote" for campaign in campaigns):
             return True
         # Ignore campaigns after a leadership transfer, because they always skip the pre-vote.
-        transfers = {x.term + 1 for log in self.logs for x in log.raft if x.kind == "transfer"}
+        transfers = {
+            event.term + 1 for log in self.logs for event in log.raft if event.kind == "transfer"
+        }
         if version is not None:
             return None if self.system else version_numbers(version) >= (3, 5)
         if any(log.has_old_format for log in self.logs):
             self.notes.append("The logs have the format of etcd 3.4 or older, without pre-votes.")
             return False
-        if any(x.kind == "vote" and x.term not in transfers for x in campaigns):
+        if any(
+            campaign.kind == "vote" and campaign.term not in transfers for campaign in campaigns
+        ):
             self.notes.append("Members campaigned without pre-votes, as in etcd 3.4.")
             return False
         if self.system is None:

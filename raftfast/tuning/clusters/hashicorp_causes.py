@@ -22,7 +22,8 @@ _RESIGNING_S = 120.0
 """Vault can take this many seconds to finish its requests after it has announced a step-down."""
 _JITTER_MS = 100.0
 """A busy machine can delay a lease check by this much, so such a delay proves no stall."""
-_LEASE_STEP_MS, _ON_TIME_MS = 500.0, 10.0
+_LEASE_STEP_MS = 500.0
+_ON_TIME_MS = 10.0
 """Every lease is a multiple of the step, and a check on an idle machine is at most this late."""
 _ROLES = ("leader", "follower", "campaign", "lost", "start", "exit")
 _SEARCHING = ("campaign", "lost")
@@ -46,7 +47,8 @@ class _Leadership:
         """Return the events that the leader logged as its term ended."""
         if self.end is None:
             return []
-        server, end_s = self.ended_on or self.server, self.end.at_s
+        server = self.ended_on or self.server
+        end_s = self.end.at_s
         lines = server.between(end_s - _STEP_DOWN_S, end_s + _STEP_DOWN_S)
         # Leave out the lines about the server's previous term and its next term.
         index = lines.index(self.end)
@@ -62,10 +64,11 @@ class _Leadership:
         """Return whether the leader announced a step-down or a leave before its term ended."""
         if self.end is None:
             return False
-        server, end_s = self.ended_on or self.server, self.end.at_s
+        server = self.ended_on or self.server
+        end_s = self.end.at_s
         earlier = reversed(server.between(end_s - _RESIGNING_S, end_s))
         in_term = takewhile(lambda event: event.kind != "leader", earlier)
-        announced_s = [x.at_s for x in in_term if x.kind in ("resigning", "leaving")]
+        announced_s = [event.at_s for event in in_term if event.kind in ("resigning", "leaving")]
         return any(at_s < self.replaced_s for at_s in announced_s)
 
 
@@ -75,9 +78,11 @@ def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
     term = 0
     is_leading = False
     for event in server.events:
-        if is_leading and event.kind in (*_ROLES, *_ONLY_OF_LEADERS):
+        if is_leading and event.kind in _ROLES + _ONLY_OF_LEADERS:
             yield _Leadership(server, won, None if event.kind == "leader" else event)
-            won, end, is_leading = None, event, False
+            won = None
+            end = event
+            is_leading = False
         elif event.kind in _ONLY_OF_LEADERS:
             # Responses to a deposed leader's requests can arrive long after its step-down.
             echo_s = _STEP_DOWN_S if event.kind == "quorum" else GAP_S
@@ -87,7 +92,8 @@ def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
         if event.kind == "campaign":
             term = event.term
         elif event.kind == "leader":
-            won, term = event._replace(term=term), 0
+            won = event._replace(term=term)
+            term = 0
         if event.kind in ("leader", "resigning"):
             is_leading = True
     if won:
@@ -96,17 +102,24 @@ def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
 
 def _in_order(servers: Sequence[ServerHistory]) -> list[_Leadership]:
     """Return the terms of all leaders, by their numbers if the logs have them, or else by time."""
-    found = [x for server in servers for x in _leaderships(server)]
-    wins = sorted(((x.won, x) for x in found if x.won), key=lambda pair: pair[0].at_s)
+    found = [leadership for server in servers for leadership in _leaderships(server)]
+    wins = sorted(
+        ((leadership.won, leadership) for leadership in found if leadership.won),
+        key=lambda pair: pair[0].at_s,
+    )
     times_s = [won.at_s for won, _ in wins]
     if len({won.term for won, _ in wins} - {0}) == len(wins):
         wins.sort(key=lambda pair: pair[0].term)
     # Each group has an elected leader, and then the later terms whose election no log shows.
-    groups: list[list[_Leadership]] = [[], *([x] for _, x in wins)]
-    ends = ((x.end.at_s, x) for x in found if x.end and not x.won)
+    groups: list[list[_Leadership]] = [[], *([leadership] for _, leadership in wins)]
+    ends = (
+        (leadership.end.at_s, leadership)
+        for leadership in found
+        if leadership.end and not leadership.won
+    )
     for at_s, ended in sorted(ends, key=lambda pair: pair[0]):
         index = bisect_right(times_s, at_s)
-        if index and not any(x.end for x in groups[index - 1]):
+        if index and not any(leadership.end for leadership in groups[index - 1]):
             # A paused leader steps down only after its successor has been elected.
             won, successor = wins[index - 1]
             led_before = ended.server.has_info and ended.server.first_s < won.at_s
@@ -117,7 +130,7 @@ def _in_order(servers: Sequence[ServerHistory]) -> list[_Leadership]:
             group[-1] = replace(group[-1], end=ended.end, ended_on=ended.server)
         else:
             group.append(ended)
-    terms = [x for group in groups for x in group]
+    terms = [leadership for group in groups for leadership in group]
     for index, (old, new) in enumerate(pairwise(tuple(terms))):
         if new.won:
             terms[index] = replace(old, replaced_s=new.won.at_s)
@@ -135,8 +148,10 @@ class HashicorpCauses:
         timeout_ms: float,
         lease_ms: float,
     ) -> None:
-        self._servers, self._size = servers, size
-        self._timeout_ms, self._lease_ms = timeout_ms, lease_ms
+        self._servers = servers
+        self._size = size
+        self._timeout_ms = timeout_ms
+        self._lease_ms = lease_ms
         self._patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000
         self._stalls_s = {stall.end_s for stall in stalls}
         self._terms = _in_order(servers)
@@ -165,11 +180,16 @@ class HashicorpCauses:
         """Yield the errors that leaders logged just before they stepped down."""
         for term in self._terms:
             name = (term.ended_on or term.server).name
-            yield from (LoggedFailure(x.at_s, name, x.error) for x in term.last_lines() if x.error)
+            yield from (
+                LoggedFailure(event.at_s, name, event.error)
+                for event in term.last_lines()
+                if event.error
+            )
 
     def _shows_all_winners(self, at_s: float) -> bool:
         # Quiet servers log nothing, so the end of a log does not show where its coverage ends.
-        return sum(x.has_info and x.first_s <= at_s + GAP_S for x in self._servers) >= self._size
+        covering = (server.has_info and server.first_s <= at_s + GAP_S for server in self._servers)
+        return sum(covering) >= self._size
 
     def _search(self, server: ServerHistory, until_s: float) -> list[ServerEvent]:
         """Return a server's changes of role since it last had a leader, the latest first."""
@@ -197,7 +217,8 @@ class HashicorpCauses:
         if old.end and old.server is winner and _found_no_leader(winner, old.end, won):
             return True
         search = self._search(winner, won.at_s)
-        if (lost := _lost_leader(search)) and any(lost in x.addresses for x in self._servers):
+        lost = _lost_leader(search)
+        if lost and any(lost in server.addresses for server in self._servers):
             return True
         if lost and old.server.addresses:
             return False
@@ -210,7 +231,9 @@ class HashicorpCauses:
         server = last.ended_on or last.server
         if last.end is None or self._shows_all_winners(last.end.at_s):
             return False
-        later = [x for x in server.between(last.end.at_s, server.last_s) if x.kind in _ROLES]
+        later = [
+            event for event in server.between(last.end.at_s, server.last_s) if event.kind in _ROLES
+        ]
         if not later and not server.has_info:
             return True
         roles = pairwise([last.end, *later, ServerEvent(server.last_s, "end")])
@@ -226,15 +249,16 @@ class HashicorpCauses:
         lost = _lost_leader(self._search(winner, won.at_s))
         if lost in winner.addresses:
             lost = None  # A server cannot have followed itself.
-        old = next((x for x in self._servers if lost in x.addresses), None)
+        old = next((server for server in self._servers if lost in server.addresses), None)
         election = self._unexplained(won.at_s, old.name if old else lost)
         if not is_earliest:
             return replace(election, doubt="no log")
         if old and old.first_s <= won.at_s:
             return self._ending(_Leadership(old, None, _first_role(old)))
-        logged = [x for x in self._servers if x.first_s <= won.at_s + OPENING_S]
-        kinds = {role.kind if (role := _first_role(x)) else None for x in logged}
-        is_opening = len(logged) > 1 and all(_opens_with_start(x) for x in logged)
+        logged = [server for server in self._servers if server.first_s <= won.at_s + OPENING_S]
+        first_roles = [_first_role(server) for server in logged]
+        kinds = {role.kind if role else None for role in first_roles}
+        is_opening = len(logged) > 1 and all(_opens_with_start(server) for server in logged)
         if 0 < won.term <= FIRST_TERM or (is_opening and not lost):
             return replace(election, cause="first")
         if kinds <= {"start", "exit"} and len(logged) >= self._size:
@@ -246,12 +270,13 @@ class HashicorpCauses:
 
     def _ending(self, term: _Leadership) -> Election:
         """Return the change of leader that ended a term, without its winner."""
-        server, end = term.ended_on or term.server, term.end
+        server = term.ended_on or term.server
+        end = term.end
         if end is None:
             return replace(self._unexplained(server.last_s, server.name), doubt="no log")
         election = self._unexplained(end.at_s, server.name)
         lines = term.last_lines()
-        kinds = {x.kind for x in lines}
+        kinds = {event.kind for event in lines}
         cause: Cause | None = None
         if "quorum" in kinds and end.kind != "exit":
             cause = self._why_lease_expired(lines)
@@ -260,7 +285,7 @@ class HashicorpCauses:
         elif end.kind in ("start", "exit"):
             cause = "restart"
         elif "newer" in kinds:
-            newer = [x for x in lines if x.kind == "newer"]
+            newer = [event for event in lines if event.kind == "newer"]
             if returned := self._returned(server, newer) or self._campaigned_alone(term, newer[0]):
                 return replace(election, cause="rejoin", returned=returned)
         elif kinds & {"error", "failed commit"}:
@@ -272,17 +297,19 @@ class HashicorpCauses:
     def _why_lease_expired(self, lines: Sequence[ServerEvent]) -> Cause | None:
         """A check that ran on time proves that the leader was running, and a late one a stall."""
         check = takewhile(lambda event: event.kind != "quorum", lines)
-        contacts = [x for x in check if x.kind == "contact"]
+        contacts = [event for event in check if event.kind == "contact"]
         if not contacts:
             return None
         # The follower that fell silent last has cost the majority.
-        last = min({x.peer: x for x in contacts}.values(), key=lambda x: x.silent_ms)
+        latest = {contact.peer: contact for contact in contacts}
+        last = min(latest.values(), key=lambda contact: contact.silent_ms)
         if last.silent_ms <= LATE * self._lease_ms:
             return "quorum"
         if 0 < last.silent_ms % _LEASE_STEP_MS <= _ON_TIME_MS:
             return None  # The check may have been on time, with a longer lease than is assumed.
         is_late = last.silent_ms > self._lease_ms + _JITTER_MS
-        return "stall" if is_late and any(x.at_s in self._stalls_s for x in contacts) else None
+        is_stall = is_late and any(contact.at_s in self._stalls_s for contact in contacts)
+        return "stall" if is_stall else None
 
     def _returned(self, leader: ServerHistory, newer: Sequence[ServerEvent]) -> str | None:
         """Return the follower that raised its term while the running leader could not reach it.
@@ -291,20 +318,21 @@ class HashicorpCauses:
         """
         first = newer[0]
         names = {first.peer, first.peer_address} - {""}
-        campaigned_s, others = first.at_s, 0
+        campaigned_s = first.at_s
+        others = 0
         for server in self._servers:
             search = self._search(server, first.at_s) if server is not leader else []
-            if campaigns_s := [x.at_s for x in search if x.kind == "campaign"]:
+            if campaigns_s := [event.at_s for event in search if event.kind == "campaign"]:
                 others += 1
                 if names & server.addresses:
                     campaigned_s = campaigns_s[-1]
-        if max(others, len({x.peer for x in newer})) > self._size // 2:
+        if max(others, len({event.peer for event in newer})) > self._size // 2:
             return None
         # The follower had heard nothing for at least a timeout before it campaigned.
         meanwhile = leader.between(
             campaigned_s - self._timeout_ms / 1000, first.at_s - self._lease_ms / 2000
         )
-        missed = (x.peer for x in meanwhile if x.kind in ("contact", "unreachable"))
+        missed = (event.peer for event in meanwhile if event.kind in ("contact", "unreachable"))
         return first.peer if names.intersection(missed) else None
 
     def _campaigned_alone(self, term: _Leadership, newer: ServerEvent) -> str | None:
@@ -315,20 +343,19 @@ class HashicorpCauses:
         if term.replaced_s < newer.at_s or not self._shows_all_winners(newer.at_s):
             return None
         names = {newer.peer, newer.peer_address}
-        follower = next((x for x in self._servers if names & x.addresses), None)
+        follower = next((server for server in self._servers if names & server.addresses), None)
         if follower is None:
             return None
-        roles = (x for x in follower.before(newer.at_s) if x.kind in _ROLES)
+        roles = (event for event in follower.before(newer.at_s) if event.kind in _ROLES)
         attempts = list(takewhile(lambda event: event.kind in _SEARCHING, roles))
         if not attempts or attempts[-1].at_s > newer.at_s - self._patience_s:
             return None
         since_s = attempts[-1].at_s
-        troubled = [
-            server
-            for server in self._servers
-            if server is not term.server
-            and any(x.kind in _ROLES for x in server.between(since_s, newer.at_s))
-        ]
+        troubled = []
+        for server in self._servers:
+            meanwhile = server.between(since_s, newer.at_s)
+            if server is not term.server and any(event.kind in _ROLES for event in meanwhile):
+                troubled.append(server)
         return newer.peer if len(troubled) <= self._size // 2 else None
 
 
@@ -339,12 +366,12 @@ def _won_by(election: Election, winner: ServerHistory, won: ServerEvent) -> Elec
 def _found_no_leader(server: ServerHistory, end: ServerEvent, won: ServerEvent) -> bool:
     """Return whether a deposed leader kept running, and timed out without knowing a successor."""
     meanwhile = server.between(end.at_s, won.at_s)
-    kinds = [x.kind for x in meanwhile if x.kind in ("start", "follower", "lost")]
+    kinds = [event.kind for event in meanwhile if event.kind in ("start", "follower", "lost")]
     return kinds[-1:] == ["lost"] and "start" not in kinds and not _lost_leader(meanwhile)
 
 
 def _lost_leader(search: Sequence[ServerEvent]) -> str | None:
-    return next((x.peer for x in search if x.kind == "lost" and x.peer), None)
+    return next((event.peer for event in search if event.kind == "lost" and event.peer), None)
 
 
 def _opens_with_start(server: ServerHistory) -> bool:
@@ -353,4 +380,4 @@ def _opens_with_start(server: ServerHistory) -> bool:
 
 
 def _first_role(server: ServerHistory) -> ServerEvent | None:
-    return next((x for x in server.events if x.kind in _ROLES), None)
+    return next((event for event in server.events if event.kind in _ROLES), None)

@@ -148,19 +148,20 @@ class HashicorpLog:
     def finish(self) -> None:
         """Add the year to timestamps that lack it. Call this after the last block."""
         settled = self._clock.settled
-        events = [x._replace(at_s=settled(time)) for time, x in self._unsettled]
+        events = [event._replace(at_s=settled(time)) for time, event in self._unsettled]
         self._unsettled.clear()
         steps_s = [b.at_s - a.at_s for a, b in pairwise(events)]
         if any(steps_s) and max(steps_s) <= 0:
             events.reverse()  # Log collectors export the latest line first.
-        self.times_s = [*map(settled, self._samples), *(x.at_s for x in events)]
+        self.times_s = [settled(time) for time in self._samples]
+        self.times_s += [event.at_s for event in events]
         jumps = (b.at_s < a.at_s - _REWIND_S for a, b in pairwise(events))
-        parts = [*accumulate(jumps, initial=0)]
+        parts = list(accumulate(jumps, initial=0))
         if parts[-1] and not events[0].host:  # Exits cannot be assigned to these parts.
-            events = [x._replace(part=part) for x, part in zip(events, parts, strict=True)]
+            events = [event._replace(part=part) for event, part in zip(events, parts, strict=True)]
         elif self.process:
-            exits = (x for x in self.process.events() if x.kind == "exit")
-            events += (ServerEvent(x.at_s, "exit", host=x.host) for x in exits)
+            exits = (event for event in self.process.events() if event.kind == "exit")
+            events += (ServerEvent(event.at_s, "exit", host=event.host) for event in exits)
         self.events = sorted(dict.fromkeys(events), key=lambda event: event.at_s)
 
     def _add_event(self, kind: str, line: bytes) -> None:
@@ -175,10 +176,12 @@ class HashicorpLog:
             self.voters = line.count(b"Suffrage:Voter")
         elif kind == "follower":
             self._add_error(time)
+        if kind in _PEERS:
+            peer = _field(_PEERS[kind], line)
         event = ServerEvent(
             time.at_s,
             kind,
-            peer=_field(_PEERS[kind], line) if kind in _PEERS else peer,
+            peer=peer,
             silent_ms=silent_ms,
             peer_address=_field(_PEER_ADDRESS, line) if kind == "newer" else "",
             term=int(_field(_TERM, line) or 0),
@@ -189,8 +192,10 @@ class HashicorpLog:
 
     def _add_error(self, step_down: Time) -> None:
         """Add the error, if any, that the server logged just before it became a follower."""
-        line, self._error_line = self._error_line, b""
-        time, level = self._clock.read(line), _ERROR.search(line)
+        line = self._error_line
+        self._error_line = b""
+        time = self._clock.read(line)
+        level = _ERROR.search(line)
         if time and level and abs(step_down.at_s - time.at_s) <= _ERROR_S:
             error = quote(line, level.end())
             kind = "failed commit" if "failed to commit" in error.lower() else "error"
@@ -221,7 +226,9 @@ class HashicorpLog:
             # Use only the first line about each follower. A follower that is down is logged at
             # every check, and its later lines do not show how late the check ran.
             first = [
-                x for x in check if x.at_s - warned_s.get(x.peer, -math.inf) > x.silent_ms / 1000
+                event
+                for event in check
+                if event.at_s - warned_s.get(event.peer, -math.inf) > event.silent_ms / 1000
             ]
             warned_s |= {event.peer: event.at_s for event in check}
             length_ms = min((event.silent_ms for event in first), default=0.0)

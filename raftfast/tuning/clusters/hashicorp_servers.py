@@ -43,7 +43,7 @@ class ServerHistory:
         """Return whether another file is a rotated log of this server, or repeats its lines."""
         if later.first_s >= self.last_s and self.addresses & later.addresses:
             return True
-        own = {x for x in self.events if x.kind in ("leader", "quorum", "newer")}
+        own = {event for event in self.events if event.kind in ("leader", "quorum", "newer")}
         return not own.isdisjoint(later.events)
 
     def extend(self, later: ServerHistory) -> None:
@@ -57,7 +57,7 @@ def servers_of(logs: Sequence[HashicorpLog]) -> list[ServerHistory]:
     parts = [part for log in logs if log.times_s for part in _in_file(log)]
     servers: list[ServerHistory] = []
     for part in sorted(parts, key=attrgetter("first_s")):
-        if known := next((x for x in servers if x.is_continued_by(part)), None):
+        if known := next((server for server in servers if server.is_continued_by(part)), None):
             known.extend(part)
         else:
             servers.append(part)
@@ -75,23 +75,25 @@ def _in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
             span = events[0].at_s, events[-1].at_s
         for address, own in _by_address(events).items():
             name = address or host or os.path.basename(log.source)
-            yield ServerHistory(name, own, {x.address for x in own} - {""}, *span, log.has_info)
+            yield ServerHistory(
+                name, own, {event.address for event in own} - {""}, *span, log.has_info
+            )
 
 
 def _by_address(events: list[ServerEvent]) -> dict[str, list[ServerEvent]]:
     """Separate the servers whose lines were joined. The key is "" if there is only one server."""
     # A single server can get another address when it starts, as a pod does.
-    marks = pairwise(x.address for x in events if x.address or x.kind == "start")
+    marks = pairwise(event.address for event in events if event.address or event.kind == "start")
     if not any(a and b and a != b for a, b in marks):
         return {"": events}
     # Keep only the lines that accompany a change of role, because any server may have written the
     # others.
-    roles = [x for x in events if x.address]
+    roles = [event for event in events if event.address]
     by_address = defaultdict(list)
     for event in events:
         first = bisect_left(roles, event.at_s - AT_ONCE_S, key=_at_s)
         near = roles[first : bisect_right(roles, event.at_s + AT_ONCE_S, key=_at_s)]
-        addresses = {event.address} if event.address else {x.address for x in near}
+        addresses = {event.address} if event.address else {role.address for role in near}
         if len(addresses) == 1:
             by_address[addresses.pop()].append(event)
     return by_address

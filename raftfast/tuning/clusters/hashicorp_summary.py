@@ -45,18 +45,24 @@ def summarise(
     default_ms = defaults.timeouts.election_ms[0]
     leases_per_timeout = default_ms / defaults.protocol.check_quorum_ms
     current_ms = election_ms or default_ms
-    silences_ms = [x.silent_ms for log in logs for x in log.events if x.kind == "contact"]
+    silences_ms = [
+        event.silent_ms for log in logs for event in log.events if event.kind == "contact"
+    ]
     logged_ms, notes = _logged_timeout_ms(silences_ms, current_ms, leases_per_timeout)
     if election_ms is None and logged_ms != current_ms:
         election_ms = current_ms = logged_ms
     lease_ms = logged_ms / leases_per_timeout
-    stalls, downs_s = [], []
+    stalls = []
+    downs_s = []
     for log in logs:
         own_stalls, own_downs_s = log.step_downs(lease_ms)
         stalls += own_stalls
         downs_s += own_downs_s
-    stalls = sorted({stall.end_s: stall for stall in stalls}.values(), key=lambda x: x.end_s)
-    peers = max(len({x.peer for x in log.events if x.kind == "contact"}) for log in logs)
+    by_end = {stall.end_s: stall for stall in stalls}
+    stalls = sorted(by_end.values(), key=lambda stall: stall.end_s)
+    peers = max(
+        len({event.peer for event in log.events if event.kind == "contact"}) for log in logs
+    )
     nodes = max(MEMBERS_MIN, peers + 1) | 1
     days = logged.seconds / DAY_S
     files = ((log.source, log.process.events()) for log in logs if log.process)
@@ -67,17 +73,22 @@ def summarise(
         notes.append("A log shows only its own member's stalls; give the logs of all members.")
     causes = HashicorpCauses(servers, stalls, size, logged_ms, lease_ms)
     measured = Spans((stall.end_s - 1, stall.end_s + 1) for stall in stalls)
-    found = [*_outages(logs, nodes, logged_ms)]
+    found = list(_outages(logs, nodes, logged_ms))
     patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
     stopped = shutdowns(events, size, logged_ms, found, patience_s)
+    members = tuple(Member(f"server {i + 1}", None, None) for i in range(nodes))
+    all_outages = distinct([*found, *as_outages(stopped, logged_ms)])
+    unmeasured = sum(not measured.has(at_s) for at_s in set(downs_s))
+    has_info = any(log.has_info for log in logs)
+    has_pre_vote = any(log.has_pre_vote for log in logs)
     return ClusterData(
-        members=tuple(Member(f"server {i + 1}", None, None) for i in range(nodes)),
+        members=members,
         leader=None,
         version=None,
         preset=preset,
         heartbeat_ms=None,
         election_ms=election_ms,
-        rtt_ms=tuple(tuple(0.0 if a == b else rtt_ms for b in range(nodes)) for a in range(nodes)),
+        rtt_ms=_equal_round_trips(nodes, rtt_ms),
         fsyncs=disk,
         fsyncs_per_s=None,
         stalls=tuple(stalls),
@@ -89,20 +100,30 @@ def summarise(
         share_at_timeout=float(logged_ms >= current_ms),
         timeout_changed=logged_ms != current_ms,
         lease_ms=lease_ms,
-        unmeasured_stalls=sum(not measured.has(at_s) for at_s in {*downs_s}),
-        hides_elections=not any(log.has_info for log in logs),
-        outages=(*distinct([*found, *as_outages(stopped, logged_ms)]),),
+        unmeasured_stalls=unmeasured,
+        hides_elections=not has_info,
+        outages=tuple(all_outages),
         shutdowns=stopped,
         leader_errors=(*causes.leader_errors(), *_leader_crashes(events)),
-        pre_vote=any(log.has_pre_vote for log in logs) or None,
+        pre_vote=has_pre_vote or None,
         vacancy=causes.vacancy(),
         lacks_winners=len(servers) < size,
     )
 
 
+def _equal_round_trips(nodes: int, rtt_ms: float | None) -> tuple[tuple[float | None, ...], ...]:
+    """Return a matrix with the same round trip between any two members."""
+    rows = []
+    for sender in range(nodes):
+        rows.append(tuple(0.0 if peer == sender else rtt_ms for peer in range(nodes)))
+    return tuple(rows)
+
+
 def _leader_crashes(events: Events) -> Iterator[LoggedFailure]:
     """Yield the first crash of each elected member before the next election."""
-    elected = sorted((x.at_s, name) for name in events for x in events[name] if x.kind == "found")
+    elected = sorted(
+        (event.at_s, name) for name in events for event in events[name] if event.kind == "found"
+    )
     leaders = {number: name for number, (_, name) in enumerate(elected, 1)}
     for crash in crashes(events):
         number = bisect_right(elected, (crash.start_s, crash.member))
@@ -113,12 +134,14 @@ def _leader_crashes(events: Events) -> Iterator[LoggedFailure]:
 
 def _outages(logs: Sequence[HashicorpLog], nodes: int, timeout_ms: float) -> Iterator[Outage]:
     patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000
-    campaigns_s = [x.at_s for log in logs for x in log.events if x.kind == "campaign"]
+    campaigns_s = [event.at_s for log in logs for event in log.events if event.kind == "campaign"]
     # Another campaign may follow the end of the logs.
     campaigns_s.append(max(at_s for log in logs for at_s in log.times_s))
     campaigning = Spans((at_s - patience_s, at_s) for at_s in campaigns_s)
     signs = [sign for log in logs for sign in log.signs(campaigning)]
-    covered = {x.source: Spans([(min(x.times_s), max(x.times_s))]) for x in logs if x.times_s}
+    covered = {
+        log.source: Spans([(min(log.times_s), max(log.times_s))]) for log in logs if log.times_s
+    }
     # Without info lines, only a pause in the campaigns shows that a leader was found.
     gap_s = GAP_S if all(log.has_info for log in logs) else patience_s
     for outage in outages(signs, covered, nodes, timeout_ms, gap_s):

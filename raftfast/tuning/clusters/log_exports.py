@@ -62,7 +62,7 @@ def _rows(blocks: Iterator[bytes], heading: bytes, source: str) -> Iterator[byte
     lines = (line for block in blocks for line in block.decode(errors="replace").splitlines(True))
     rows = csv.DictReader(lines, delimiter=separator)
     try:
-        while part := [*islice(rows, _ROWS)]:
+        while part := list(islice(rows, _ROWS)):
             filled = ({name: cell for name, cell in row.items() if cell} for row in part)
             yield "\n".join([*map(json.dumps, filled), ""]).encode()
     except csv.Error:
@@ -87,7 +87,8 @@ def _values(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
         for end in _END.finditer(block):
             rest.append(block[start : end.end()])
             lines.append(b"".join(rest).replace(b"\n", b" "))
-            rest, start = [], end.end()
+            rest = []
+            start = end.end()
         rest.append(block[start:])
         yield b"\n".join([*lines, b""])
         if sum(map(len, rest)) > LINE_MAX:

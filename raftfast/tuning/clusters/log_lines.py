@@ -122,10 +122,10 @@ def _in_json(
         for part in value.values():
             yield from _in_json(part, time, writer, clock, depth + 1)
     elif isinstance(value, list):
-        if value and all(isinstance(part, dict) and "field" in part for part in value):
+        if _are_named_fields(value):
             # CloudWatch writes the fields of a message as a list.
             value = [{str(part["field"]): part.get("value") for part in value}]
-        elif value and all(isinstance(part, int) and 0 <= part < 256 for part in value):
+        elif _are_bytes(value):
             # The journal stores a message with control characters as a list of byte values.
             value = [bytes(value).decode(errors="replace")]
         elif value and isinstance(value[0], str):  # Loki stores pairs of a time and a line.
@@ -149,11 +149,29 @@ def _is_bare(name: str, value: Any) -> bool:
     return is_whole or name.endswith(("exceeded-duration", "exceeded_duration"))
 
 
+def _are_named_fields(parts: list[Any]) -> bool:
+    if not parts:
+        return False
+    return all(isinstance(part, dict) and "field" in part for part in parts)
+
+
+def _are_bytes(parts: list[Any]) -> bool:
+    if not parts:
+        return False
+    return all(isinstance(part, int) and 0 <= part < 256 for part in parts)
+
+
+def _unwrapped(value: Any) -> Any:
+    """Elasticsearch wraps each value in a list."""
+    if isinstance(value, list) and value:
+        return value[0]
+    return value
+
+
 def _context(fields: dict[str, Any], time: Time | None, writer: bytes) -> tuple[Time | None, bytes]:
     """Return the time and the writer from JSON fields, falling back on the given values."""
     values = (value for key, value in fields.items() if _TIME_KEY.search(key))
-    # Elasticsearch wraps each value in a list.
-    times = (unix_time(x[0] if isinstance(x, list) and x else x) for x in values)
+    times = (unix_time(_unwrapped(value)) for value in values)
     for key, value in fields.items():
         if _WRITER_KEY.match(key):
             name = value.get("name") if isinstance(value, dict) else value

@@ -81,7 +81,7 @@ class LogClock:
         The day is whichever field exceeds 12 or has more distinct values.
         """
         if self._day is None and _DAY_OR_MONTH.search(block, 0, _START):
-            dates = {*_DAY_OR_MONTH.findall(block)}
+            dates = set(_DAY_OR_MONTH.findall(block))
             first, second = ({int(date[i]) for date in dates} for i in (0, 1))
             if max(first) > 12 or len(first) > len(second):
                 self._day = 1
@@ -97,11 +97,12 @@ class LogClock:
         if match := _DOTS.search(line):
             return _parsed(b"%s-%s-%sT%s" % match.group(3, 2, 1, 4))
         if self._day and (match := _SLASHES.search(line)):
-            day, month = int(match[self._day]), int(match[3 - self._day])
+            day = int(match[self._day])
+            month = int(match[3 - self._day])
             return _parsed(b"%s-%02d-%02dT%s" % (match[3], month, day, match[4]))
         if match := _WORDS.search(line):
             return self._in_words(match)
-        return self._in_prefix(line) or ((match := _RAFT.search(line)) and _dated(match)) or None
+        return self._in_prefix(line) or _raft_time(line)
 
     def _in_prefix(self, line: bytes) -> Time | None:
         """Return the time from a syslog prefix, from the time since boot, or from a Unix time."""
@@ -134,7 +135,8 @@ class LogClock:
 
     def _without_year(self, match: re.Match[bytes], line: bytes) -> Time | None:
         """Read a timestamp with no year, choosing the year that is closest to the previous line."""
-        month, day = self._months.number(_text(match[1])), int(match[2])
+        month = self._months.number(_text(match[1]))
+        day = int(match[2])
         before = self._before or self._until
         if not (in_leap_year := _parsed(b"2000-%02d-%02dT%s" % (month, day, match[3]))):
             return None
@@ -145,7 +147,7 @@ class LogClock:
         time = min(known, key=lambda time: abs(time - before))
         self._before = time
         self._latest = max(time, self._latest or time)
-        if self._years_ahead is None and (raft := _RAFT.search(line)) and (at := _dated(raft)):
+        if self._years_ahead is None and (at := _raft_time(line)):
             # Lines from the raft library include the year, which dates the whole file.
             self._years_ahead = round((time.timestamp() - at.at_s) / DAY_S / 365.25)
         return Time(time.timestamp(), b"." in match[3], "guessed year")
@@ -176,6 +178,12 @@ def without_times(text: bytes) -> bytes:
 
 def _in_24(match: re.Match[bytes]) -> bytes:
     return b"%02d%s" % (int(match[1]) % 12 + 12 * (match[3] in b"pP"), match[2])
+
+
+def _raft_time(line: bytes) -> Time | None:
+    """Return the timestamp that the raft library wrote into a line."""
+    match = _RAFT.search(line)
+    return _dated(match) if match else None
 
 
 def _dated(match: re.Match[bytes]) -> Time | None:

@@ -22,11 +22,9 @@ def described(member: Member, logs: Iterable[EtcdLog], pages: Iterable[Page]) ->
     """Return a copy of a member with its host or file name and its disk sync durations added."""
     own_logs = [log for log in logs if log.own_ids == {member.id}]
     own_pages = [page for page in pages if page.member == member.id]
-    hints = [
-        *(log.own_name or log.host for log in own_logs),
-        *(os.path.basename(log.source) for log in own_logs),
-        *(page.file and os.path.basename(page.file) for page in own_pages),
-    ]
+    hints = [log.own_name or log.host for log in own_logs]
+    hints += [os.path.basename(log.source) for log in own_logs]
+    hints += [os.path.basename(page.file) for page in own_pages if page.file]
     fsyncs = own_pages[-1].fsyncs.histogram() if own_pages else None
     return replace(member, hint=next(filter(None, hints), None), fsyncs=fsyncs)
 
@@ -42,12 +40,13 @@ def with_logs(
     if member.days is None:
         return member
     leader_s = timeline.leader_seconds({member.id: covered[member.id]})
-    incidents, last_s = 0, -math.inf
+    incidents = 0
+    last_s = -math.inf
     for stall in (stall for stall in stalls if stall.leader == member.id):
         incidents += stall.end_s - last_s > _BURST * member.days * DAY_S
         last_s = stall.end_s
     # Remove duplicates, because the same file may have been given twice.
-    syncs = (x for x in pauses if x.leader == member.id and x.known_from == "fsync")
+    syncs = (pause for pause in pauses if pause.leader == member.id and pause.known_from == "fsync")
     distinct = sorted({(sync.end_s, sync.length_ms) for sync in syncs})
     return replace(
         member,
@@ -73,7 +72,9 @@ def with_metrics(
         return member
     # Every member counts each election, so only the excess over the lowest rate is its own.
     seconds = Spans(own.leaders).seconds
-    lowest = min(_changes(x) / Spans(x.leaders).seconds for x in series.values() if x.leaders)
+    lowest = min(
+        _changes(other) / Spans(other.leaders).seconds for other in series.values() if other.leaders
+    )
     losses = round(_changes(own) - lowest * seconds)
     return replace(member, leader_losses=losses, watched_days=seconds / DAY_S)
 

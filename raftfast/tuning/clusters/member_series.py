@@ -72,14 +72,20 @@ class MemberSeries:
         self.last = max(pages, key=lambda page: page.taken_s or 0.0)
         self.late = self._steps([page.kept.get(LATE, []) for page in pages])
         self.leaders = self._steps([page.kept.get(LEADERS, []) for page in pages])
-        self.is_leader = self._steps([x.kept.get(IS_LEADER, []) for x in pages], is_counter=False)
-        self.starts = sorted({x for page in pages for _, x in page.kept.get(STARTED, [])})
+        self.is_leader = self._steps(
+            [page.kept.get(IS_LEADER, []) for page in pages], is_counter=False
+        )
+        self.starts = sorted(
+            {start_s for page in pages for _, start_s in page.kept.get(STARTED, [])}
+        )
         self.reads = dict(point for page in pages for point in page.kept.get(READ, []))
         self.slow = self._histogram([page.slow for page in pages])
         self.pings = self._histogram([page.pings for page in pages])
-        medians_ms = (x.median_ms() or 0.0 for page in pages for x in page.round_trips.values())
+        medians_ms = (
+            trips.median_ms() or 0.0 for page in pages for trips in page.round_trips.values()
+        )
         self.usual_ping_ms = max(medians_ms, default=0.0)
-        self.step_s = median_high([x.end_s - x.start_s for x in self.late] or [0.0])
+        self.step_s = median_high([step.end_s - step.start_s for step in self.late] or [0.0])
 
     def is_silent(self, now_s: float) -> bool:
         """Return whether the member's metrics ended well before the Unix time `now_s`."""
@@ -91,14 +97,15 @@ class MemberSeries:
 
     def _steps(self, parts: Sequence[list[TimedValue]], *, is_counter: bool = True) -> list[Step]:
         """Return the steps of the first page, with its gaps filled from the other pages."""
-        series = [[*_without_gaps(points)] for points in parts]
+        series = [list(_without_gaps(points)) for points in parts]
         # A counter with a single value still gives a step, because the counter was 0 when the
         # process started.
         processes: dict[float, list[TimedValue]] = defaultdict(list)
         for page, points in zip(self._pages, parts, strict=True):
             if is_counter and len(points) == 1 and page.started_s and page.taken_s:
                 processes[page.started_s].append((page.taken_s, points[0][1]))
-        series += ([*_all_steps([(start_s, 0.0), *x])] for start_s, x in processes.items())
+        for start_s, readings in processes.items():
+            series.append(list(_all_steps([(start_s, 0.0), *readings])))
         steps: list[Step] = []
         for others in filter(None, series):
             known = Spans(steps)
@@ -119,7 +126,7 @@ def _all_steps(points: Iterable[TimedValue]) -> Iterator[Step]:
 
 
 def _without_gaps(points: Sequence[TimedValue]) -> Iterator[Step]:
-    steps = [*_all_steps(points)]
+    steps = list(_all_steps(points))
     longest_s = _GAPS * median_high([step.end_s - step.start_s for step in steps] or [0.0])
     return (step for step in steps if step.end_s - step.start_s <= longest_s)
 
@@ -153,13 +160,15 @@ def removed_members(pages: Sequence[Page]) -> set[str]:
     """
     known = [page for page in pages if page.member and page.started_s]
     now_s = max((page.taken_s or 0.0 for page in known), default=0.0)
-    current = [x for x in known if (x.taken_s or now_s) > now_s - _CURRENT_S]
-    absent = {id_ for page in pages for id_ in page.ids} - {page.member or "" for page in current}
+    current = [page for page in known if (page.taken_s or now_s) > now_s - _CURRENT_S]
+    mentioned = {id_ for page in pages for id_ in page.ids}
+    absent = mentioned - {page.member or "" for page in current}
     if probing := [page for page in current if page.round_trips]:
         youngest = max(probing, key=lambda page: page.started_s or 0.0)
         removed = absent - youngest.ids
         for id_ in absent - removed:
-            series = [x for page in probing if len(x := page.pings.get((id_, math.inf), [])) > 2]
+            pings = (page.pings.get((id_, math.inf), []) for page in probing)
+            series = [points for points in pings if len(points) > 2]
             recent = [points for points in series if points[-1][0] > now_s - _CURRENT_S]
             if series and not any(points[-1][1] > points[-3][1] for points in recent):
                 removed.add(id_)
@@ -172,4 +181,5 @@ def removed_members(pages: Sequence[Page]) -> set[str]:
     }
     first_s = min((start_s for start_s, _, _ in times.values()), default=0.0)
     newcomers = sum(start_s > first_s + _GAPS * step_s for start_s, _, step_s in times.values())
-    return {*sorted(absent & times.keys(), key=lambda id_: times[id_][1])[:newcomers]}
+    by_end = sorted(absent & times.keys(), key=lambda id_: times[id_][1])
+    return set(by_end[:newcomers])

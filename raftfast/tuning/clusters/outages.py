@@ -25,7 +25,8 @@ COLLECTED_S = 3600.0
 """Logs that end within this many seconds were collected together."""
 MEMBERS_MIN = 3
 """The size to assume for a cluster whose files show fewer members."""
-_SHORTEST_S, _SHORTEST_TIMEOUTS = 10.0, 6
+_SHORTEST_S = 10.0
+_SHORTEST_TIMEOUTS = 6
 """An outage exceeds both of these lengths, which ordinary elections with split votes do not."""
 _PROBED_S = 7.5
 """A peer counts as unreachable for this long after a report, which etcd repeats every 5 s."""
@@ -93,35 +94,51 @@ def outages(
     gap_s: float = GAP_S,
 ) -> Iterator[Outage]:
     """Yield the outages of a cluster of `size` members, whose data cover the given periods."""
-    shortest_s, majority = shortest_outage_s(timeout_ms), _majority(size)
-    for search in _searches((x for x in signs if x.member in covered), gap_s):
+    shortest_s = shortest_outage_s(timeout_ms)
+    majority = _majority(size)
+    for search in _searches((sign for sign in signs if sign.member in covered), gap_s):
         end_s = search.end_s
-        since_s = {x: at_s for x, at_s in search.since_s.items() if x not in search.restarted}
-        members = sorted(x for x in since_s if end_s - since_s[x] >= shortest_s)
+        since_s = {
+            member: at_s
+            for member, at_s in search.since_s.items()
+            if member not in search.restarted
+        }
+        members = sorted(member for member in since_s if end_s - since_s[member] >= shortest_s)
         if not members:
             continue
         start_s = sorted(since_s.values())[:majority][-1]
         lacking = {*since_s, *search.restarted}
-        lacking -= {x for x, at_s in search.found_s.items() if at_s < end_s - shortest_s}
+        lacking -= {member for member, at_s in search.found_s.items() if at_s < end_s - shortest_s}
         own = Spans(span for member in members for span in covered[member].spans).spans
         # Skip data that end before these members' data begin, which may be their rotated logs.
-        others = [covered[x] for x in covered.keys() - lacking if covered[x].end_s > own[0][0]]
-        are_down = not any(x.between((start_s + end_s) / 2, end_s).spans for x in others)
+        others = [
+            covered[member]
+            for member in covered.keys() - lacking
+            if covered[member].end_s > own[0][0]
+        ]
+        are_down = not any(spans.between((start_s + end_s) / 2, end_s).spans for spans in others)
         count = len(lacking) + (len(others) if are_down else 0)
-        is_recent = all(x.end_s <= end_s + max(COLLECTED_S, gap_s) for x in others)
+        is_recent = all(spans.end_s <= end_s + max(COLLECTED_S, gap_s) for spans in others)
         is_ongoing = search.is_last and is_recent and own[-1][1] <= end_s + gap_s
         if count >= majority and end_s - start_s >= shortest_s:
             yield Outage(start_s, end_s, (), is_ongoing)
         else:
-            yield Outage(min(since_s.values()), end_s, (*members,), is_ongoing)
+            yield Outage(min(since_s.values()), end_s, tuple(members), is_ongoing)
 
 
 def distinct(*sources: Iterable[Outage]) -> list[Outage]:
     """Keep one of each set of overlapping outages: the gravest one of the first source."""
     kept: list[Outage] = []
     for source in sources:
-        for new in sorted(source, key=lambda x: (not x.is_ongoing, x.members, x.start_s - x.end_s)):
-            at = bisect_left(kept, new.end_s, key=lambda x: x.start_s)
+        for new in sorted(
+            source,
+            key=lambda outage: (
+                not outage.is_ongoing,
+                outage.members,
+                outage.start_s - outage.end_s,
+            ),
+        ):
+            at = bisect_left(kept, new.end_s, key=lambda outage: outage.start_s)
             if not at or kept[at - 1].end_s <= new.start_s:
                 kept.insert(at, new)
     return kept
@@ -135,7 +152,7 @@ def of_probes(
     times_s = []
     for at_s, peer in sorted(failed):
         latest_s[peer] = at_s
-        if sum(at_s - x < _PROBED_S for x in latest_s.values()) >= _majority(size):
+        if sum(at_s - probe_s < _PROBED_S for probe_s in latest_s.values()) >= _majority(size):
             times_s.append(at_s)
     for at_s, next_s in pairwise([*times_s, end_s]):
         yield Sign(at_s, member, "lacks")
@@ -146,13 +163,14 @@ def of_probes(
 def in_history(pages: Sequence[Page], size: int, timeout_ms: float) -> Iterator[Outage]:
     """Yield the outages in a history of metrics, each from its first to its last sample."""
     signs: list[Sign] = []
-    covered, gap_s = {}, GAP_S
+    covered = {}
+    gap_s = GAP_S
     pages = [page for page in pages if page.has_history]
     members = by_member(pages)
     for member, series in members.items():
         own = (page for page in pages if page.member == member)
-        points = sorted(x for page in own for x in page.kept.get(HAS_LEADER, ()))
-        points = points or _might_have_leader(series, [*members.values()], size)
+        points = sorted(point for page in own for point in page.kept.get(HAS_LEADER, ()))
+        points = points or _might_have_leader(series, list(members.values()), size)
         signs += (Sign(at_s, member, "lacks") for at_s, has_leader in points if not has_leader)
         signs += (Sign(a[0], member, "found") for a, b in pairwise(points) if a[1] < b[1])
         covered[member] = Spans((at_s, at_s + series.step_s) for at_s, _ in points)
@@ -165,7 +183,9 @@ def down_periods(series: MemberSeries) -> Iterator[tuple[float, float]]:
     times_s = sorted({at_s for step in series.late for at_s in (step.start_s, step.end_s)})
     for last_s, next_s in pairwise(times_s):
         if next_s - last_s > _MISSED_STEPS * series.step_s:
-            starts_s = [x for x in series.starts if 0 <= next_s - x <= 2 * series.step_s]
+            starts_s = [
+                start_s for start_s in series.starts if 0 <= next_s - start_s <= 2 * series.step_s
+            ]
             yield from ((last_s + series.step_s, start_s) for start_s in starts_s[:1])
 
 
@@ -173,10 +193,15 @@ def _might_have_leader(
     own: MemberSeries, members: Sequence[MemberSeries], size: int
 ) -> list[tuple[float, float]]:
     """Replace etcd_server_has_leader by a series that is 0 while all members deny leading."""
-    following = [Spans(x for x in one.is_leader if not (x.before or x.after)) for one in members]
+    following = []
+    for member in members:
+        following.append(
+            Spans(step for step in member.is_leader if not (step.before or step.after))
+        )
     times_s = (step.end_s for step in own.is_leader)
     return [
-        (at_s, sum(x.has(at_s) for x in following) < max(size, MEMBERS_MIN)) for at_s in times_s
+        (at_s, sum(spans.has(at_s) for spans in following) < max(size, MEMBERS_MIN))
+        for at_s in times_s
     ]
 
 
@@ -184,7 +209,7 @@ def in_last_pages(pages: Sequence[Page], size: int, last_s: float) -> Iterator[O
     """Yield an outage of unknown length if current metrics show no leader. `last_s` is the time of
     the last election.
     """
-    latest = {x.member or x.file or "a member": x for x in sorted(pages, key=_taken_s)}
+    latest = {page.member or page.file or "a member": page for page in sorted(pages, key=_taken_s)}
     members = sorted(
         member
         for member, page in latest.items()
@@ -202,7 +227,7 @@ def in_last_pages(pages: Sequence[Page], size: int, last_s: float) -> Iterator[O
         members = followers
     if members:
         is_majority = len(members) >= _majority(size)
-        yield Outage(last_s, last_s, () if is_majority else (*members,), is_ongoing=True)
+        yield Outage(last_s, last_s, () if is_majority else tuple(members), is_ongoing=True)
 
 
 def _taken_s(page: Page) -> float:

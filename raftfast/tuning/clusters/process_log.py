@@ -109,7 +109,8 @@ class ProcessLog:
 
     def wanted(self, block: bytes) -> set[int]:
         """Return the offsets of a block's relevant lines. Pass them to `add` in order."""
-        starts, alive = line_starts(block, self._dialect.marks + _EXIT_MARKS), self._dialect.alive
+        starts = line_starts(block, self._dialect.marks + _EXIT_MARKS)
+        alive = self._dialect.alive
         if first := alive.search(block, 0, _NEARBY_LINES * _TEXT_MAX):
             starts.add(block.rfind(b"\n", 0, first.start()) + 1)
         last = (at for at in _earlier(block, len(block)) if alive.search(line_at(block, at)))
@@ -146,7 +147,11 @@ class ProcessLog:
         """Return the events with Unix times, without the exits of a journal's other programs."""
         own = {"", *(event.program for _, event in self._events if event.kind != "exit")}
         settled = self._clock.settled
-        return [x._replace(at_s=settled(time)) for time, x in self._events if x.program in own]
+        return [
+            event._replace(at_s=settled(time))
+            for time, event in self._events
+            if event.program in own
+        ]
 
     def _event(self, text: bytes) -> ProcessEvent | None:
         """Return the undated event that a message reports, if any."""
@@ -171,7 +176,7 @@ class ProcessLog:
         for start in _earlier(block, at):
             line = line_at(block, start)[:_TEXT_MAX]
             message = line[prefix.end() :] if (prefix := _JOURNAL.match(line)) else line
-            yield from islice((x.time for x in self._entries(message) if x.time), 1)
+            yield from islice((entry.time for entry in self._entries(message) if entry.time), 1)
 
     def _silent_s(self, block: bytes, end: int) -> float:
         """Return the seconds from the longest recent gap's beginning to the line before `end`."""
@@ -188,14 +193,17 @@ class ProcessLog:
 
         The nearest earlier line with both timestamps shows how the member's own clock differs.
         """
-        read, line = self._clock.read, line_at(block, at)
+        read = self._clock.read
+        line = line_at(block, at)
         prefix = _JOURNAL.match(line)
         if not prefix or read(line[prefix.end() :]):
             return None
         for start in _earlier(block, at):
             other = line_at(block, start)
             if (both := _JOURNAL.match(other)) and read(other[both.end() :]):
-                own, then, now = read(other), read(both[1]), read(prefix[1])
+                own = read(other)
+                then = read(both[1])
+                now = read(prefix[1])
                 if own and then and now:
                     then_s = own.at_s if then.exact else own.at_s // 1
                     return Time(max(own.at_s, then_s + now.at_s - then.at_s), now.exact, own.scale)
@@ -204,7 +212,8 @@ class ProcessLog:
 
 def quote(line: bytes, start: int = 0) -> str:
     """Return a line's message and error. If the line has no fields, they begin at `start`."""
-    text, fields = line[start:], _ESCAPED_QUOTE.sub(b'"', line[:_TEXT_MAX])
+    text = line[start:]
+    fields = _ESCAPED_QUOTE.sub(b'"', line[:_TEXT_MAX])
     if message := _MESSAGE.search(fields):
         text = b": ".join([message[1] or message[2] or b"", *_ERROR.findall(fields)[:1]])
     elif error := _ERROR.search(text):

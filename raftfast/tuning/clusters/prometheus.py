@@ -33,7 +33,8 @@ _SILENT_S = 130.0
 evaluated a query, which may take up to two minutes."""
 _ANSWER_S = 60.0
 _TENANT = "X-Scope-OrgID"
-_CERTIFICATE, _KEY = "RAFTFAST_CLIENT_CERT", "RAFTFAST_CLIENT_KEY"
+_CERTIFICATE = "RAFTFAST_CLIENT_CERT"
+_KEY = "RAFTFAST_CLIENT_KEY"
 _MIB_MAX = 256
 _POINTS = 10_000
 """The number of values to request per series. Prometheus returns at most 11,000."""
@@ -100,7 +101,8 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
         times_s += _scraped_s(server, min(max(times_s) + step_s, end_s), step_s)
         ago = duration(end_s - max(times_s))
         notes.append(f"The metrics of all members ended {ago} ago; check that the cluster runs.")
-        since_s, end_s = since_s - (end_s - max(times_s)), max(times_s)
+        since_s -= end_s - max(times_s)
+        end_s = max(times_s)
         series = server.ask("query", _NOW, time=end_s)
     if series:
         since_s = _known_s(server, end_s, since_s)
@@ -149,7 +151,8 @@ def _of_several_clusters(pages: list[Page]) -> list[str]:
     """
     clusters: list[tuple[set[str], list[Page]]] = []
     for page in filter(lambda page: page.ids, pages):
-        ids, members = set(page.ids), [page]
+        ids = set(page.ids)
+        members = [page]
         for other in [other for other in clusters if other[0] & ids]:
             clusters.remove(other)
             ids |= other[0]
@@ -157,10 +160,14 @@ def _of_several_clusters(pages: list[Page]) -> list[str]:
         clusters.append((ids, members))
     if len(clusters) < 2:
         return []
-    common = [
-        set.intersection(*(set(page.labels.items()) for page in members)) for _, members in clusters
-    ]
-    own = [labels - set.union(*common[:i], *common[i + 1 :]) for i, labels in enumerate(common)]
+    common = []
+    for _, members in clusters:
+        label_sets = [set(page.labels.items()) for page in members]
+        common.append(set.intersection(*label_sets))
+    own = []
+    for i, labels in enumerate(common):
+        others = common[:i] + common[i + 1 :]
+        own.append(labels - set.union(*others))
     queries = [f"?{urlencode([label])}" for label in sorted(map(min, filter(None, own)))]
     return queries or ["a label, such as ?job=NAME"]
 
@@ -196,7 +203,8 @@ class _Prometheus:
         if tenants:
             self._headers[_TENANT] = "|".join(tenants)
         if parts.username is not None:
-            user, password = unquote(parts.username), unquote(parts.password or "")
+            user = unquote(parts.username)
+            password = unquote(parts.password or "")
             login = base64.b64encode(f"{user}:{password}".encode()).decode()
             is_token = user.lower() == "bearer"
             self._headers["Authorization"] = f"Bearer {password}" if is_token else f"Basic {login}"
@@ -224,7 +232,8 @@ class _Prometheus:
             waited = f"did not respond within {_SILENT_S:g} s; {_ASK_LESS}"
             self._connection.sock.settimeout(_SILENT_S)
             response = self._connection.getresponse()
-            status, where = response.status, response.getheader("Location")
+            status = response.status
+            where = response.getheader("Location")
             text = self._read(response)
         except TimeoutError:
             raise self.refused(waited) from None
@@ -254,7 +263,8 @@ class _Prometheus:
 
     def _read(self, response: http.client.HTTPResponse) -> bytes:
         until_s = time.monotonic() + _ANSWER_S
-        parts, size = [], 0
+        parts = []
+        size = 0
         while part := response.read1(2**20):
             parts.append(part)
             size += len(part)

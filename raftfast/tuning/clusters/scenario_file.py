@@ -33,22 +33,24 @@ def to_scenario(data: ClusterData) -> str:
 def _head(data: ClusterData) -> list[str]:
     names = ", ".join(member.name or member.id for member in data.members)
     version = f"etcd {data.version}" if data.version else f"{data.preset}, version unknown"
-    lacks_pre_vote = data.pre_vote is False and data.preset != "etcd-3.4"
-    return [
-        *(f"# {in_line(text)}" for text in (f"{version}: {names}", *data.notes)),
-        f"preset = {inline(data.preset)}",
-        *(["", "[cluster]", f"nodes = {len(data.members)}"] if data.members else []),
-        *(["", "[protocol]", 'pre_vote = "off"'] if lacks_pre_vote else []),
-    ]
+    lines = [f"# {in_line(text)}" for text in (f"{version}: {names}", *data.notes)]
+    lines.append(f"preset = {inline(data.preset)}")
+    if data.members:
+        lines += ["", "[cluster]", f"nodes = {len(data.members)}"]
+    if data.pre_vote is False and data.preset != "etcd-3.4":
+        lines += ["", "[protocol]", 'pre_vote = "off"']
+    return lines
 
 
 def _settings(data: ClusterData) -> list[str]:
     """Return the TOML lines for the known settings, under the names that the system uses."""
     declared = settings.declared(data.preset)
     default_ms = Scenario.preset(data.preset).timeouts.election_ms[0]
-    election_ms, comment = data.election_ms, ""
+    election_ms = data.election_ms
+    comment = ""
     if election_ms is None and _HEARTBEATS_MIN * data.interval_ms > default_ms:
-        election_ms, comment = 10 * data.interval_ms, "    # unknown"
+        election_ms = 10 * data.interval_ms
+        comment = "    # unknown"
     heartbeat_ms = data.heartbeat_ms
     if heartbeat_ms is None and election_ms and election_ms < _HEARTBEATS_MIN * data.interval_ms:
         heartbeat_ms = HEARTBEAT_MS  # etcd would reject the distribution's default.

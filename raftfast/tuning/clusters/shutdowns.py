@@ -50,17 +50,21 @@ def with_files(
     member whose `covered` periods it does not overlap. A wrong choice of member hardly changes how
     many members were down.
     """
-    events = {member: [*own] for member, own in known.items()}
-    spans = {member: [*covered.get(member, [_span(own)])] for member, own in known.items()}
-    hosts = {x.host: member for member, own in known.items() for x in own}
-    for path, own in sorted((x for x in files if x[1]), key=lambda file: _span(file[1])):
+    events = {member: list(own) for member, own in known.items()}
+    spans = {member: list(covered.get(member, [_span(own)])) for member, own in known.items()}
+    hosts = {event.host: member for member, own in known.items() for event in own}
+    with_events = [(path, own) for path, own in files if own]
+    for path, own in sorted(with_events, key=lambda file: _span(file[1])):
         if own[0].host:
             for event in own:
                 host = event.host or own[0].host
                 events.setdefault(hosts.get(host, host), []).append(event)
             continue
         first_s, last_s = _span(own)
-        gaps = ((min(max(first_s - b, a - last_s) for a, b in spans[x]), x) for x in spans)
+        gaps = (
+            (min(max(first_s - b, a - last_s) for a, b in spans[member]), member)
+            for member in spans
+        )
         name = path if os.path.basename(path) in events else os.path.basename(path)
         _, member = min((gap for gap in gaps if gap[0] > 0), default=(0.0, name))
         events.setdefault(member, []).extend(own)
@@ -69,7 +73,7 @@ def with_files(
 
 
 def _span(events: Sequence[ProcessEvent]) -> tuple[float, float]:
-    return min(x.at_s for x in events), max(x.at_s for x in events)
+    return min(event.at_s for event in events), max(event.at_s for event in events)
 
 
 def downtimes(events: Events) -> list[Downtime]:
@@ -78,10 +82,10 @@ def downtimes(events: Events) -> list[Downtime]:
 
 def _downtimes(member: str, events: Sequence[ProcessEvent]) -> Iterator[Downtime]:
     ordered = sorted(events, key=lambda event: event.at_s)
-    lives_s = [x.at_s for x in ordered if x.kind not in ("start", "exit")]
-    changes = [x for x in ordered if x.kind in ("start", "exit")]
+    lives_s = [event.at_s for event in ordered if event.kind not in ("start", "exit")]
+    changes = [event for event in ordered if event.kind in ("start", "exit")]
     # A higher term shows that the member ran before this start, but that log is missing.
-    terms = pairwise((x.term, x) for x in ordered if x.term is not None)
+    terms = pairwise((event.term, event) for event in ordered if event.term is not None)
     after_gap = {event for (old, _), (new, event) in terms if new > old + 1}
     exits: list[ProcessEvent] = []
     for event, following in pairwise([*changes, ProcessEvent(math.inf, "start")]):
@@ -101,13 +105,13 @@ def _downtimes(member: str, events: Sequence[ProcessEvent]) -> Iterator[Downtime
 
 
 def _downtime(member: str, exits: Sequence[ProcessEvent], end_s: float) -> Downtime:
-    first = next((x for x in exits if x.is_timed), exits[0])
+    first = next((event for event in exits if event.is_timed), exits[0])
     return Downtime(first.at_s, end_s, member, _error(exits), first.is_timed)
 
 
 def _error(exits: Sequence[ProcessEvent]) -> str:
     """Return the error that ended a process. A requested shutdown has none, even if it fails."""
-    reasons = (x.error for x in exits if x.error and EXIT_STATUS not in x.error)
+    reasons = (event.error for event in exits if event.error and EXIT_STATUS not in event.error)
     return exits[0].error and next(reasons, exits[0].error)
 
 
@@ -120,31 +124,32 @@ def shutdowns(
     member campaigns if it starts without a leader.
     """
     downs = downtimes(events)
-    if sum(x.end_s == math.inf for x in downs) < len(events):
+    if sum(down.end_s == math.inf for down in downs) < len(events):
         # If other members carried on, a member may have been replaced, or its next log is missing.
-        alive_s = max(x.at_s for own in events.values() for x in own)
-        downs = [x for x in downs if x.end_s < math.inf or alive_s < x.start_s + GAP_S]
+        alive_s = max(event.at_s for own in events.values() for event in own)
+        downs = [down for down in downs if down.end_s < math.inf or alive_s < down.start_s + GAP_S]
     # An exit without a timestamp shows only that the member was down just before its next start.
-    starts_s = {x.at_s for own in events.values() for x in own if x.kind == "start"}
-    downs = [
-        x._replace(start_s=x.end_s) if not x.is_timed and x.end_s in starts_s else x for x in downs
-    ]
-    found = [*overlapping(downs, len(events), size, timeout_ms)]
-    known = Spans((x.start_s, x.end_s + GAP_S) for x in found)
-    leaderless = Spans((x.start_s, x.end_s) for x in outages)
-    by_end = {(x.member, x.end_s): x for x in downs}
-    began_s = {member: min(x.at_s for x in own) for member, own in events.items()}
+    starts_s = {event.at_s for own in events.values() for event in own if event.kind == "start"}
+    for index, down in enumerate(downs):
+        if not down.is_timed and down.end_s in starts_s:
+            downs[index] = down._replace(start_s=down.end_s)
+    found = list(overlapping(downs, len(events), size, timeout_ms))
+    known = Spans((shutdown.start_s, shutdown.end_s + GAP_S) for shutdown in found)
+    leaderless = Spans((outage.start_s, outage.end_s) for outage in outages)
+    by_end = {(down.member, down.end_s): down for down in downs}
+    began_s = {member: min(event.at_s for event in own) for member, own in events.items()}
     # Without lines about the leader, a quick rolling restart can resemble the start of a majority.
     needed = max(2, size // 2 + 1, len(events) if patience_s else 0)
     for starts in _leaderless_starts(events, patience_s):
         if len(starts) < needed:
             continue
-        first_s = min(x.at_s for x in starts.values())
-        own = [by_end[key] for m, x in starts.items() if (key := (m, x.at_s)) in by_end]
-        is_new = all(x.at_s < began_s[member] + GAP_S for member, x in starts.items())
-        is_logged = sum(x.is_timed for x in own) > size // 2
+        first_s = min(start.at_s for start in starts.values())
+        keys = ((member, start.at_s) for member, start in starts.items())
+        own = [by_end[key] for key in keys if key in by_end]
+        is_new = all(start.at_s < began_s[member] + GAP_S for member, start in starts.items())
+        is_logged = sum(down.is_timed for down in own) > size // 2
         if not (is_new or is_logged or known.has(first_s) or leaderless.has(first_s)):
-            found.append(_unlogged([*starts.values()], size, _commonest_error(own)))
+            found.append(_unlogged(list(starts.values()), size, _commonest_error(own)))
     return tuple(sorted(found, key=lambda shutdown: shutdown.start_s))
 
 
@@ -156,18 +161,13 @@ def overlapping(
     is_minority = needed <= size // 2
     shortest_s = _REBOOT_S if is_minority else shortest_outage_s(timeout_ms)
     for start_s, end_s, group in _overlaps(downs, needed):
-        error, is_ongoing = _commonest_error(group), end_s == math.inf
+        error = _commonest_error(group)
+        is_ongoing = end_s == math.inf
         if end_s - start_s >= shortest_s or (error and EXIT_STATUS not in error):
-            is_timed = all(x.is_timed for x in group)
-            yield Shutdown(
-                start_s,
-                end_s if is_timed and not is_ongoing else start_s,
-                tuple(sorted(x.member for x in group)),
-                size,
-                is_ongoing,
-                is_timed,
-                error,
-            )
+            is_timed = all(down.is_timed for down in group)
+            known_end_s = end_s if is_timed and not is_ongoing else start_s
+            members = tuple(sorted(down.member for down in group))
+            yield Shutdown(start_s, known_end_s, members, size, is_ongoing, is_timed, error)
 
 
 def _overlaps(downs: Iterable[Downtime], needed: int) -> list[tuple[float, float, list[Downtime]]]:
@@ -175,12 +175,14 @@ def _overlaps(downs: Iterable[Downtime], needed: int) -> list[tuple[float, float
     periods: list[tuple[float, float, list[Downtime]]] = []
     group: list[Downtime] = []
     for down in sorted(downs):
-        group = [*(x for x in group if x.end_s > down.start_s), down]
+        group = [earlier for earlier in group if earlier.end_s > down.start_s]
+        group.append(down)
         if len(group) >= needed:
-            start_s, largest = down.start_s, group
+            start_s = down.start_s
+            largest = group
             if periods and start_s < periods[-1][1]:
                 start_s, _, largest = periods.pop()
-            end_s = sorted(x.end_s for x in group)[-needed]
+            end_s = sorted(other.end_s for other in group)[-needed]
             periods.append((start_s, end_s, max(largest, group, key=len)))
     return periods
 
@@ -188,11 +190,13 @@ def _overlaps(downs: Iterable[Downtime], needed: int) -> list[tuple[float, float
 def _leaderless_starts(events: Events, patience_s: float) -> Iterator[dict[str, ProcessEvent]]:
     """Yield the first start of each member between one sign of a leader and the next."""
     ordered = sorted(
-        (x._replace(member=member) for member, own in events.items() for x in own),
+        (event._replace(member=member) for member, own in events.items() for event in own),
         key=lambda event: event.at_s,
     )
     voting = Spans(
-        (x.at_s - patience_s, x.at_s) for x in ordered if x.kind in ("campaign", "found")
+        (event.at_s - patience_s, event.at_s)
+        for event in ordered
+        if event.kind in ("campaign", "found")
     )
     starts: dict[str, ProcessEvent] = {}
     for event in ordered:
@@ -207,24 +211,25 @@ def _leaderless_starts(events: Events, patience_s: float) -> Iterator[dict[str, 
 def _unlogged(starts: Sequence[ProcessEvent], size: int, error: str) -> Shutdown:
     """Return a shutdown from the time at which the logs fell silent until the first start."""
     end_s = starts[0].at_s
-    silences_s = (x.at_s - x.silent_s for x in starts)
+    silences_s = (start.at_s - start.silent_s for start in starts)
     start_s = max((at_s for at_s in silences_s if at_s < end_s - _AT_ONCE_S), default=end_s)
-    members = tuple(sorted(x.member for x in starts))
+    members = tuple(sorted(start.member for start in starts))
     return Shutdown(start_s, end_s, members, size, is_ongoing=False, is_timed=False, error=error)
 
 
 def _commonest_error(downs: Iterable[Downtime]) -> str:
-    errors = Counter(x.error for x in downs if x.error)
+    errors = Counter(down.error for down in downs if down.error)
     return max(errors, key=errors.__getitem__, default="")
 
 
 def as_outages(found: Iterable[Shutdown], timeout_ms: float) -> Iterator[Outage]:
     """Yield an outage for each long shutdown of a majority whose two ends are known."""
-    for x in found:
-        if x.is_timed and x.is_majority and x.end_s - x.start_s >= shortest_outage_s(timeout_ms):
-            yield Outage(x.start_s, x.end_s, (), is_ongoing=False)
+    for shutdown in found:
+        is_long = shutdown.end_s - shutdown.start_s >= shortest_outage_s(timeout_ms)
+        if shutdown.is_timed and shutdown.is_majority and is_long:
+            yield Outage(shutdown.start_s, shutdown.end_s, (), is_ongoing=False)
 
 
 def crashes(events: Events) -> Iterator[Downtime]:
     """Yield the crashes for which a log gives a reason."""
-    return (x for x in downtimes(events) if x.error and EXIT_STATUS not in x.error)
+    return (down for down in downtimes(events) if down.error and EXIT_STATUS not in down.error)

@@ -102,7 +102,8 @@ def _laws(counts: Counts, grid: Floats, costly_ms: float) -> tuple[Floats, Float
     candidates differ in how they distribute the stalls that are long enough to cause an election,
     and the number of shorter stalls falls exponentially with their length.
     """
-    total, costly = counts.late + counts.hidden, counts.explained + counts.hidden
+    total = counts.late + counts.hidden
+    costly = counts.explained + counts.hidden
     # Each follower waits between one and two timeouts. The first to time out starts the election.
     waited = np.clip((grid + counts.heartbeat_ms / 2) / counts.election_ms - 1, 0, 1)
     costs = np.diff(1 - (1 - waited) ** max(1, counts.members - 1), append=1)

@@ -20,7 +20,8 @@ _AFTER_STALL_S = 5.0
 """If a follower regains its leader within this many seconds of a stall ending, the stall is assumed
 to be the reason why the follower lost the leader."""
 _FOUND = ("led", "elected")
-_end_s, _term = attrgetter("end_s"), attrgetter("term")
+_end_s = attrgetter("end_s")
+_term = attrgetter("term")
 
 
 @dataclass(frozen=True)
@@ -81,8 +82,10 @@ class TermHistory:
         """The Unix times at which each member regained a leader that it had lost."""
         self._terms: dict[int, _Term] = {}
         self._wins: defaultdict[str | None, list[RaftEvent]] = defaultdict(list)
-        logged = {(x.member, x.term) for x in campaigns if x.kind == "vote"}
-        logged |= {(x.member, x.term) for own in self.members.values() for x in own}
+        logged = {
+            (campaign.member, campaign.term) for campaign in campaigns if campaign.kind == "vote"
+        }
+        logged |= {(event.member, event.term) for own in self.members.values() for event in own}
         for own in self.members.values():
             self._read(_without_false_leaders(own, logged))
         terms = [term for _, term in sorted(self._terms.items())]
@@ -118,7 +121,9 @@ class TermHistory:
                     term = _Term(event.leader, event.at_s, seen, old)
                     known = self._terms.get(event.term)
                     self._terms[event.term] = known.merge(term) if known else term
-                lost, has_started, known_term = None, False, event.term
+                lost = None
+                has_started = False
+                known_term = event.term
 
     def successions(self) -> Iterator[Succession]:
         """Yield the terms that were won during the logged period."""
@@ -136,14 +141,19 @@ class TermHistory:
             ]
             for member, own in self.members.items()
         }
-        old, since_s = term.old_leader, -math.inf
+        old = term.old_leader
+        since_s = -math.inf
         if before is not None:
-            old, since_s = self._terms[before].leader, self._terms[before].at_s
+            old = self._terms[before].leader
+            since_s = self._terms[before].at_s
         own = events.get(old or "", [])
-        elected = [i for i, x in enumerate(own) if x.term == before and x.kind in _FOUND]
+        elected = [
+            i for i, event in enumerate(own) if event.term == before and event.kind in _FOUND
+        ]
         if elected:
-            since_s, own = own[elected[0]].at_s, own[elected[-1] + 1 :]
-        end = next((x for x in own if x.kind not in ("transfer", "asked")), None)
+            since_s = own[elected[0]].at_s
+            own = own[elected[-1] + 1 :]
+        end = next((event for event in own if event.kind not in ("transfer", "asked")), None)
         wins = self._wins[old]
         index = bisect_left(wins, number, key=_term)
         again_s = wins[index].at_s if index < len(wins) else math.inf
@@ -155,7 +165,7 @@ class TermHistory:
         """Return the event with which a leader lost its role, if no later term had a leader."""
         leader = self._terms[max(self._terms)].leader if self._terms else None
         for member, events in self.members.items():
-            last = next((x for x in reversed(events) if x.leader), None)
+            last = next((event for event in reversed(events) if event.leader), None)
             if last and last.kind == "lost" and last.leader == member == (leader or member):
                 return last
         return None
@@ -210,7 +220,7 @@ def _without_false_leaders(
 
     `logged` has the members and terms for which the member's own log shows whether it won.
     """
-    senders = {(x.peer, x.peer_term) for x in events if x.kind == "response"}
+    senders = {(event.peer, event.peer_term) for event in events if event.kind == "response"}
     false_leader = None
     for event in events:
         named = event.leader, event.term

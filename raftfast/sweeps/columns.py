@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from copy import deepcopy
 from functools import cached_property
-from itertools import compress, repeat
+from itertools import compress
 from typing import Any
 
 import numpy as np
@@ -79,13 +79,15 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
         return len(self.columns)
 
     def __getitem__(self, name: str) -> NDArray[Any]:
-        if not (isinstance(name, str) and self._has(name := self._expanded(name))):
+        if isinstance(name, str):
+            name = self._expanded(name)
+        if not (isinstance(name, str) and self._has(name)):
             raise missing_item(name, 'use a column such as "p99" or a swept key, or rows()')
         if (numbers := self.table.numbers(name, also=self.interval_of(name))) is not None:
             return numbers.copy()
         (cells,) = self.table.columns([name])
         array = np.empty(len(cells), dtype=object)
-        array[:] = [*map(_own, cells)]
+        array[:] = list(map(_own, cells))
         return array
 
     def rows(
@@ -106,7 +108,7 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
         """
         if not columns:
             return (row for block in self.blocks(where) for row in self._dicts(block, self.columns))
-        columns = [*map(self._expanded, columns)]
+        columns = [self._expanded(name) for name in columns]
         for name in columns:
             if not self._has(name):
                 raise KeyError(name)
@@ -130,8 +132,13 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
         names = [condition.column for condition in conditions]
         columns = zip(*self.table.rows(block, names), strict=True)
         points = [head[0] for head in block.heads]
-        meets = np.all([*map(self.table.holds, conditions, repeat(points), columns)], axis=0)
-        heads, cells = ([*compress(rows, meets)] for rows in block[:2])
+        verdicts = [
+            self.table.holds(condition, points, values)
+            for condition, values in zip(conditions, columns, strict=True)
+        ]
+        meets = np.all(verdicts, axis=0)
+        heads = list(compress(block.heads, meets))
+        cells = list(compress(block.cells, meets))
         return RowBlock(heads, cells, block.statistics[meets])
 
     def rows_of(self, points: Sequence[int], derived: Sequence[str] = ()) -> list[dict[str, Any]]:
@@ -172,15 +179,16 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
         by = self.sort_column(metric)
         with self.unchanging():
             meets, (_, values) = self.table.meet(self.conditions(where), [by], self.interval_of(by))
-            points, numbers = self["point"].astype(np.int64), self.table.numbers(by)
+            points = self["point"].astype(np.int64)
+            numbers = self.table.numbers(by)
             if numbers is None:
-                keys = [*map(order, values)]
+                keys = list(map(order, values))
                 in_order = sorted(range(len(values)), key=keys.__getitem__, reverse=largest)
                 places = np.array(sorted(in_order, key=lambda i: values[i] is None), dtype=np.intp)
             else:
                 numbers = np.where(self._lacks_election(by), np.nan, numbers)
                 columns = self._sort_keys(by, numbers, largest=largest)
-                places = np.lexsort([-x if largest else x for x in reversed(columns)])
+                places = np.lexsort([-key if largest else key for key in reversed(columns)])
             places = self._with_leaderless_as_worst(places, by, largest=largest)
         ranked: list[int] = points[places[meets[places]]].tolist()
         return ranked
@@ -192,7 +200,10 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
         metric = Metric.of(by)
         is_result = metric.column in (*METRICS, RATE, *COUNTS, *FIGURES)
         is_cost = is_result and metric.winner is None and not metric.is_better_if_larger
-        is_worst_first = largest if is_cost else metric.is_better_if_larger and not largest
+        if is_cost:
+            is_worst_first = largest
+        else:
+            is_worst_first = metric.is_better_if_larger and not largest
         if by == "point" or is_worst_first:
             return places
         return places[self.is_leaderless()[places].argsort(kind="stable")]
@@ -212,25 +223,28 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
         if metric.column not in METRICS or not is_unknown.any():
             return [values]
         # The stored columns serve as bounds, because the exact bounds need each point's histograms.
-        least, most = self[f"{metric.column}.restricted_mean"], np.full(values.size, np.inf)
+        least = self[f"{metric.column}.restricted_mean"]
+        most = np.full(values.size, np.inf)
         is_unknown &= ~np.isnan(least)
         if metric.statistic != "mean" and (ends := self.interval_of(by)):
-            least, most = self[ends[0]], np.fmin(self[ends[1]], most)
+            least = self[ends[0]]
+            most = np.fmin(self[ends[1]], most)
         ties = [least, self["rate.censored"]]
         if not metric.is_time:
             ties.reverse()  # The bound of a count is smallest where the least has happened.
-        return [np.where(is_unknown, most, values), *(np.where(is_unknown, x, 0) for x in ties)]
+        tie_breakers = [np.where(is_unknown, tie, 0) for tie in ties]
+        return [np.where(is_unknown, most, values), *tie_breakers]
 
     def interval_of(self, column: str) -> list[str]:
         """Return the names of the columns with the ends of a statistic's interval, if it has
         one."""
         ends = [f"{column}.low", f"{column}.high"]
         is_stored = ends[0] in self.columns[self.table.head_size :]
-        return (
-            ends
-            if is_stored or (self.table.is_computed(column) and not Metric.of(column).end)
-            else []
-        )
+        if is_stored:
+            return ends
+        if self.table.is_computed(column) and not Metric.of(column).end:
+            return ends
+        return []
 
     def unchanging(self) -> AbstractContextManager[None]:
         """Return a context in which reads do not see the points that a running sweep adds."""
@@ -239,16 +253,19 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
     def without_election(self, column: str) -> set[int]:
         """Return the points at which a column is 0 only because they began with a leader."""
         with self.unchanging():
-            return {*self["point"][self._lacks_election(column)].astype(np.int64).tolist()}
+            return set(self["point"][self._lacks_election(column)].astype(np.int64).tolist())
 
     def _lacks_election(self, column: str) -> NDArray[np.bool_]:
-        if Metric.of(column).column == "election_ms" and Metric.of(column).statistic != "count":
+        metric = Metric.of(column)
+        if metric.column == "election_ms" and metric.statistic != "count":
             return np.asarray(self["election_ms.max"] == 0)
         return np.zeros(self["point"].size, dtype=bool)
 
     def conditions(self, where: str | Sequence[str]) -> list[Condition]:
         """Parse conditions as for `ranked`. Raises InputError if one is invalid."""
-        return parse_conditions(where, self.column, {*self.spec.keys, *DERIVED}) if where else []
+        if not where:
+            return []
+        return parse_conditions(where, self.column, {*self.spec.keys, *DERIVED})
 
     def sort_column(self, name: str) -> str:
         """Return the column by which to rank. A range has no order, so "election" is the time."""
@@ -258,7 +275,8 @@ class SweepColumns(Mapping[str, NDArray[Any]]):
 
     def column(self, name: str) -> str:
         """Return the full name of a column, such as "messages.mean" for "messages"."""
-        if self._has(name := self._expanded(name)):
+        name = self._expanded(name)
+        if self._has(name):
             return name
         if name in METRICS:
             return single_metric(name)

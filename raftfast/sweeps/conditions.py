@@ -51,12 +51,15 @@ class Condition:
         """Return whether each value meets the condition. None never does."""
         if not self.is_order:
             wanted = self.sign != "!="
-            return [x is not None and (comparable(x) in self.operand) == wanted for x in values]
+            return [
+                value is not None and (comparable(value) in self.operand) == wanted
+                for value in values
+            ]
         compare = _ORDERS[self.sign]
         try:
             return [value is not None and compare(value, self.operand) for value in values]
         except TypeError:
-            wrong = next(x for x in values if not isinstance(x, int | float | None))
+            wrong = next(value for value in values if not isinstance(value, int | float | None))
             problem = f"{self.column} must have numbers, not {show(wrong)}"
             if self.column in RANGES:
                 problem += f"; compare a part of it, such as {self.column}.low"
@@ -89,34 +92,47 @@ def _split(text: str) -> Iterator[str]:
 
 def _parse(text: str, column: Callable[[str], str], keys: Collection[str]) -> Condition:
     match = _FORM.fullmatch(text)
-    if match is None or {*"<>="} & {*_NESTED.sub("", match[3])}:
+    if match is None or _has_sign(match[3]):
         raise _WHERE.wrong(text, f"must be a comparison such as {_EXAMPLES}; join several with and")
     with _WHERE.blamed():
-        name, sign, written = column(match[1]), match[2], match[3]
+        name = column(match[1])
+    sign, written = match.group(2, 3)
     if sign in _ORDERS:
         return Condition(text, name, sign, _number(name, written, text))
     values: Sequence[Any] = [part.strip() for part in written.split(",")]
     if name in keys:
-        is_range = (shape := shape_of(name)) and (shape.is_range or shape.is_distribution)
+        shape = shape_of(name)
+        is_range = shape and (shape.is_range or shape.is_distribution)
         with _WHERE.blamed():
             (values,) = parse_list(f"{name}={written}", is_axis=not is_range).columns
     elif name != "digest":
         values = [_number(name, value, text) for value in values]
-    return Condition(text, name, sign, {*map(comparable, values)})
+    return Condition(text, name, sign, {comparable(value) for value in values})
+
+
+def _has_sign(operand: str) -> bool:
+    """Return whether an operand holds another comparison, outside quotes and tables."""
+    bare = _NESTED.sub("", operand)
+    return any(sign in bare for sign in "<>=")
 
 
 def _number(column: str, written: str, text: str) -> float:
     is_rate = Metric.of(column).is_share
     if _is_time(column) and not is_rate:
-        units, expected = TIMES_MS, "a time, such as 800, 800ms or 1.5s"
+        units = TIMES_MS
+        expected = "a time, such as 800, 800ms or 1.5s"
     elif is_rate or (column in KEYS and KEYS[column].expected.endswith("between 0 and 1")):
-        units, expected = SHARES, "a share, such as 0.01 or 1%"
+        units = SHARES
+        expected = "a share, such as 0.01 or 1%"
     else:
-        units, expected = COUNTS, "a number without a unit; only rates and shares are in per cent"
+        units = COUNTS
+        expected = "a number without a unit; only rates and shares are in per cent"
     with _WHERE.blamed():
         number = parse(written, units)
-    if "," in written and (parts := split(written)) and not parts[1]:
-        number = None  # Without a unit, the comma is ambiguous: it could separate two values.
+    if "," in written:
+        quantity = split(written)
+        if quantity and not quantity[1]:
+            number = None  # Without a unit, the comma is ambiguous: it could separate two values.
     if number is None or not math.isfinite(number):
         raise _WHERE.wrong(text, f"{column} must be compared with {expected}")
     if is_rate and not 0 <= number <= 1:
@@ -136,7 +152,7 @@ def order(value: Any) -> tuple[tuple[bool, float, str], ...]:
     Lists and tables are compared entry by entry in the same way.
     """
     if isinstance(value, Mapping):
-        value = [*value.items()]
+        value = list(value.items())
     if isinstance(value, list | tuple):
         return tuple(part for entry in value for part in order(entry))
     if isinstance(value, int | float):

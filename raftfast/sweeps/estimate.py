@@ -18,7 +18,8 @@ from .plan import POINT_S
 from .specs.spec import Spec
 
 _POINTS = 5
-_PILOTS, _PILOT_TRIALS = 16, 500
+_PILOTS = 16
+_PILOT_TRIALS = 500
 _POINT_LIMIT_S = 0.25
 
 
@@ -53,19 +54,19 @@ class TimeLeft:
     """
 
     def __init__(self, spec: Spec, points: Sequence[int]) -> None:
-        self._spec, self._points = spec, points
+        self._spec = spec
+        self._points = points
         self._trial_s: dict[int, float] = {}
         """The time of one trial, by position in `points`."""
 
     def measure(self, done: int) -> None:
         """Time some of the points after the first `done`. This takes at most a few seconds."""
         left = len(self._points) - done
-        # Golden-ratio steps reach all values of the grid's fast axes, unlike equal steps.
-        places = (
-            {done + int(left * (i * 0.618034 % 1)) for i in range(_PILOTS)}
-            if left > _PILOTS
-            else {*range(done, done + left)}
-        )
+        if left > _PILOTS:
+            # Golden-ratio steps reach all values of the grid's fast axes, unlike equal steps.
+            places = {done + int(left * (i * 0.618034 % 1)) for i in range(_PILOTS)}
+        else:
+            places = set(range(done, done + left))
         for place in sorted(places, reverse=True):
             with suppress(RaftfastError):  # The sweep itself reports a point that fails.
                 scenario = self._spec.simulated(self._points[place])
@@ -74,8 +75,10 @@ class TimeLeft:
 
     def seconds(self, trials_left: float, workers: int) -> float:
         """Return the time for the last `trials_left` trials, or 0 if no point has been timed."""
-        points_left, trials = trials_left / self._spec.trials, self._spec.trials
-        at, known = len(self._points) - points_left, self._trial_s
+        trials = self._spec.trials
+        points_left = trials_left / trials
+        at = len(self._points) - points_left
+        known = self._trial_s
         shares = {place: min(1.0, place + 1 - at) for place in known if place + 1 > at}
         if not shares:
             return 0.0
@@ -103,4 +106,6 @@ def _measure(scenario: Simulated, count: int) -> tuple[float, float]:
         values, _ = worker.run(scenario.seed, 0, count)
     finally:
         timer.cancel()
-    return (count, time.perf_counter() - began) if values.shape[1] == count else partly[0]
+    if values.shape[1] != count:
+        return partly[0]
+    return count, time.perf_counter() - began

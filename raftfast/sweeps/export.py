@@ -39,20 +39,24 @@ def export(
     Raises InputError if a condition is invalid, if a row does not match its checksum, or if the
     format is Parquet and pyarrow is not installed.
     """
-    defaults = result.columns
-    if form == "md":
-        defaults = [
-            "point",
-            *result.table.named,
-            *result.keys_swept,
-            *MARKDOWN_COLUMNS,
-            f"{result.main_time}.mean",
-            "leader_changes.mean"
-            if result.main_time == "unavailable_ms"
-            else f"{result.main_time}.p99",
-            *result.table.added[::3],
-        ]
-    _WRITERS[form](result, result.blocks(where), [*(columns or dict.fromkeys(defaults))], file)
+    defaults = _markdown_columns(result) if form == "md" else result.columns
+    names = list(columns or dict.fromkeys(defaults))
+    _WRITERS[form](result, result.blocks(where), names, file)
+
+
+def _markdown_columns(result: SweepResult) -> list[str]:
+    main_time = result.main_time
+    second = "leader_changes.mean" if main_time == "unavailable_ms" else f"{main_time}.p99"
+    stall_figures = result.table.added[::3]  # Each is followed by the ends of its interval.
+    return [
+        "point",
+        *result.table.named,
+        *result.keys_swept,
+        *MARKDOWN_COLUMNS,
+        f"{main_time}.mean",
+        second,
+        *stall_figures,
+    ]
 
 
 def as_text(value: Any) -> Any:
@@ -72,7 +76,8 @@ def _write_csv(result: SweepResult, blocks: Blocks, names: list[str], file: Bina
             file.write(csv_text(map(as_text, row) for row in rows).encode())
             continue
         for head, cells in zip(block.heads, block.cells, strict=True):
-            file.write(b"%b,%b\n" % (csv_text([map(as_text, head)])[:-1].encode(), _numbers(cells)))
+            head_text = csv_text([map(as_text, head)])[:-1]  # Drop the line break.
+            file.write(b"%b,%b\n" % (head_text.encode(), _numbers(cells)))
 
 
 def _numbers(cells: Sequence[float | None]) -> bytes:
@@ -86,8 +91,11 @@ def _numbers(cells: Sequence[float | None]) -> bytes:
     text = encode(cells)[1:-1].replace(b"null", b"")
     if b"e" not in text and b"0.0000" not in text:
         return text
-    both = zip(text.split(b","), cells, strict=True)
-    return b",".join([repr(x).encode() if b"e" in t or b"0.0000" in t else t for t, x in both])
+    fields = [
+        repr(number).encode() if b"e" in field or b"0.0000" in field else field
+        for field, number in zip(text.split(b","), cells, strict=True)
+    ]
+    return b",".join(fields)
 
 
 def _objects(result: SweepResult, blocks: Blocks, names: list[str]) -> Iterator[bytes]:
@@ -110,16 +118,17 @@ def _write_jsonl(result: SweepResult, blocks: Blocks, names: list[str], file: Bi
 def _write_parquet(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
     import numpy as np
 
-    pa, pq = extras.load("pyarrow", "--format"), extras.load("pyarrow.parquet", "--format")
+    pa = extras.load("pyarrow", "--format")
+    pq = extras.load("pyarrow.parquet", "--format")
     kinds = {name: _kind(result, name) for name in names}
     types = {int: pa.int64(), float: pa.float64(), str: pa.string(), object: pa.string()}
     schema = pa.schema([(name, types[kind]) for name, kind in kinds.items()])
     statistics = result.table.header[result.table.head_size :]
     others = [name for name in names if name not in statistics]
     # Keep the statistics as arrays, because Python objects would take five times the memory.
-    parts = ((result.table.rows(x, others or ["point"]), x.statistics) for x in blocks)
+    parts = ((result.table.rows(block, others or ["point"]), block.statistics) for block in blocks)
     with pq.ParquetWriter(file, schema) as writer:
-        while group := [*islice(parts, _BLOCKS_IN_GROUP)]:
+        while group := list(islice(parts, _BLOCKS_IN_GROUP)):
             numbers = np.concatenate([array for _, array in group]).T
             cells = zip(*(row for rows, _ in group for row in rows), strict=True)
             columns = dict(zip(statistics, numbers, strict=True))
@@ -142,18 +151,20 @@ def _kind(result: SweepResult, name: str) -> type:
     if result.table.is_computed(name):
         return float
     if name in (*result.keys_swept, *result.table.named) or name not in result.columns:
-        kinds = {*map(type, *result.table.columns([name], also=result.keys_swept))} - {type(None)}
+        (values,) = result.table.columns([name], also=result.keys_swept)
+        kinds = set(map(type, values)) - {type(None)}
         if kinds <= {int, float}:
             return int if kinds == {int} else float
         return str if kinds == {str} else object
     if name == "digest":
         return str
-    return int if name in ("point", *COUNTS) or name.endswith(".count") else float
+    is_count = name in ("point", *COUNTS) or name.endswith(".count")
+    return int if is_count else float
 
 
 def _write_markdown(result: SweepResult, blocks: Blocks, names: list[str], file: BinaryIO) -> None:
     # Column names need no escaping, because valid keys contain nothing that Markdown interprets.
-    rows = ([*map(_shown, row)] for row in _rows(result, blocks, names))
+    rows = ([_shown(cell) for cell in row] for row in _rows(result, blocks, names))
     lines = [names, ["--:"] * len(names), *rows]
     file.write("".join(f"| {in_line(' | '.join(line))} |\n" for line in lines).encode())
 
@@ -164,7 +175,9 @@ def _shown(cell: Any) -> str:
     if isinstance(cell, list) and all(type(number) in (int, float) for number in cell):
         # Brackets without a target are not a link, so they need no escaping.
         return json.dumps(cell)
-    return f"{cell:.6g}" if isinstance(cell, float) else markdown_text(str(as_text(cell)))
+    if isinstance(cell, float):
+        return f"{cell:.6g}"
+    return markdown_text(str(as_text(cell)))
 
 
 _WRITERS: dict[str, Callable[[SweepResult, Blocks, list[str], BinaryIO], None]] = {

@@ -8,8 +8,10 @@ from .specs.spec import Spec
 
 def rounding_notes(spec: Spec) -> list[str]:
     """Return the note of the first point whose heartbeat interval is rounded, if any."""
-    for point in spec.distinct_points("timeouts") if "timeouts.heartbeat_ms" in spec.keys else ():
+    if "timeouts.heartbeat_ms" not in spec.keys:
+        return []
+    for point in spec.distinct_points("timeouts"):
         timeouts = spec.table("timeouts", point)
         if any(rounded_heartbeat(timeouts, {})):  # A whole scenario is slower to build.
-            return [*rounded_heartbeat(timeouts, spec.scenario(point).declared_settings)]
+            return list(rounded_heartbeat(timeouts, spec.scenario(point).declared_settings))
     return []

@@ -143,7 +143,8 @@ class Plan:
         self._reproducer = Reproducer(spec, store)
         # A sweep that needs no more trials mixes nothing, so its results stay as they are.
         if self.done and any(point not in self.done for point in points):
-            self.done -= {*self._reproducer.outdated([x for x in self.done if x in points])}
+            finished = [point for point in self.done if point in points]
+            self.done -= set(self._reproducer.outdated(finished))
         self._begun = store.trials_begun()
         self._interrupted = store.meta.begun_trials()
         begun = [point for point in {*self.done, *self._trials, *self._begun} if point in points]
@@ -151,7 +152,8 @@ class Plan:
         self._unopened_trials += sum(map(self._lacking, begun))
         self._waiting: deque[PointProgress] = deque()
         touched = {*columns[0], *self._begun, *self._interrupted, *store.failures()}
-        self._touched = [*sorted(x for x in touched if x in points), spec.size]
+        self._touched = sorted(point for point in touched if point in points)
+        self._touched.append(spec.size)  # This sentinel lies beyond every point.
 
     def take(self, seconds: float, workers: int) -> Work:
         """Return pieces that keep a worker busy for about `seconds`, or [] if no work is left.
@@ -210,7 +212,8 @@ class Plan:
 
     def _open_next(self) -> PointProgress | None:
         while self._unopened:
-            index, self._unopened = self._unopened[0], self._unopened[1:]
+            index = self._unopened[0]
+            self._unopened = self._unopened[1:]
             if index in self.done:
                 self.already_done.append(index)
                 continue
@@ -238,8 +241,9 @@ class Plan:
 
     def trials_left(self) -> int:
         """Return how many trials workers have yet to return, excluding future adaptive stages."""
-        open_points = self.open.values()
-        lacking = sum(x.target - sum(part.trials for part in x.parts) for x in open_points)
+        lacking = 0
+        for point in self.open.values():
+            lacking += point.target - sum(part.trials for part in point.parts)
         return self._unopened_trials + lacking
 
     def _lacking(self, index: int) -> int:
@@ -263,7 +267,8 @@ class Plan:
         if self.spec.adaptive is None:
             return True
         by_name = dict(zip(rows.statistics(), statistics.tolist(), strict=True))
-        if has_enough(self.spec, whole.trials, *map(by_name.get, needed_columns(self.spec)[1:])):
+        cells = [by_name.get(name) for name in self.spec.adaptive.columns]
+        if has_enough(self.spec, whole.trials, *cells):
             return True
         point = PointProgress(index, self._doubled(whole.trials), whole.trials)
         self._waiting.append(self._opened(point, [whole]))

@@ -50,7 +50,7 @@ def rows_of(
 ) -> Rows:
     """Compute a row for each point in a block. `digests` holds each point's `Part.blocks`."""
     outages_ms = [scenario.outage_ms for scenario in scenarios]
-    summary = BatchSummary(block, outages_ms, [x.stop for x in scenarios])
+    summary = BatchSummary(block, outages_ms, [scenario.stop for scenario in scenarios])
     metrics, numbers = summary.statistics()
     durations_ms = np.array([scenario.stop.lasting_ms for scenario in scenarios], dtype=np.float64)
     mean_ms, low_ms, high_ms = metrics[:, _MEAN][numbers[:, _OUTAGE]].T
@@ -58,8 +58,10 @@ def rows_of(
     rates = np.column_stack([summary.rates.reshape(block.size, -1), *available])
     trials = summary.trials.tolist()
     names = (digest_of(count, [joined]) for count, joined in zip(trials, digests, strict=True))
-    censored, violations = summary.censored.tolist(), summary.totals("violations")
-    return Rows([*zip(trials, censored, violations, names, strict=True)], metrics, numbers, rates)
+    censored = summary.censored.tolist()
+    violations = summary.totals("violations")
+    counts = list(zip(trials, censored, violations, names, strict=True))
+    return Rows(counts, metrics, numbers, rates)
 
 
 def summary_of(

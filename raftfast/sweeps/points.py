@@ -142,12 +142,14 @@ class Runner:
             collector.add(self._builder)
             if collector.bins > _BLOCK_BINS:
                 _summarise(block, collector.block(), outcome)
-                block, collector = [], Collector(_BLOCK_BINS)
+                block = []
+                collector = Collector(_BLOCK_BINS)
             if time.monotonic() > until:
                 break
         if block:
             _summarise(block, collector.block(), outcome)
-        self._worker, self._trials = None, 0
+        self._worker = None
+        self._trials = 0
         return outcome
 
     def _run_wholes(self, work: Wholes, overdue_s: float) -> Outcome:
@@ -164,7 +166,8 @@ class Runner:
             heads = [cells + counts[i] for cells, i in zip(swept, order, strict=True)]
             statistics = np.concatenate([rows.statistics for rows in outcome.rows])[order]
             outcome.batch = encode(work.keys, heads, statistics, wholes)
-            outcome.parts, outcome.rows = [], []
+            outcome.parts = []
+            outcome.rows = []
         return outcome
 
     def _count_all(self, pieces: Sequence[Piece], outcome: Outcome) -> Iterator[_Counted]:
@@ -211,13 +214,15 @@ class Runner:
         self._builder.clear()
         digests = b""
         samples = []
-        events = elapsed_ns = 0
+        events = 0
+        elapsed_ns = 0
         end = piece.first + piece.trials
         for start in range(piece.first - piece.first % BLOCK, end, BLOCK):
             if self.stopped.is_set():
                 end = start
                 break
-            count, skipped = min(BLOCK, end - start), max(piece.first - start, 0)
+            count = min(BLOCK, end - start)
+            skipped = max(piece.first - start, 0)
             self._trials -= skipped
             began = time.perf_counter_ns()
             if piece.begun and piece.begun.first == start and piece.begun.version == VERSION:
@@ -225,7 +230,8 @@ class Runner:
             else:
                 values, handled = worker.run(scenario.seed, start, count)
             elapsed_ns += time.perf_counter_ns() - began
-            if (done := values.shape[1]) < count:
+            done = values.shape[1]
+            if done < count:
                 if done > 1:
                     packed = pack_samples(values)
                     outcome.begun[piece.point] = Begun(VERSION, start, done, packed, handled)
@@ -270,6 +276,7 @@ class Runner:
 
 def _summarise(block: Sequence[_Counted], histograms: HistogramBlock, outcome: Outcome) -> None:
     """Add the parts and rows for the given pieces to an outcome."""
-    pieces, scenarios, digests, *facts = zip(*block, strict=True)
+    pieces, scenarios, digests, elapsed_s, events = zip(*block, strict=True)
     outcome.rows.append(rows_of(histograms, digests, scenarios))
-    outcome.parts += map(Part, *[*zip(*pieces, strict=True)][:3], pack(histograms), digests, *facts)
+    points, firsts, trials, _ = zip(*pieces, strict=True)
+    outcome.parts += map(Part, points, firsts, trials, pack(histograms), digests, elapsed_s, events)

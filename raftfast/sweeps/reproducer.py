@@ -32,19 +32,21 @@ def with_stored_code(spec: Spec, path: FilePath | None) -> Spec:
     Those hashes did not cover imported modules, so only a replay can show that nothing has changed.
     """
     codes = spec.parts.codes.values()
-    renamed = {x.reference: x for x in codes if len({*x.references}) > 1}
-    if not (renamed and path and os.path.isfile(path) and os.path.getsize(path)):
+    renamed = {code.reference: code for code in codes if len(set(code.references)) > 1}
+    if not renamed or not path:
+        return spec
+    if not os.path.isfile(path) or not os.path.getsize(path):
         return spec
     with closing(Store.open(path)) as store:
-        stored, text = store.meta.definition()["spec"], json.dumps(spec.to_dict())
-        earlier = {x.reference: x for x in codes}
+        stored = store.meta.definition()["spec"]
+        text = json.dumps(spec.to_dict())
+        earlier = {code.reference: code for code in codes}
         for code in renamed.values():
             now, then = (json.dumps(reference) for reference in code.references)
             if then in stored:
                 text = text.replace(now, then)
-                earlier[code.references[1]] = replace(
-                    earlier.pop(code.reference), version=code.earlier_version
-                )
+                current = earlier.pop(code.reference)
+                earlier[code.references[1]] = replace(current, version=code.earlier_version)
         if earlier.keys() == spec.parts.codes.keys():
             return spec
         if not Reproducer(store.spec().with_code(earlier), store).agrees():
@@ -78,8 +80,10 @@ class Reproducer:
             stored = [whole, *(part for part in parts if part.first >= whole.trials)]
             if self._can_continue(stored):
                 return stored
-        if parts and (whole is None or parts[0].first == 0) and self._can_continue(parts):
-            return [*parts]
+        if parts:
+            stand_alone = whole is None or parts[0].first == 0
+            if stand_alone and self._can_continue(parts):
+                return list(parts)
         if whole is not None or parts:
             self._start_again([index])
         return []
@@ -105,7 +109,11 @@ class Reproducer:
         """Return whether a sample of the stored points, finished or not, can be reproduced."""
         points = sorted({*self._store.columns(["point"])[0], *self._store.trials_begun()})
         sample = random.Random(0).sample(points, min(len(points), _SAMPLE_POINTS))
-        return all(self._is_same(self._store.whole(x) or self._store.parts(x)[0]) for x in sample)
+        for point in sample:
+            first_part = self._store.whole(point) or self._store.parts(point)[0]
+            if not self._is_same(first_part):
+                return False
+        return True
 
     def _start_again(self, points: Sequence[int]) -> None:
         with self._store.file.writing():
@@ -129,9 +137,12 @@ class Reproducer:
         """A corrected rule may change only rare trials, so then every block is run again."""
         is_old = self._version != VERSION
         if is_old and any(corrected_rules(self._spec.scenario(parts[0].point), self._version)):
-            blocks = ((x, i) for x in parts for i in range(len(x.blocks) // DIGEST_BYTES))
-            return all(self._is_same(part, block) for part, block in blocks)
+            return all(self._is_every_block_same(part) for part in parts)
         return self._is_same(parts[0])
+
+    def _is_every_block_same(self, part: Part) -> bool:
+        blocks = len(part.blocks) // DIGEST_BYTES
+        return all(self._is_same(part, block) for block in range(blocks))
 
     def _is_same(self, part: Part, block: int = 0) -> bool:
         # A digest covers its block from the beginning, even if the part starts within the block.

@@ -44,7 +44,8 @@ class SweepRow(dict[str, Any]):
         self, cells: Mapping[str, Any], shown: Sequence[str] = (), main_time: str = "election_ms"
     ) -> None:
         super().__init__(cells)
-        self._shown, self._main_time = shown, main_time
+        self._shown = shown
+        self._main_time = main_time
 
     @property
     def _keys(self) -> list[str]:
@@ -52,7 +53,8 @@ class SweepRow(dict[str, Any]):
 
     def __missing__(self, name: str) -> Any:
         column = key_among(str(name), self._keys) or full_metric(str(name), self._main_time)
-        column = column if column in self else key_among(str(name), self._shown) or column
+        if column not in self:
+            column = key_among(str(name), self._shown) or column
         if column not in self:
             raise missing_item(name, f"use a column such as {', '.join(self._shown)}")
         return self[column]
@@ -138,7 +140,10 @@ class SweepResult(Displayed, SweepColumns):
 
     def _checked(self, point: Any) -> int:
         """Return the number of a point as an int. `result["point"]` holds floats."""
-        if not (isinstance(point, Real) and 0 <= float(point) < self.spec.size and point % 1 == 0):
+        is_whole_in_range = (
+            isinstance(point, Real) and 0 <= float(point) < self.spec.size and point % 1 == 0
+        )
+        if not is_whole_in_range:
             problem = f"{point}: must be from 0 to {self.spec.size - 1}"
             raise InputError(problem, key="point", source=self._store.path)
         return int(float(point))
@@ -157,8 +162,8 @@ class SweepResult(Displayed, SweepColumns):
             return pandas.DataFrame()
         counts = [
             i
-            for i, x in enumerate(names)
-            if x.endswith(".count") and not np.isnan(numbers[i]).any()
+            for i, name in enumerate(names)
+            if name.endswith(".count") and not np.isnan(numbers[i]).any()
         ]
         others = {name: self[name] for name in (*self.table.added, *self.table.named)}
         parts = [
@@ -207,8 +212,9 @@ class SweepResult(Displayed, SweepColumns):
         if count is not None and count < 0:
             raise InputError(f"value {count}: must be 0 or more", key="count")
         # A full name alone gives plain dicts with the smallest value first, as it did in 0.4.0.
-        if metric is None or per or frontier or worst or self._expanded(metric) != metric:
-            keys = [*map(str.strip, per.split(","))] if isinstance(per, str) else per
+        has_options = per or frontier or worst
+        if metric is None or has_options or self._expanded(metric) != metric:
+            keys = [key.strip() for key in per.split(",")] if isinstance(per, str) else per
             best = best_points(
                 self, metric, count, largest, (), where, per=keys, frontier=frontier, worst=worst
             )
@@ -217,7 +223,9 @@ class SweepResult(Displayed, SweepColumns):
         if largest is None and Metric.of(self.column(metric)).is_better_if_larger:
             warnings.warn(f"the worst {metric} comes first; pass largest=True", Notice, 3)
         points = self.ranked(metric, largest=bool(largest), where=where)
-        return self.rows_of(points[: 10 if count is None else count])
+        if count is None:
+            count = 10
+        return self.rows_of(points[:count])
 
     def importance(
         self,
@@ -331,17 +339,18 @@ class SweepResult(Displayed, SweepColumns):
         """
         failures = self._store.failures()
         names = ["point", "violations", *needed_columns(self.spec)]
-        points, broken, *needed = self.table.columns(names)
+        points, violations, *needed = self.table.columns(names)
         is_done = map(partial(has_enough, self.spec), *needed)
-        finished = {*compress(points, is_done)} - {*failures}
+        finished = set(compress(points, is_done)) - set(failures)
         if self.table.added:
             finished &= {*self._store.meta.figures(), *self._store.meta.stall_problems()}
-        done, violations = len(finished), sum(broken)
+        done = len(finished)
         trials = sum(needed[0]) + sum(self._store.trials_begun().values())
         sessions = self._store.sessions()
         elapsed = sum(session["elapsed_s"] for session in sessions)
-        last = sessions[-1] if sessions else None
-        rate = last["trials"] / last["elapsed_s"] if last and last["elapsed_s"] > _SHORT_S else 0.0
+        rate = 0.0
+        if sessions and sessions[-1]["elapsed_s"] > _SHORT_S:
+            rate = sessions[-1]["trials"] / sessions[-1]["elapsed_s"]
         return {
             "name": self.spec.name,
             "fingerprint": self._meta["fingerprint"],
@@ -350,7 +359,7 @@ class SweepResult(Displayed, SweepColumns):
             "failed": len(failures),
             "left": self.spec.size - done - len(failures),
             "trials": trials,
-            "violations": violations,
+            "violations": sum(violations),
             "elapsed_s": elapsed,
             "trials_per_s": rate,
             "sessions": sessions,

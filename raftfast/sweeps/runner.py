@@ -120,19 +120,18 @@ def sweep(
         samples = samples or has_samples
     elif isinstance(spec, Spec):
         refuse_given("cannot change a Spec", vary=vary or None, under=under, **keys)
-        spec = spec if strategy is None else spec.with_strategy(strategy)
+        if strategy is not None:
+            spec = spec.with_strategy(strategy)
     else:
         arguments = sorted_keywords(spec, vary or {}, under, strategy, keys)
-        spec, may_leave_out = spec_of(**arguments, strategy=strategy), bool(arguments["axes"])
+        spec = spec_of(**arguments, strategy=strategy)
+        may_leave_out = bool(arguments["axes"])
     if (trials, seed) != (None, None):
         spec = spec.replace(trials=trials, seed=seed)
     with blaming(strategy):
         spec = _validated(spec, may_leave_out)
     _warn_of_unused_words(spec)
-    for text in rounding_notes(spec) if vary or keys else ():
-        warnings.warn(text, Notice, stacklevel=3)
-    if warning := round_trip_warning(spec):
-        warnings.warn(warning, Notice, stacklevel=3)
+    _warn_of_timing(spec, has_keywords=bool(vary or keys))
     spec = with_stored_code(spec, path)
     check_code(spec, path)
     for point in spec.strategy_points():
@@ -166,6 +165,15 @@ def _validated(spec: Spec, may_leave_out: bool) -> Spec:
     return valid
 
 
+def _warn_of_timing(spec: Spec, *, has_keywords: bool) -> None:
+    """Warn the caller of `sweep` of rounded heartbeat intervals and of long round trips."""
+    if has_keywords:
+        for text in rounding_notes(spec):
+            warnings.warn(text, Notice, stacklevel=4)
+    if warning := round_trip_warning(spec):
+        warnings.warn(warning, Notice, stacklevel=4)
+
+
 def _warn_of_unused_words(spec: Spec) -> None:
     if spec.adaptive is not None:
         warn_of_inapplicable_metrics([spec.adaptive.metric], spec.kinds)
@@ -181,13 +189,18 @@ def stored_sweep(path: FilePath, strategy: object) -> tuple[Spec, bool]:
     """
     from ..scenarios.strategy_code import loaded
 
-    source, codes = os.fspath(path), {} if strategy is None else loaded(strategy)[1]
+    source = os.fspath(path)
+    codes = {} if strategy is None else loaded(strategy)[1]
     if strategy is not None and not codes:
         raise InputError(f"{FIXED} --strategy", source=source)
     with SweepResult.open(path) as begun:
-        spec, has_samples = begun.spec, begun.has_samples
+        spec = begun.spec
+        has_samples = begun.has_samples
     used = {spec.table("timeouts", point).strategy or "" for point in spec.strategy_points()}
-    for name in (code.name for code in codes.values() if used.isdisjoint(code.references)):
+    for code in codes.values():
+        if not used.isdisjoint(code.references):
+            continue
+        name = code.name
         has_changed = any(other.startswith(f"{name}@") for other in used)
         problem = f"used another version of {name}" if has_changed else f"does not use {name}"
         remedy = "start a new sweep with another results file"

@@ -117,7 +117,9 @@ class SweepSession:
         self.failed: set[int] = set()
         self.trials = 0
         self.finished = 0
-        self.began = self.folded = self.had_workers = time.monotonic()
+        self.began = time.monotonic()
+        self.checkpointed = self.began
+        self.had_workers = self.began
         self.saved = -math.inf  # The first results are stored at once.
         self.facts = (self.workers.workers, VERSION, self.workers.backend, _machine())
 
@@ -131,7 +133,8 @@ class SweepSession:
                 complete(self.store, settings, self.workers, self._report_stalls)
 
     def _stored_figures(self) -> str:
-        return f"the stall figures of {sum(x in self.points for x in self.store.meta.figures()):,}"
+        stored = sum(point in self.points for point in self.store.meta.figures())
+        return f"the stall figures of {stored:,}"
 
     def _run_trials(self) -> None:
         with _resumable(self.store, lambda: f"{len(self.done):,}", self.points):
@@ -198,7 +201,9 @@ class SweepSession:
         if self.report is not None:
             points = len(self.points), len(self.done), len(self.failed)
             left = self.plan.trials_left()
-            running = min(left, max(0.0, self.workers.trials_running())) if self.pending else 0.0
+            running = 0.0
+            if self.pending:
+                running = min(left, max(0.0, self.workers.trials_running()))
             self.report(SweepProgress(*points, self.trials, left, running))
 
     def _report_stalls(self, done: int, total: int) -> None:
@@ -213,7 +218,10 @@ class SweepSession:
             self._submit(self.suspects.pop())
         while not any(task.alone for task in self.pending.values()) and not self.suspects:
             workers = max(1, self.workers.workers)  # Dask holds tasks until a worker joins.
-            if len(self.pending) >= 2 * workers or not (pieces := self.plan.take(TASK_S, workers)):
+            if len(self.pending) >= 2 * workers:
+                break
+            pieces = self.plan.take(TASK_S, workers)
+            if not pieces:
                 break
             self._submit(_Task(pieces))
 
@@ -236,10 +244,10 @@ class SweepSession:
             return
         self._take(outcome)
         parts = outcome.parts
-        trials = sum(x.trials for x in parts)
-        if trials < sum(x.trials for x in pieces):
+        trials = sum(part.trials for part in parts)
+        if trials < sum(piece.trials for piece in pieces):
             self._submit_rest(task, pieces, outcome)
-        self.plan.update_rate(trials, sum(x.elapsed_s for x in parts))
+        self.plan.update_rate(trials, sum(part.elapsed_s for part in parts))
 
     def _take_batch(self, work: Work, outcome: Outcome) -> Work:
         """Record the batch of a task, if it has one, and return the task's other work."""
@@ -247,14 +255,15 @@ class SweepSession:
             return work
         finished: set[int] = set()
         if (batch := outcome.batch) is not None:
-            finished, trials = {*batch.points}, len(batch.points) * self.spec.trials
-            self.unsaved.samples += [x for x in outcome.samples if x[0] in finished]
+            finished = set(batch.points)
+            trials = len(batch.points) * self.spec.trials
+            self.unsaved.samples += [sample for sample in outcome.samples if sample[0] in finished]
             self.batches.append(batch)
             self.done |= finished
             self.finished += len(finished)
             self.trials += trials
             self.plan.close_wholes(trials, batch.elapsed_s)
-        left = sorted({*work.points} - finished)
+        left = sorted(set(work.points) - finished)
         if outcome.parts or outcome.failures:
             return self.plan.as_pieces(left)
         return replace(work, points=left)
@@ -263,11 +272,11 @@ class SweepSession:
         """A worker returns only some pieces if it was asked to stop or its task is overdue."""
         received = {part[:2]: part.trials for part in outcome.parts}
         received |= {piece[:2]: piece.trials for piece, _ in outcome.failures}
-        left = [
-            piece._replace(first=piece.first + done, trials=piece.trials - done)
-            for piece in pieces
-            if (done := received.get(piece[:2], 0)) < piece.trials
-        ]
+        left = []
+        for piece in pieces:
+            done = received.get(piece[:2], 0)
+            if done < piece.trials:
+                left.append(piece._replace(first=piece.first + done, trials=piece.trials - done))
         for half in filter(None, (left[::2], left[1::2])):
             self._submit(replace(task, pieces=half))
 
@@ -293,10 +302,15 @@ class SweepSession:
         for piece, error in outcome.failures:
             self._fail(piece.point, error)
         for index, begun in outcome.begun.items():  # A resumed point needs its first block first.
-            both = begun, self.unsaved.begun.get(index, begun)
-            self.unsaved.begun[index] = min(both, key=lambda x: x.first)
-        self.unsaved.samples += [x for x in outcome.samples if x[0] in self.plan.open]
-        rows = (row for x in outcome.rows for row in zip(x.counts, x.statistics, strict=True))
+            earlier = self.unsaved.begun.get(index)
+            if earlier is None or begun.first <= earlier.first:
+                self.unsaved.begun[index] = begun
+        self.unsaved.samples += [
+            sample for sample in outcome.samples if sample[0] in self.plan.open
+        ]
+        rows: list[tuple[Sequence[Any], Floats]] = []
+        for block in outcome.rows:
+            rows += zip(block.counts, block.statistics, strict=True)
         finished: list[_Whole] = []
         complete: list[list[Part]] = []
         for part, row in zip(outcome.parts, rows, strict=True):
@@ -327,7 +341,7 @@ class SweepSession:
         wholes, records = zip(*map(join, parts_of_points), strict=True)
         scenarios = [self.spec.simulated(whole.point) for whole in wholes]
         rows = rows_of(block_of(records), [whole.blocks for whole in wholes], scenarios)
-        return [*zip(wholes, rows.counts, rows.statistics, strict=True)]
+        return list(zip(wholes, rows.counts, rows.statistics, strict=True))
 
     def _finish(self, points: Sequence[_Whole]) -> None:
         """Queue the points that have all their trials for the next commit."""
@@ -366,9 +380,9 @@ class SweepSession:
             self.store.add(self.batches[0], _LOCK_TIMEOUT_S)
             del self.batches[0]
         self.saved = time.monotonic()
-        if self.saved - self.folded > _CHECKPOINT_S:
+        if self.saved - self.checkpointed > _CHECKPOINT_S:
             self.store.file.checkpoint()
-            self.folded = self.saved
+            self.checkpointed = self.saved
 
     def _save_last(self) -> None:
         """Commit the last results. Raises RunError if another program keeps the file locked."""
@@ -378,7 +392,8 @@ class SweepSession:
                 return self._save()
             except BusyError as error:
                 if time.monotonic() > until:
-                    lost = len(self.unsaved.finished) + sum(len(x.points) for x in self.batches)
+                    in_batches = sum(len(batch.points) for batch in self.batches)
+                    lost = len(self.unsaved.finished) + in_batches
                     problem = f"{error}, and {lost:,} finished points could not be stored"
                     raise RunError(f"{problem}; run the same command again") from None
 
@@ -402,7 +417,8 @@ def _resumable(store: Store, stored: Callable[[], str], points: range) -> Iterat
             raise
         kept = f"{stored()} of {len(points):,} points are stored in {store.path}"
         remedy = "run the same command again to resume"
-        raise type(error)("; ".join([*map(str, error.args), kept, remedy])) from None
+        reasons = [str(argument) for argument in error.args]
+        raise type(error)("; ".join([*reasons, kept, remedy])) from None
 
 
 def _machine() -> str:

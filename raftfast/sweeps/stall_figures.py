@@ -22,7 +22,8 @@ def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> 
     check_crashes(crashes)
     if stalls == "own":
         of_scenario(spec.scenario(0))
-    lengths = None if stalls == "own" else stall_event(stalls)["for_ms"]
+        return {"per_day": None, "for_ms": None, "crashes": crashes}
+    lengths = stall_event(stalls)["for_ms"]
     return {"per_day": lengths and stalls[0], "for_ms": lengths, "crashes": crashes}
 
 
@@ -46,10 +47,15 @@ def complete(store: Store, settings: dict[str, Any], workers: Executor, report: 
 
 def _figures(settings: dict[str, Any], spec: Spec, point: int) -> list[float] | str:
     """Return the values of FIGURES and the ends of their intervals, or an error message."""
-    stalls = settings["for_ms"] and (settings["per_day"], settings["for_ms"])
+    stalls: Stalls | Literal["own"] = "own"
+    if settings["for_ms"]:
+        stalls = (settings["per_day"], settings["for_ms"])
     try:
-        scenario = with_stalls(spec.scenario(point), stalls or "own")
+        scenario = with_stalls(spec.scenario(point), stalls)
         found = LongTrials(scenario, of_scenario(scenario), settings["crashes"]).expectation()
     except RaftfastError as error:
         return str(error)
-    return [x for name in FIGURES for x in (getattr(found, name), *found.interval(name))]
+    figures: list[float] = []
+    for name in FIGURES:
+        figures += [getattr(found, name), *found.interval(name)]
+    return figures

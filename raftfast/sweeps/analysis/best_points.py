@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,6 +18,7 @@ from ...statistics.intervals import trials_for
 from ...statistics.metric import Metric, full_metric
 from ..columns import SweepColumns
 from ..conditions import Condition
+from ..specs.axes import are_numbers
 from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
@@ -49,7 +50,8 @@ A table shows as many extra columns as fit beside the ranked column.
 
 _MORE_STALLING = ("failover_ms", "needless_per_month")
 
-_COUNT, _REGIONS_MAX = 10, 3
+_COUNT = 10
+_REGIONS_MAX = 3
 _ROWS_MAX = 10_000
 
 PointRow = Mapping[str, Any]
@@ -135,7 +137,11 @@ class BestPoints:
     @property
     def binned(self) -> list[str]:
         """The keys in `per` that were put into bins."""
-        return [x for x in self.per if any(isinstance(y.values[x], Span) for y in self.groups)]
+        binned = []
+        for key in self.per:
+            if any(isinstance(group.values[key], Span) for group in self.groups):
+                binned.append(key)
+        return binned
 
     @property
     def rows(self) -> list[PointRow]:
@@ -166,15 +172,22 @@ class BestPoints:
 
     def records(self, names: Sequence[str]) -> list[dict[str, Any]]:
         """Return these columns of each row. A group without points has a row with only its keys."""
-        return [
-            {
-                **{name: None if isinstance(x := row.get(name), Span) else x for name in names},
-                **{f"{key}.bin": group.values[key] for key in self.binned},
-                **self._region_cells(group.region),
-            }
-            for group in self.groups
-            for row in group.rows or ([group.values] if self.per else [])
-        ]
+        binned = self.binned
+        records = []
+        for group in self.groups:
+            rows = group.rows
+            if not rows and self.per:
+                rows = [group.values]
+            for row in rows:
+                cells = {name: row.get(name) for name in names}
+                # A bin is not a value of its key, so it has a column of its own.
+                record = {
+                    name: None if isinstance(cell, Span) else cell for name, cell in cells.items()
+                }
+                record |= {f"{key}.bin": group.values[key] for key in binned}
+                record |= self._region_cells(group.region)
+                records.append(record)
+        return records
 
     def _region_cells(self, region: Region | None) -> dict[str, Any]:
         ranges = self.ranges_of(region)
@@ -192,9 +205,9 @@ class BestPoints:
     @property
     def unlike(self) -> list[str]:
         """The keys of the environment, including the size, in which the rows of `per` differ."""
-        keys = (
-            x for x in self.settings if self.per and x.startswith((*ENVIRONMENT, "cluster.nodes"))
-        )
+        if not self.per:
+            return []
+        keys = [key for key in self.settings if key.startswith((*ENVIRONMENT, "cluster.nodes"))]
         return [key for key in keys if len({str(row[key]) for row in self.rows}) > 1]
 
 
@@ -217,13 +230,13 @@ def best_points(
     and otherwise ten. `more` are further columns to display. With `groups_max`, only the groups
     that `spread` selects get their rows and rivals.
     """
-    lasting = result.main_time == "unavailable_ms"
-    by = result.sort_column(by or f"{result.main_time}.{'mean' if lasting else 'p99'}")
+    statistic = "mean" if result.main_time == "unavailable_ms" else "p99"
+    by = result.sort_column(by or f"{result.main_time}.{statistic}")
     largest = Metric.of(by).is_better_if_larger if largest is None else largest
     if worst:
         refuse_given("applies only to the best points", frontier=frontier)
         largest = not largest
-    per = [*dict.fromkeys(_swept(result, key) for key in per)]
+    per = list(dict.fromkeys(_swept(result, key) for key in per))
     frontier = None if frontier is None else _second_column(result, frontier, by)
     compared = [condition.column for condition in result.conditions(where)]
     named = (by, *filter(None, [frontier]), *compared, *map(result.column, more or ()))
@@ -231,15 +244,18 @@ def best_points(
     is_named = bool(more)
     if more is None and result.table.added:
         more = [*compared, *_MORE_STALLING]
-    usual = (full_metric(x, result.main_time) for x in (_MORE_LASTING if lasting else _MORE))
-    names = [*compared, *usual] if more is None else more
-    swept = [*dict.fromkeys([*per, *result.keys_swept])]
+    names = [*compared, *_usual_columns(result.main_time)] if more is None else more
+    swept = list(dict.fromkeys([*per, *result.keys_swept]))
     ranges = dict.fromkeys(PART_KEYS[key][0] for key in swept if key in PART_KEYS)
     shown = ("point", by, frontier, *swept, *ranges)
-    others = [x for x in dict.fromkeys(map(result.column, names)) if x not in shown]
+    others = [name for name in dict.fromkeys(map(result.column, names)) if name not in shown]
     every = filter(None, (by, *result.interval_of(by), frontier, *per, *ranges, *others, *compared))
     derived = [name for name in every if name not in result.columns]
-    on_keys = [x for x in result.conditions(where) if x.column in (*swept, *DERIVED)]
+    on_keys = [
+        condition
+        for condition in result.conditions(where)
+        if condition.column in (*swept, *DERIVED)
+    ]
     has_limits = len(on_keys) < len(compared)
     timeouts = [key for key in swept if key.startswith("timeouts.") and key not in per]
     environment = [key for key in swept if key.startswith(ENVIRONMENT)]
@@ -250,7 +266,8 @@ def best_points(
         )
         points = ranked(result, by, largest=largest, where=where)
         groups, places = _groups(result, points, per, on_keys)
-        regions = _sampled_settings(result, per) if per and not (frontier or worst) else []
+        wants_regions = per and not (frontier or worst)
+        regions = _sampled_settings(result, per) if wants_regions else []
         if regions and has_limits:
             _add_safest_regions(result, regions, zip(groups, places, strict=True), points)
         elif regions:
@@ -261,23 +278,14 @@ def best_points(
             chosen = _frontiers(result, chosen, (by, largest), frontier)
         elif per and not worst:
             _count_rivals(result, filled, by)
-        count = count or (_ROWS_MAX if frontier else 1 if per else _COUNT)
-        rows = {
-            row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
-            for row in result.rows_of([x for points in chosen for x in points[:count]], derived)
-        }
-        for name in filter(None, (by, frontier, *others)):
-            cells = [row[name] for row in rows.values()]
-            for point, least in result.table.bounds(name, [*rows], cells).items():
-                rows[point][bound_of(name)] = least
+        count = count or _default_count(per, frontier)
+        displayed = [point for points in chosen for point in points[:count]]
+        rows = _rows_with_bounds(result, displayed, derived, filter(None, (by, frontier, *others)))
         left_out = len(result.without_election(by))
     for group, points in zip(filled, chosen, strict=True):
         group.rows = [rows[point] for point in points[:count]]
-    keys = [
-        key
-        for key in dict.fromkeys((*per, NAME, *swept))
-        if key in per or (key != by and any(row[key] is not None for row in rows.values()))
-    ]
+    keys = _displayed_keys(swept, per, by, rows.values())
+    displayed_timeouts = [key for key in keys if key in timeouts]
     return BestPoints(
         by,
         largest,
@@ -297,8 +305,47 @@ def best_points(
         filtered=compared,
         worst=worst,
         regions=regions if any(group.region for group in groups) else (),
-        edges={} if frontier else _edges(result, groups, [x for x in keys if x in timeouts]),
+        edges={} if frontier else _edges(result, groups, displayed_timeouts),
     )
+
+
+def _usual_columns(main_time: str) -> list[str]:
+    names = _MORE_LASTING if main_time == "unavailable_ms" else _MORE
+    return [full_metric(name, main_time) for name in names]
+
+
+def _default_count(per: Sequence[str], frontier: str | None) -> int:
+    if frontier:
+        return _ROWS_MAX
+    return 1 if per else _COUNT
+
+
+def _rows_with_bounds(
+    result: SweepColumns, points: Sequence[int], derived: Sequence[str], bounded: Iterable[str]
+) -> dict[int, dict[str, Any]]:
+    """Return each point's row, with its name and the bounds of unknown values in `bounded`."""
+    rows = {
+        row["point"]: {**row, NAME: result.spec.point(row["point"]).name}
+        for row in result.rows_of(points, derived)
+    }
+    for name in bounded:
+        cells = [row[name] for row in rows.values()]
+        for point, least in result.table.bounds(name, list(rows), cells).items():
+            rows[point][bound_of(name)] = least
+    return rows
+
+
+def _displayed_keys(
+    swept: Sequence[str], per: Sequence[str], by: str, rows: Collection[PointRow]
+) -> list[str]:
+    """Return the keys in `per`, and the other keys except `by` that have a value in some row."""
+    keys = list(per)
+    for key in dict.fromkeys((NAME, *swept)):
+        if key in per or key == by:
+            continue
+        if any(row[key] is not None for row in rows):
+            keys.append(key)
+    return keys
 
 
 def _bins_of(result: SweepColumns, keys: Sequence[str]) -> dict[str, Bins]:
@@ -336,9 +383,14 @@ def spread(groups: Sequence[Group], most: int) -> Sequence[Group]:
 def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
     """With fewer trials, even a point without any slow trial may be above a limit on their
     share."""
-    limits = (x for x in result.conditions(where) if x.sign in ("<", "<="))
-    shares = [x.operand for x in limits if Metric.of(x.column).is_share and 0 < x.operand < 1]
-    needed = trials_for(min(shares)) if shares and min(shares) > 1e-15 else 0
+    shares = []
+    for condition in result.conditions(where):
+        is_limit = condition.sign in ("<", "<=") and Metric.of(condition.column).is_share
+        if is_limit and 0 < condition.operand < 1:
+            shares.append(condition.operand)
+    if not shares or min(shares) <= 1e-15:
+        return 0
+    needed = trials_for(min(shares))
     return needed if needed > result.spec.trials else 0
 
 
@@ -348,10 +400,17 @@ def _edges(result: SweepColumns, groups: Sequence[Group], keys: Sequence[str]) -
     for key in keys:
         (values,) = result.table.columns([key])
         best = [values[place] for place in places]
-        if all(type(x) in (int, float) for x in best):
-            tried = [] if result.table.numbers(key) is None else sorted({*values} - {None})
-            if len(tried) > 2 and (tried[0] in best or tried[-1] in best):
-                edges[key] = "smallest" if tried[0] in best else "largest"
+        if not are_numbers(best):
+            continue
+        if result.table.numbers(key) is None:
+            continue
+        tried = sorted(set(values) - {None})
+        if len(tried) <= 2:
+            continue
+        if tried[0] in best:
+            edges[key] = "smallest"
+        elif tried[-1] in best:
+            edges[key] = "largest"
     return edges
 
 
@@ -380,8 +439,10 @@ def _groups(
     is empty if it has finished points but none of them is in `points`. Raises InputError if there
     are more groups than a table can show.
     """
-    if not per or not result["point"].size:
-        return [] if per else [Group({}, points)], []
+    if not per:
+        return [Group({}, points)], []
+    if not result["point"].size:
+        return [], []
     meets, (_, *columns) = result.table.meet(on_keys, per)
     most = 9 if sum(map(is_sampled, columns)) < 2 else 5
     bins = [Bins.of(values, most) for values in columns]
@@ -398,21 +459,22 @@ def _groups(
         ends = np.bincount(group_of[rows], minlength=firsts.size).cumsum()
         return np.split(rows[group_of[rows].argsort(kind="stable")], ends[:-1])
 
-    numbers, places = result["point"].astype(np.int64), divided(np.flatnonzero(meets))
-    groups = [
-        Group(
-            {key: x.values[x.index[first]] for key, x in zip(per, bins, strict=True)},
-            numbers[chosen].tolist(),
-        )
-        for first, chosen in zip(firsts, divided(numbers.searchsorted(points)), strict=True)
-    ]
+    numbers = result["point"].astype(np.int64)
+    places = divided(np.flatnonzero(meets))
+    groups = []
+    for first, chosen in zip(firsts, divided(numbers.searchsorted(points)), strict=True):
+        shared = {name: key.values[key.index[first]] for name, key in zip(per, bins, strict=True)}
+        groups.append(Group(shared, numbers[chosen].tolist()))
     return groups, places
 
 
 def _sampled_settings(result: SweepColumns, per: Sequence[str]) -> list[str]:
     """Return the first few settings of a sample, beginning with a numeric timeout."""
-    axes = (x for x in result.spec.parts.axes if any(map(is_sampled, x.columns)))
-    drawn = {key: is_sampled(y) for x in axes for key, y in zip(x.keys, x.columns, strict=True)}
+    drawn: dict[str, bool] = {}
+    for axis in result.spec.parts.axes:
+        are_sampled = [is_sampled(column) for column in axis.columns]
+        if any(are_sampled):
+            drawn.update(zip(axis.keys, are_sampled, strict=True))
     keys = [key for key in drawn if key not in per and not key.startswith(ENVIRONMENT)]
     keys.sort(key=lambda key: (not drawn[key], not key.startswith("timeouts.")))
     return keys[:_REGIONS_MAX] if keys and drawn[keys[0]] else []
@@ -421,10 +483,13 @@ def _sampled_settings(result: SweepColumns, per: Sequence[str]) -> list[str]:
 def _count_rivals(result: SweepColumns, groups: Sequence[Group], by: str) -> None:
     if not result.interval_of(by):
         return
-    numbers, values, lows, highs = (result[x] for x in ("point", by, *result.interval_of(by)))
+    numbers = result["point"]
+    values = result[by]
+    lows, highs = (result[end] for end in result.interval_of(by))
     for group in groups:
         if group.points:
-            best, *_ = places = numbers.searchsorted(group.points)
+            places = numbers.searchsorted(group.points)
+            best = places[0]
             is_apart = (lows[places] > highs[best]) | (highs[places] < lows[best])
             has_figure = ~np.isnan(np.fmin(values[places], lows[places]))
             group.rivals = int((~is_apart & has_figure)[1:].sum())
@@ -440,17 +505,19 @@ def _frontiers(
     """
     by, largest = first
     numbers = result["point"]
-    xs = numbers_of(result, by) * (-1 if largest else 1)
-    ys = numbers_of(result, second, "frontier") * (
-        -1 if Metric.of(second).is_better_if_larger else 1
-    )
-    ys[np.isin(numbers, [*result.without_election(second)])] = np.nan
+    # Choose the signs so that smaller is better in both coordinates.
+    x_sign = -1 if largest else 1
+    y_sign = -1 if Metric.of(second).is_better_if_larger else 1
+    xs = numbers_of(result, by) * x_sign
+    ys = numbers_of(result, second, "frontier") * y_sign
+    ys[np.isin(numbers, list(result.without_election(second)))] = np.nan
     ys[result.is_leaderless()] = np.nan
     frontiers = []
     for points in groups:
         places = numbers.searchsorted(points)
         pairs = zip(xs[places].tolist(), ys[places].tolist(), points, strict=True)
-        last, unbeaten = (math.inf, math.inf), []
+        last = (math.inf, math.inf)
+        unbeaten = []
         for x, y, point in sorted(pair for pair in pairs if not math.isnan(pair[0] + pair[1])):
             if y < last[1] or (x, y) == last:
                 last = x, y

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ..conditions import order
-from ..specs.axes import comparable
+from ..specs.axes import are_numbers, comparable, round_to_12_digits
 
 _DISTINCT_MAX = 20
 _LOG_RATIO = 5
@@ -32,9 +32,9 @@ class Span(NamedTuple):
 def is_sampled(values: Sequence[Any]) -> bool:
     """Return whether a key has many numbers in no order. Those of a grid's axis rise or repeat."""
     first = values[:_LOOKED_AT]
-    if not all(type(x) in (int, float) for x in first):
+    if not are_numbers(first):
         return False
-    steps = np.diff([*dict.fromkeys(first)])
+    steps = np.diff(list(dict.fromkeys(first)))
     return steps.size >= _DISTINCT_MAX and min((steps > 0).mean(), (steps < 0).mean()) > 0.2
 
 
@@ -69,31 +69,49 @@ class Bins:
             index = np.searchsorted(edges[1:-1], numbers, side="right")
             index[np.isnan(numbers)] = len(spans)
             return cls([*spans, None][: index.max() + 1], index)
-        are_numbers = {*map(type, values)} <= {int, float}
-        names = [*map(cache(comparable) if are_numbers else comparable, values)]
+        normalise = cache(comparable) if are_numbers(values) else comparable
+        names = list(map(normalise, values))
         distinct = dict(zip(names, values, strict=True))
-        places = {x: i for i, x in enumerate(sorted(distinct, key=lambda x: order(distinct[x])))}
-        return cls([distinct[x] for x in places], np.array([places[x] for x in names], np.intp))
+        in_order = sorted(distinct, key=lambda name: order(distinct[name]))
+        places = {name: place for place, name in enumerate(in_order)}
+        index = np.array([places[name] for name in names], np.intp)
+        return cls([distinct[name] for name in in_order], index)
 
 
 def _edges(numbers: Floats, most: int) -> list[float]:
     low, high = float(numbers.min()), float(numbers.max())
     # A bin that the sample barely touches would have few points, and an edge that nobody tried.
     first, last = np.quantile(numbers, (0.2 / most, 1 - 0.2 / most))
-    if is_logarithmic(numbers):
-        decades = range(math.floor(math.log10(low)), math.ceil(math.log10(high)))
-        choices = [[x * 10.0**k for k in decades for x in steps] for steps in _LOG_STEPS]
-    else:
-        unit = 10.0 ** math.floor(math.log10((high - low) / most))
-        steps = (unit * x for x in (1, 2, 2.5, 5, 10))
-        choices = [[k * x for k in range(int(low // x), int(high // x) + 1)] for x in steps]
-    inner = [[float(f"{x:.12g}") for x in edges if first < x < last] for edges in choices]
-    chosen = next((x for x in inner if len(x) < most), inner[-1])
+    choices = _log_edges(low, high) if is_logarithmic(numbers) else _linear_edges(low, high, most)
+    # Take the finest choice with few enough bins, or else the coarsest choice.
+    for edges in choices:
+        chosen = [round_to_12_digits(edge) for edge in edges if first < edge < last]
+        if len(chosen) < most:
+            break
     ends = [low, *chosen, high]
     return [_near(low, ends[1] - low), *chosen, _near(high, high - ends[-2])]
+
+
+def _log_edges(low: float, high: float) -> list[list[float]]:
+    """Return several choices of round edges for a logarithmic axis, the finest first."""
+    decades = range(math.floor(math.log10(low)), math.ceil(math.log10(high)))
+    choices = []
+    for steps in _LOG_STEPS:
+        choices.append([step * 10.0**decade for decade in decades for step in steps])
+    return choices
+
+
+def _linear_edges(low: float, high: float, most: int) -> list[list[float]]:
+    """Return several choices of round edges at equal distances, the finest first."""
+    unit = 10.0 ** math.floor(math.log10((high - low) / most))
+    choices = []
+    for factor in (1, 2, 2.5, 5, 10):
+        width = unit * factor
+        choices.append([k * width for k in range(int(low // width), int(high // width) + 1)])
+    return choices
 
 
 def _near(value: float, width: float) -> float:
     """Return the roundest number within a tenth of `width`."""
     rounded = (0.0, *(float(f"{value:.{digits}g}") for digits in range(1, 18)))
-    return next(x for x in rounded if abs(x - value) <= width / 10)
+    return next(number for number in rounded if abs(number - value) <= width / 10)

@@ -23,7 +23,7 @@ from ...statistics.effects import (
     levels_of_scattered,
     product_of_scattered,
 )
-from ..specs.axes import Axis
+from ..specs.axes import Axis, are_numbers
 from .pairing import Pairing
 
 _INTERACTING_MAX = 12
@@ -87,7 +87,7 @@ class Effect:
 
     @property
     def keys(self) -> list[str]:
-        return [*self.best]
+        return list(self.best)
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,20 +122,18 @@ class EffectGrid:
         self.values = values
         self.errors = errors
         self.levels = [levels_in_grid(values, errors, i) for i in range(len(axes))]
-        scattered = [
-            _Scattered(axis, levels)
-            for axis, levels in zip(axes, self.levels, strict=True)
-            if len(axis.keys) > 1 and levels is not None and _varies(levels)
-        ]
+        scattered = []
+        for axis, levels in zip(axes, self.levels, strict=True):
+            if len(axis.keys) > 1 and levels is not None and _varies(levels):
+                scattered.append(_Scattered(axis, levels))
         self.scattered = {sample.axis: sample for sample in scattered if any(sample.levels)}
 
     def pair(self, pairing: Pairing, *, may_replay: bool) -> None:
         """Narrow the intervals of the effects. The largest effects get the replays first."""
-        separate = {
-            i: levels
-            for i, (axis, levels) in enumerate(zip(self.axes, self.levels, strict=True))
-            if levels and axis.keys not in self.scattered and "seed" not in axis.keys
-        }
+        separate = {}
+        for i, (axis, levels) in enumerate(zip(self.axes, self.levels, strict=True)):
+            if levels and axis.keys not in self.scattered and "seed" not in axis.keys:
+                separate[i] = levels
         for i in sorted(separate, key=lambda i: -separate[i].spread()[2]):
             self.levels[i] = pairing.narrowed(separate[i], i, self.errors, may_replay=may_replay)
 
@@ -154,7 +152,8 @@ class EffectGrid:
 
     def _is_beaten(self, i: int, best: int) -> bool:
         """Return whether a value of axis `i` is worse than another anywhere, beyond the noise."""
-        values, errors = (x.take([best], axis=i) for x in (self.values, self.errors))
+        values = self.values.take([best], axis=i)
+        errors = self.errors.take([best], axis=i)
         noise = np.hypot(self.errors, errors)
         noise = np.where(np.isfinite(noise), noise, 0.0)
         return bool(np.any(values - self.values > z_of(ALPHA / self.values.size) * noise))
@@ -203,11 +202,14 @@ class EffectGrid:
         """
         i = self._axis_of(effect)
         axis = self.axes[i]
-        if axis.keys in self.scattered or (levels := self.levels[i]) is None:
+        levels = self.levels[i]
+        if axis.keys in self.scattered or levels is None:
             return None
         ends = levels.spread()[:2]
-        values, errors = (x.take(ends, axis=i).swapaxes(0, i) for x in (self.values, self.errors))
-        changes, noise = np.ravel(values[1] - values[0]), np.ravel(np.hypot(*errors))
+        values = self.values.take(ends, axis=i).swapaxes(0, i)
+        errors = self.errors.take(ends, axis=i).swapaxes(0, i)
+        changes = np.ravel(values[1] - values[0])
+        noise = np.ravel(np.hypot(*errors))
         is_above = changes - z_of(ALPHA / changes.size) * noise > (effect.difference or 0.0)
         return float(changes[is_above].max()) if is_above.any() else None
 
@@ -217,7 +219,7 @@ class EffectGrid:
             return f"has more than {VALUES_MAX:,} values, too many for a grid with gaps"
         there = np.isfinite(self.values)
         for k, other in enumerate(self.axes):
-            rest = tuple({*range(len(self.axes))} - {i, k})
+            rest = tuple(set(range(len(self.axes))) - {i, k})
             table = np.asarray(there.any(axis=rest))
             if k != i and not are_linked(table if i < k else table.T):
                 return f"changes only together with {' and '.join(other.keys)}"
@@ -232,15 +234,16 @@ class EffectGrid:
             if levels is not None and _varies(levels) and self.axes[i].keys not in self.scattered
         }
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
-        pairs = [*combinations(order, 2)]
-        interactions = [x for sample in self.scattered.values() for x in sample.interactions()]
+        pairs = list(combinations(order, 2))
+        interactions: list[Interaction] = []
+        for sample in self.scattered.values():
+            interactions += sample.interactions()
         for i, k in pairs:
             best, worst, *_ = spreads[i]
-            values, errors = (
-                [np.asarray(x.take(end, axis=i)) for end in (best, worst)]
-                for x in (self.values, self.errors)
-            )
-            levels = levels_in_grid(values[1] - values[0], np.hypot(*errors), k - (k > i))
+            values = [np.asarray(self.values.take(end, axis=i)) for end in (best, worst)]
+            errors = [np.asarray(self.errors.take(end, axis=i)) for end in (best, worst)]
+            dimension = k - 1 if k > i else k  # The differences lack dimension i.
+            levels = levels_in_grid(values[1] - values[0], np.hypot(*errors), dimension)
             if levels is None or not _varies(levels):
                 continue
             least, most, _, ends = levels.spread(len(pairs))
@@ -270,12 +273,13 @@ class _Scattered:
     def __init__(self, axis: Axis, levels: Levels) -> None:
         self.axis = axis.keys
         known = np.flatnonzero(np.isfinite(levels.means)).tolist()
-        self.means, self.noise = levels.means[known], levels.noise[known]
+        self.means = levels.means[known]
+        self.noise = levels.noise[known]
         self.settings: list[tuple[Floats, Floats]] = []
         self.values: list[list[Values]] = []
         for key, column in zip(axis.keys, axis.columns, strict=True):
             own = [column[i] for i in known]
-            if {*map(type, own)} <= {int, float}:
+            if are_numbers(own):
                 numbers = np.array(own, dtype=np.float64)
                 knots = knots_of(numbers, len(axis.keys))
             else:
@@ -305,7 +309,9 @@ class _Scattered:
                 others += np.interp(*self.settings[i], levels.means)
         count = max(self.means.size // 4, _POINTS_FOR_KEY * len(self.axis))
         good = np.argsort(others, kind="stable")[:count]
-        settings = [(x[good], knots_of(x[good], len(self.axis))) for x, _ in self.settings]
+        settings = [
+            (numbers[good], knots_of(numbers[good], len(self.axis))) for numbers, _ in self.settings
+        ]
         levels = levels_of_scattered(self.means[good], self.noise[good], settings)[own]
         return math.inf if levels is None else levels.spread()[2]
 
@@ -317,14 +323,15 @@ class _Scattered:
         known = {i: levels for i, levels in enumerate(self.levels) if levels is not None}
         spreads = {i: levels.spread() for i, levels in known.items()}
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
-        pairs = [*combinations(order, 2)]
+        pairs = list(combinations(order, 2))
         z = z_of(ALPHA / max(1, len(pairs)))
         mean = float(self.means.mean())
         at_knots = {i: levels.means - mean for i, levels in known.items()}
         parts = {i: np.interp(*self.settings[i], at_knots[i]) for i in order}
         for i, k in pairs:
             factor, error = product_of_scattered(self.means, self.settings, (parts[i], parts[k]))
-            (best, worst, effect, _), (low, high, other, _) = spreads[i], spreads[k]
+            best, worst, effect, _ = spreads[i]
+            low, high, other, _ = spreads[k]
             change = abs(factor) * effect * other
             # A difference of two effects involves four values, which doubles the noise.
             margin = z * float(np.hypot(error * effect * other, 2 * self.noise.mean()))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 import numpy as np
 
@@ -77,7 +78,8 @@ def importance(
         return Importance(by, [], [], limited, single)
     # Drop single-valued axes, because numpy limits the number of dimensions in an array.
     varying = [axis for axis in axes if len(axis) > 1]
-    value, low, high = (x[:total].reshape([*map(len, varying)]) for x in (value, low, high))
+    shape = [len(axis) for axis in varying]
+    value, low, high = (numbers[:total].reshape(shape) for numbers in (value, low, high))
     sign = -1.0 if largest else 1.0
     unknown = 0.0 if result.interval_of(by) else np.nan
     grid = EffectGrid(varying, sign * value, (high - low) / (2 * Z) + unknown)
@@ -93,21 +95,26 @@ def importance(
         if logs:
             logs.pair(pairing, may_replay=True)
         grid.pair(pairing, may_replay=not logs)
-    effects, interactions = [*grid.effects()], grid.interactions
+    effects = list(grid.effects())
+    interactions = grid.interactions
     ratio_interactions: list[Interaction] = []
     if logs:
-        ratios = {(*effect.keys,): effect for effect in _judged(logs, math.log1p(_LITTLE))}
-        effects = [_with_ratio(effect, ratios.get((*effect.keys,)), logs) for effect in effects]
-        ratio_interactions = [*map(_as_ratios, logs.interactions)]
+        ratios = {tuple(effect.keys): effect for effect in _judged(logs, math.log1p(_LITTLE))}
+        effects = [_with_ratio(effect, ratios.get(tuple(effect.keys)), logs) for effect in effects]
+        ratio_interactions = [_as_ratios(interaction) for interaction in logs.interactions]
     else:
         # Judge an effect on availability relative to the unavailability, 1 - value.
         scale = np.abs(1 - value if by == "rate.availability" else value)[grid.is_good].mean()
         effects = _judged(grid, _LITTLE * float(scale), _LITTLE)
-    effects.sort(
-        key=lambda x: (x.relative.ratio if x.relative else 0, x.difference or 0), reverse=True
-    )
+    effects.sort(key=_size, reverse=True)
     effects += [unknown_effect(axis.keys, ONE_VALUE) for axis in axes if len(axis) == 1]
     return Importance(by, effects, interactions, limited, single, ratio_interactions)
+
+
+def _size(effect: Effect) -> tuple[float, float]:
+    """Return a sort key that compares effects by their ratio, and then by their difference."""
+    ratio = effect.relative.ratio if effect.relative else 0
+    return ratio, effect.difference or 0
 
 
 def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[Effect]:
@@ -117,10 +124,12 @@ def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[
     points and for the very best point. In addition, the upper end of its interval is at most
     `share` times the largest effect, or at most `limit` if `share` is None.
     """
-    effects = [*grid.effects()]
+    effects = list(grid.effects())
     largest = max((effect.difference or 0.0 for effect in effects), default=0.0)
     end_max = limit if share is None else share * largest
-    involved = {key for x in grid.interactions for key in (*x.best, *x.at_most)}
+    involved: set[str] = set()
+    for interaction in grid.interactions:
+        involved.update(interaction.best, interaction.at_most)
 
     def is_negligible(effect: Effect) -> bool:
         is_small = effect.ci95[1] is not None and effect.ci95[1] <= end_max
@@ -135,7 +144,8 @@ def _with_ratio(effect: Effect, of_logs: Effect | None, logs: EffectGrid) -> Eff
     """Return `effect` with its ratio added. The ratio comes from the effect on the logarithms."""
     if of_logs is None or of_logs.difference is None:
         return effect
-    ratio, most = math.exp(of_logs.difference), _exp(logs.largest_effect(of_logs))
+    ratio = math.exp(of_logs.difference)
+    most = _exp(logs.largest_effect(of_logs))
     ends = _exp(of_logs.ci95[0]), _exp(of_logs.ci95[1])
     relative = Ratio(of_logs.best, of_logs.worst, ratio, ends, most)
     return replace(
@@ -152,15 +162,20 @@ def _exp(number: float | None) -> float | None:
     return None if number is None or number > _EXPONENT_MAX else math.exp(number)
 
 
-def _up_to_limit(
-    result: SweepColumns, by: str, column: GridColumn
-) -> tuple[Floats, Floats, Floats]:
+class _Estimates(NamedTuple):
+    value: Floats
+    low: Floats
+    high: Floats
+
+
+def _up_to_limit(result: SweepColumns, by: str, column: GridColumn) -> _Estimates:
     """Return the values of a column, and the lower and upper ends of their intervals.
 
     If a time statistic is unknown because trials reached the time limit, the statistic is computed
     with the times capped at that limit.
     """
-    value, low, high = column.value, column.low, column.high
+    value = column.value
+    low, high = column.low, column.high
     metric = Metric.of(by)
     if metric.statistic == "mean":
         # An interval that was cut off at 0 would understate the standard error.
@@ -174,8 +189,8 @@ def _up_to_limit(
             unknown &= np.isin(column.point, result["point"][result["censored"] > 0])
         places = np.flatnonzero(unknown)
         points = column.point[places].tolist()
-        limits_ms = [limit_ms(metric.column, result.spec.table("stop", x)) for x in points]
+        limits_ms = [limit_ms(metric.column, result.spec.table("stop", point)) for point in points]
         high[places] = np.fmin(high[places], limits_ms)
         value = np.where(unknown & np.isnan(value), high, value)
         low = np.where(unknown & np.isnan(low), value, low)
-    return value, low, high
+    return _Estimates(value, low, high)

@@ -20,7 +20,8 @@ from .point_scores import PointScores
 
 _REPLAYED_LINES = (3, 2)
 """The number of lines to replay, and the number to fall back on if that takes too many events."""
-_STORED_LINES_MAX, _STORED_TRIALS = 32, 100_000
+_STORED_LINES_MAX = 32
+_STORED_TRIALS = 100_000
 """With samples, as many lines are paired as hold this many trials for each value of the key."""
 _LEVELS_MAX = 6
 """If an axis has more values, only its best and its worst value are paired."""
@@ -33,7 +34,8 @@ class Pairing:
     """Pairs the trials of a sweep. `points` has the number of the point at each grid position."""
 
     def __init__(self, points: Ints, trials: int, scores: PointScores) -> None:
-        self._points, self._scores = points, scores
+        self._points = points
+        self._scores = scores
         stored = min(_STORED_LINES_MAX, _STORED_TRIALS // trials) if scores.has_samples else 0
         self._counts = (max(stored, _REPLAYED_LINES[0]), *_REPLAYED_LINES[1:])
         # Differences and ratios use the same lines, so that one replay serves both.
@@ -54,14 +56,19 @@ class Pairing:
         # In a grid with gaps, two levels are also compared by way of all other levels.
         has_gaps = levels.detours is not None
         choices = [known] if len(known) <= _LEVELS_MAX else []
-        choices += [] if has_gaps else [[best, worst]]
+        if not has_gaps:
+            choices.append([best, worst])
         for count in self._counts:
             lines = self._lines.get(axis) or _chosen_lines(noise, count)
             for chosen in choices:
-                if shares := self._shares(chosen, lines, points, errors, may_replay):
-                    self._lines[axis] = lines
-                    shares = dict.fromkeys(shares, max(shares.values())) if has_gaps else shares
-                    return replace(levels, paired={x: y for x, y in shares.items() if y < 1})
+                shares = self._shares(chosen, lines, points, errors, may_replay)
+                if not shares:
+                    continue
+                self._lines[axis] = lines
+                if has_gaps:
+                    shares = dict.fromkeys(shares, max(shares.values()))
+                paired = {pair: share for pair, share in shares.items() if share < 1}
+                return replace(levels, paired=paired)
         return levels
 
     def _shares(
@@ -69,10 +76,13 @@ class Pairing:
     ) -> dict[tuple[int, int], float]:
         """Return the remaining variance for each pair of levels, or nothing without the trials."""
         places = [(level, line) for level in levels for line in lines]
-        scores = self._scores.of([int(points[x]) for x in places], may_replay=may_replay)
+        scores = self._scores.of([int(points[place]) for place in places], may_replay=may_replay)
         if scores is None:
             return {}
-        sides = {x: (lines[x[1]] * errors[x], own) for x, own in zip(places, scores, strict=True)}
+        sides = {
+            (level, line): (lines[line] * errors[level, line], own)
+            for (level, line), own in zip(places, scores, strict=True)
+        }
         return {
             (a, b): remaining_variance([(sides[a, line], sides[b, line]) for line in lines])
             for a, b in combinations(levels, 2)

@@ -19,7 +19,8 @@ from ..part import DIGEST_BYTES, Part
 from ..specs.spec import Spec
 from ..storage.store import Store
 
-_EVENTS_SHARE, _EVENTS_MIN, _EVENTS_MAX = 0.02, 5e7, 5e8
+_EVENTS_MIN, _EVENTS_MAX = 5e7, 5e8
+_EVENTS_SHARE = 0.02
 """Replays may take this share of the sweep's events, within these bounds. Unlike a time, a count
 gives the same output on every machine. It includes the heartbeats that the engine skips."""
 _GROWTH = 32
@@ -30,7 +31,9 @@ class PointScores:
     """The scores (see `statistics.paired_effects`) of one metric at the points of a sweep."""
 
     def __init__(self, store: Store, spec: Spec, metric: Metric) -> None:
-        self._store, self._spec, self._metric = store, spec, metric
+        self._store = store
+        self._spec = spec
+        self._metric = metric
         self._whole = cache(store.whole)
         self._scores: dict[int, Scores | None] = {}
         self._events = 0
@@ -44,9 +47,10 @@ class PointScores:
         wholes = [whole for whole in map(self._whole, points) if whole]
         if len(wholes) < len(points) or len({whole.trials for whole in wholes}) > 1:
             return None
-        for whole in wholes if self.has_samples else ():
-            if whole.point not in self._scores and (trials := self._stored(whole)):
-                self._keep(whole.point, trials)
+        if self.has_samples:
+            for whole in wholes:
+                if whole.point not in self._scores and (trials := self._stored(whole)):
+                    self._keep(whole.point, trials)
         if missing := [whole for whole in wholes if whole.point not in self._scores]:
             in_sweep = self._spec.size * sum(whole.events for whole in wholes) / len(wholes)
             limit = min(max(_EVENTS_SHARE * in_sweep, _EVENTS_MIN), _EVENTS_MAX)
@@ -56,7 +60,8 @@ class PointScores:
             for whole in missing:
                 self._keep(whole.point, self._replayed(whole, limit))
         scores = [self._scores[point] for point in points]
-        return scores if len({x.values.size for x in scores if x}) == 1 else None
+        sizes = {own.values.size for own in scores if own}
+        return scores if len(sizes) == 1 else None
 
     def _keep(self, point: int, trials: Columns | None) -> None:
         self._scores[point] = None
@@ -65,9 +70,11 @@ class PointScores:
             self._scores[point] = scores_of(self._metric, trials, timeout_ms)
 
     def _stored(self, whole: Part) -> Columns | None:
-        trials, wanted = Columns(), min(whole.trials, _STORED_MAX)
+        trials = Columns()
+        wanted = min(whole.trials, _STORED_MAX)
         for first, count, packed in self._store.samples(whole.point):
-            if first == trials.trials < wanted and count <= BLOCK:
+            is_next = first == trials.trials
+            if is_next and first < wanted and count <= BLOCK:
                 try:
                     trials.add(first, unpack_samples(packed, count))
                 except ValueError as error:
@@ -77,14 +84,16 @@ class PointScores:
 
     def _replayed(self, whole: Part, events_max: float) -> Columns | None:
         """Return the first block of trials, if simulating it again gives the stored digest."""
-        trials, wanted = Columns(), min(whole.trials, BLOCK)
+        trials = Columns()
+        wanted = min(whole.trials, BLOCK)
         try:
             scenario = self._spec.simulated(whole.point)
             if is_code(scenario.timeouts.strategy):
                 return None
             worker = Worker(engine_config(scenario), engine.name())
             # Run growing chunks, because the stored count of events may be too low.
-            while (first := trials.trials) < wanted and self._events <= events_max:
+            while trials.trials < wanted and self._events <= events_max:
+                first = trials.trials
                 count = min(wanted - first, _GROWTH * first + 1)
                 run = partial(worker.run, scenario.seed, first, count)
                 values, events = interruptible(run, worker.stop)

@@ -16,8 +16,10 @@ from .bins import Bins, Span
 
 RELIABLE = 0.9
 """The least share of qualifying points in a range that is shown."""
-_NEARLY_ALL, _GAIN_MIN = 0.95, 0.05
-_POINTS_MIN, _PARTS = 10, 9
+_NEARLY_ALL = 0.95
+_GAIN_MIN = 0.05
+_POINTS_MIN = 10
+_PARTS = 9
 
 Places = NDArray[np.intp]
 
@@ -60,8 +62,12 @@ def safest(
         i = max(parts, key=lambda i: qualifies[parts[i]].mean())
         found = _widest(name, first[parts[i]], qualifies[parts[i]])
         if found and found.outcome >= best.outcome + _GAIN_MIN:
-            best, places, fixed[key] = found, parts[i], keys[key].values[i]
-    return best and best._replace(values={**best.values, **fixed})
+            best = found
+            places = parts[i]
+            fixed[key] = keys[key].values[i]
+    if best is None:
+        return None
+    return best._replace(values={**best.values, **fixed})
 
 
 def _widest(name: str, key: Floats, qualifies: Bools) -> Region | None:
@@ -82,8 +88,9 @@ def _widest(name: str, key: Floats, qualifies: Bools) -> Region | None:
         end = start + parts[best].size
     span = Span(*key[in_order[[start, end - 1]]].tolist())
     # The ends are random points, so more than two digits would be false precision.
-    rough = Span(*(float(f"{x:.2g}") for x in span))
-    span = rough if rough.high - rough.low > (span.high - span.low) / 2 else span
+    rough = Span(float(f"{span.low:.2g}"), float(f"{span.high:.2g}"))
+    if rough.high - rough.low > (span.high - span.low) / 2:
+        span = rough
     return Region({name: span}, end - start, float(marks[start:end].mean()))
 
 
@@ -99,9 +106,13 @@ def best_bins(
         if len(parts) < 2:
             break
         # The mean breaks the ties of a share whose median is 0.
-        *_, i = min((np.median(costs[x]), costs[x].mean(), i) for i, x in parts.items())
-        places, chosen[key] = parts[i], bins.values[i]
-    if not chosen or np.isinf(median := float(np.median(costs[places]))):
+        *_, best = min((np.median(costs[part]), costs[part].mean(), i) for i, part in parts.items())
+        places = parts[best]
+        chosen[key] = bins.values[best]
+    if not chosen:
+        return None
+    median = float(np.median(costs[places]))
+    if np.isinf(median):
         return None
     return Region(chosen, places.size, sign * median)
 

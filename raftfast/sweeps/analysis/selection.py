@@ -13,8 +13,10 @@ from ...errors import InputError
 from ..columns import SweepColumns
 from ..specs.grid import Grid
 
-MISSING, FILTERED = -1, -2
-"""Placeholder point numbers for a point with no result and a point that was filtered out."""
+MISSING = -1
+"""The placeholder point number for a point with no result."""
+FILTERED = -2
+"""The placeholder point number for a point that was filtered out."""
 
 
 def ranked(
@@ -73,7 +75,7 @@ class GridColumn:
         with result.unchanging():
             points_in_order = ranked(result, name, largest=largest, where=where)
             points = result["point"].astype(np.int64)
-            columns = [numbers_of(result, x) for x in (name, *result.interval_of(name))]
+            columns = [numbers_of(result, column) for column in (name, *result.interval_of(name))]
         is_ranked = np.zeros(result.spec.size, dtype=bool)
         is_ranked[points_in_order] = True
         meets = is_ranked[points]

@@ -48,7 +48,8 @@ class Adaptive:
         if type(precision) not in (int, float) or not 0 < precision < 1e9:
             expected = "a number above 0, a share of the metric's value"
             raise at.part("precision").mismatch(precision, expected)
-        metric, known = single_metric(str(table.get("metric", _METRIC)), main_time), metrics()
+        metric = single_metric(str(table.get("metric", _METRIC)), main_time)
+        known = metrics()
         if metric not in known:
             expected = "COLUMN.mean, .p50, .p99, .p99.9 or rate.NAME"
             raise at.part("metric").mismatch(metric, expected, known)
@@ -69,7 +70,8 @@ class Adaptive:
 
     def check_scenario(self, scenario: Simulated) -> None:
         """Raise InputError if the metric has no value in a scenario."""
-        if (inapplicable := inapplicability(self.metric, scenario)) and not inapplicable.has_value:
+        inapplicable = inapplicability(self.metric, scenario)
+        if inapplicable and not inapplicable.has_value:
             raise Origin("adaptive.metric", self.source).wrong(self.metric, inapplicable.reason)
 
     @property

@@ -47,11 +47,14 @@ def spec_of(
     else:
         if given is None:
             tables: Any = {"base": with_preset({}, preset)}
+        elif isinstance(given, Scenario):
+            tables = with_preset({"base": given}, preset)
         else:
-            tables = with_preset({"base": given} if isinstance(given, Scenario) else given, preset)
+            tables = with_preset(given, preset)
         parser = SpecParser.of_tables(tables, None, Path.cwd())
     codes: dict[str, Any] = {}
-    parts = parser.parts(overrides, [_loaded(axis, codes) for axis in axes], under, keys, strategy)
+    loaded_axes = [_loaded(axis, codes) for axis in axes]
+    parts = parser.parts(overrides, loaded_axes, under, keys, strategy)
     return Spec(with_common_unit(replace(parts, codes={**parts.codes, **codes})))
 
 
@@ -67,7 +70,8 @@ def _loaded(axis: Axis, codes: dict[str, Any]) -> Axis:
     from ...scenarios.strategy_code import loaded
 
     references = []
-    for reference, code in (loaded(str(value)) for value in axis.columns[0]):
+    for value in axis.columns[0]:
+        reference, code = loaded(str(value))
         references.append(reference)
         codes.update(code)
     return replace(axis, columns=(references,))
@@ -80,15 +84,19 @@ def sorted_keywords(
     own = [given.timeouts.formula] if isinstance(given, Scenario) else formulas_in_file(given)
     formulas = [strategy, *own, *formulas_in([given, vary, keys])]
     keys = plain_data(keyword_keys(keys, formulas))
-    lists = {x: keys.pop(x) for x in [*keys] if not is_one_value(x, keys[x])}
+    lists = {key: value for key, value in keys.items() if not is_one_value(key, value)}
+    keys = {key: value for key, value in keys.items() if key not in lists}
     preset = keys.pop("preset", None)
     if under is None and builtin.is_name(given):
-        given, under = None, given
+        under = given
+        given = None
     elif isinstance(given, str) and (vary or lists or keys) and not presets.is_file(given):
         if preset not in (None, given):
             warn_unused("is replaced by preset", **{repr(given): given})
-        given, preset = None, preset or given
-    given = keys.pop("file", None) if given is None else given
+        preset = preset or given
+        given = None
+    if given is None:
+        given = keys.pop("file", None)
     if not vary and not lists and isinstance(given, Scenario | None):
         Scenario.of(None, **keys)  # A mistyped argument gets its own error.
         raise InputError("is missing; pass a scenario and vary={'nodes': [3, 5]}", key="vary")
@@ -108,11 +116,15 @@ def axes_of(vary: Mapping[str, Any], preset: str | None, formulas: Sequence[obje
 
 
 def _values(key: str, values: object) -> object:
-    return [keyword_value(key, x) for x in values] if isinstance(values, list | tuple) else values
+    if isinstance(values, list | tuple):
+        return [keyword_value(key, value) for value in values]
+    return values
 
 
 def left_out(reasons: Sequence[str], size: int) -> list[str]:
     """Return the lines that name the points that `Spec.without_conflicts` has left out."""
-    more = [f"and {len(reasons) - _NAMED_MAX:,} more"] if reasons[_NAMED_MAX:] else []
-    lines = (f"  {line}" for line in (*reasons[:_NAMED_MAX], *more))
+    named = list(reasons[:_NAMED_MAX])
+    if len(reasons) > _NAMED_MAX:
+        named.append(f"and {len(reasons) - _NAMED_MAX:,} more")
+    lines = [f"  {line}" for line in named]
     return [f"left out {len(reasons):,} of {size:,} points:", *lines]

@@ -8,12 +8,12 @@ import os
 import re
 import warnings
 from array import array
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import cached_property, partial
 from pathlib import Path, PurePath
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -90,10 +90,10 @@ class Axis:
     @cached_property
     def comparable(self) -> AxisValues:
         """The columns, normalised so that equivalent values compare equal."""
-        return tuple([*map(comparable, column)] for column in self.columns)
+        return tuple(list(map(comparable, column)) for column in self.columns)
 
     def values(self, position: int) -> dict[str, Any]:
-        return {k: column[position] for k, column in zip(self.keys, self.columns, strict=True)}
+        return {key: column[position] for key, column in zip(self.keys, self.columns, strict=True)}
 
 
 def scenario_key(key: str) -> str:
@@ -122,6 +122,11 @@ def layer_key(key: str) -> str:
 def parts_of(key: str) -> list[str]:
     """Return the names after the `layer_key`, such as ["plus"] for network.latency_ms.plus."""
     return key[len(layer_key(key)) :].split(".")[1:]
+
+
+def are_numbers(values: Iterable[object]) -> bool:
+    """Return whether every value is an int or a float. A bool is neither."""
+    return set(map(type, values)) <= {int, float}
 
 
 def round_to_12_digits(number: float) -> float:
@@ -153,15 +158,18 @@ def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
             raise at.part(key).error("is given twice")
         seen.add(key)
         whole = layer_key(key)
-        if whole in seen and any(other != whole == layer_key(other) for other in seen):
+        if whole in seen and any(layer_key(other) == whole for other in seen - {whole}):
             problem = f"{whole} and a part of it are both given; give one of the two"
             raise at.part(key).error(problem)
-        yield key, _with_full_presets(plain(value)) if key == "preset" else plain(value)
+        if key == "preset":
+            yield key, _with_full_presets(plain(value))
+        else:
+            yield key, plain(value)
 
 
 def _with_full_presets(value: Any) -> Any:
     if isinstance(value, list):
-        return [*map(_with_full_presets, value)]
+        return [_with_full_presets(part) for part in value]
     if isinstance(value, dict):
         return {name: _with_full_presets(part) for name, part in value.items()}
     return preset.full_name(value) if isinstance(value, str) else value
@@ -170,12 +178,16 @@ def _with_full_presets(value: Any) -> Any:
 def _walk(table: Mapping[str, object], prefix: str) -> Iterator[tuple[str, object]]:
     for name, value in table.items():
         key = full_key(dotted(prefix, str(name)))
-        is_table = key in TABLES or key in (SETTINGS, PARAMETERS)
-        is_table = is_table or event_fields.is_table_of_fields(key, value)
-        if key and is_table and isinstance(value, Mapping):
+        if _is_table(key, value) and key and isinstance(value, Mapping):
             yield from _walk(value, key)
         else:
             yield _stored_name(key), value
+
+
+def _is_table(key: str, value: object) -> bool:
+    if key in TABLES or key in (SETTINGS, PARAMETERS):
+        return True
+    return event_fields.is_table_of_fields(key, value)
 
 
 def _stored_name(key: str) -> str:
@@ -191,7 +203,8 @@ def check_key(key: str, at: Origin) -> None:
         raise at.error(ONLY_AT_TOP)
     if key == PARAMETERS:
         raise at.error(f"is a table; name one parameter, such as {PARAMETERS}.factor")
-    if key in (*BASE_KEYS, "strategy") or key in KEYS or key in PART_KEYS or is_parameter(key):
+    is_scenario_key = key in KEYS or key in PART_KEYS or is_parameter(key)
+    if is_scenario_key or key in (*BASE_KEYS, "strategy"):
         return
     if key and key in TABLES:
         inside = next(known for known in KEYS if known.startswith(f"{key}."))
@@ -236,7 +249,8 @@ def _in_numbers(key: str, value: object, folder: Path | None = None) -> Any:
     # Parse a part such as network.latency_ms.samples within its distribution, which determines what
     # the part means.
     ((whole, value),) = from_keys({key: value}, source=None, folder=PurePath()).values.items()
-    value = value if folder is None else with_absolute_paths(whole, value, folder)
+    if folder is not None:
+        value = with_absolute_paths(whole, value, folder)
     for part in parts_of(key):
         value = value[part]  # type: ignore[index]
     return value
@@ -249,9 +263,9 @@ def _axis_of(key: str, written: object, at: Origin) -> Axis:
 
 def _one_axis(keys: tuple[str, ...], columns: AxisValues, at: Origin) -> Axis:
     """Create an axis. Raises InputError for duplicate values, which would repeat points."""
-    rows = columns[0] if len(keys) == 1 else [*zip(*columns, strict=True)]
-    are_numbers = all(type(row) in (int, float) for row in rows)  # Numbers compare much faster.
-    if not are_numbers or len({*rows}) < len(rows):
+    rows = columns[0] if len(keys) == 1 else list(zip(*columns, strict=True))
+    # Numbers compare much faster than their canonical strings.
+    if not are_numbers(rows) or len(set(rows)) < len(rows):
         seen: set[str] = set()
         for row in rows:
             if (text := canonical(row)) in seen:
@@ -271,11 +285,13 @@ def canonical(value: object) -> str:
         pairs = sorted((json.dumps(str(name)), canonical(part)) for name, part in value.items())
         return "{" + ",".join(f"{name}:{part}" for name, part in pairs) + "}"
     if isinstance(value, list | tuple | array):
-        if {*map(type, value)} <= {int, float}:
+        if are_numbers(value):
             # A sample has millions of numbers. msgspec writes most as `repr` does, but much faster.
             numbers = [
-                x if 1e-4 < x < 1e15 and (x % 1 or type(x) is int) else msgspec.Raw(canonical(x))
-                for x in value
+                number
+                if 1e-4 < number < 1e15 and (number % 1 or type(number) is int)
+                else msgspec.Raw(canonical(number))
+                for number in value
             ]
             return msgspec.json.encode(numbers).decode()
         return "[" + ",".join(map(canonical, value)) + "]"
@@ -284,9 +300,10 @@ def canonical(value: object) -> str:
 
 def _range(key: str, written: Mapping[str, Any], at: Origin) -> list[int] | list[float]:
     fail = partial(at.wrong, written)
-    if key in RANGES and (parts := [part for part in PARTS if part in written]):
+    parts = [part for part in PARTS if part in written]
+    if key in RANGES and parts:
         raise fail(f'write a part of a range as one quoted key, such as "{key}.{parts[0]}"')
-    if {*written} not in _RANGE_FORMS:
+    if set(written) not in _RANGE_FORMS:
         raise fail(f"must be {_FORMS}")
     ends = written["log"] if "log" in written else [written["start"], written["stop"]]
     if not isinstance(ends, list) or len(ends) != 2 or not all(map(_is_number, ends)):
@@ -298,6 +315,14 @@ def _range(key: str, written: Mapping[str, Any], at: Origin) -> list[int] | list
         if is_integer_key(key):
             return [int(value) if value == int(value) else value for value in stepped]
         return stepped
+    values = _spaced(ends, written, fail)
+    return [round(value) for value in values] if is_integer_key(key) else values
+
+
+def _spaced(
+    ends: Sequence[float], written: Mapping[str, Any], fail: Callable[[str], InputError]
+) -> list[float]:
+    """Return the `num` values of a range, at equal distances or at equal ratios."""
     num = written["num"]
     if not isinstance(num, int) or isinstance(num, bool) or not 2 <= num <= POINTS_MAX:
         raise fail(f"num must be a whole number from 2 to {POINTS_MAX}")
@@ -306,14 +331,13 @@ def _range(key: str, written: Mapping[str, Any], at: Origin) -> list[int] | list
         raise fail("both ends are equal; they must differ")
     if "log" not in written:
         first, last = Fraction(repr(low)), Fraction(repr(high))
-        values = _steps(first, (last - first) / (num - 1), num)
-    elif min(ends) <= 0:
+        return _steps(first, (last - first) / (num - 1), num)
+    if min(ends) <= 0:
         raise fail("both ends of log must be above 0")
-    else:
-        ratio = math.log(high / low) / (num - 1)
-        values = [round_to_12_digits(low * math.exp(ratio * i)) for i in range(num - 1)]
-        values.append(round_to_12_digits(high))
-    return [round(value) for value in values] if is_integer_key(key) else values
+    ratio = math.log(high / low) / (num - 1)
+    values = [round_to_12_digits(low * math.exp(ratio * i)) for i in range(num - 1)]
+    values.append(round_to_12_digits(high))
+    return values
 
 
 def _warn_of_long_step(start: float, stop: float, step: float, at: Origin) -> None:
@@ -346,9 +370,10 @@ def _stepped(
 
 def _steps(first: Fraction, by: Fraction, count: int) -> list[float]:
     scale = math.lcm(first.denominator, by.denominator)
-    a, b = int(first * scale), int(by * scale)
+    start = int(first * scale)
+    step = int(by * scale)
     # Python's quotient of two integers is rounded correctly.
-    return [round_to_12_digits((a + i * b) / scale) for i in range(count)]
+    return [round_to_12_digits((start + i * step) / scale) for i in range(count)]
 
 
 def read_axes(sweep: object, zips: object, source: str | None) -> list[Axis]:
@@ -360,7 +385,7 @@ def read_axes(sweep: object, zips: object, source: str | None) -> list[Axis]:
         if not columns:
             raise at.error("has no key")
         lengths = {key: len(values) for key, values in columns.items()}
-        if len({*lengths.values()}) > 1:
+        if len(set(lengths.values())) > 1:
             listed = ", ".join(f"{key} {count}" for key, count in lengths.items())
             raise at.error(f"all keys must have the same number of values, not {listed}")
         axes.append(_one_axis(tuple(columns), tuple(columns.values()), at))
@@ -380,38 +405,51 @@ def parse_range(text: str) -> Axis:
     The numbers may have units, as for -p. STEP defaults to 1, in the unit that both ends share.
     Raises InputError with the source "-P" if the value is invalid.
     """
-    key, numbers, at = _range_numbers(text)
-    axis = _axis_of(key, dict(zip(("start", "stop", "step"), numbers, strict=True)), at)
+    key, (start, stop, step), at = _range_numbers(text)
+    axis = _axis_of(key, {"start": start, "stop": stop, "step": step}, at)
     return replace(axis, name=text.partition("=")[0].strip())
 
 
 def parse_ends(text: str) -> tuple[str, tuple[float, float]]:
     """Parse the value of a `-P KEY=LOW..HIGH` option into the key and both ends."""
-    key, numbers, _ = _range_numbers(text)
-    return key, (numbers[0], numbers[1])
+    key, (low, high, _), _ = _range_numbers(text)
+    return key, (low, high)
 
 
-def _range_numbers(text: str) -> tuple[str, list[Any], Origin]:
+class _RangeOption(NamedTuple):
+    """The value of a -P option. `numbers` are the start, the stop and the step."""
+
+    key: str
+    numbers: list[Any]
+    at: Origin
+
+
+def _range_numbers(text: str) -> _RangeOption:
     key, written, at = _option(text, RANGE, "cluster.nodes=3..9:2")
     match = _RANGE.fullmatch(written)
-    texts = [text.strip() for text in match.groups() if text] if match else []
-    units = [*map(_unit_of, texts)]
+    groups = match.groups() if match else ()
+    texts = [group.strip() for group in groups if group]
+    units = [_unit_of(quantity) for quantity in texts]
     if not texts or None in units:
         raise at.wrong(written, "must be START..STOP or START..STOP:STEP, such as 3..9:2")
     # Zero needs no unit, and times without a unit are in ms.
-    used = {x or "" for x, text in zip(units, texts, strict=True) if x or text.strip("+-0._")}
+    used = set()
+    for unit, quantity in zip(units, texts, strict=True):
+        is_zero = not quantity.strip("+-0._")
+        if unit or not is_zero:
+            used.add(unit or "")
     if "" in used and used - {"", "ms"}:
         raise at.wrong(written, "must have a unit after every number, or after none")
     if len(texts) == 2:
         if len(used - {""}) > 1 or _COMPOUND in used:
             raise at.wrong(written, "needs a step, because its ends have different units")
         texts.append(f"1{max(used, default='')}")
-    numbers = [parse_value(text, key, RANGE) for text in texts]
-    numbers = [_in_numbers(key, x) if isinstance(x, str) else x for x in numbers]
+    parsed = [parse_value(quantity, key, RANGE) for quantity in texts]
+    numbers = [_in_numbers(key, value) if isinstance(value, str) else value for value in parsed]
     if not all(map(_is_number, numbers)):
         problem = "has a unit that does not suit this key, or a number that is too large"
         raise at.wrong(written, problem)
-    return key, numbers, at
+    return _RangeOption(key, numbers, at)
 
 
 def _unit_of(text: str) -> str | None:
@@ -439,31 +477,50 @@ def parse_list(text: str, *, is_axis: bool = True) -> Axis:
     folder = Path.cwd()
     values = [_in_numbers(key, parse_value(part, key, LIST), folder) for part in parts]
     if key == "file":
-        values = [str(folder / os.path.expanduser(x)) if isinstance(x, str) else x for x in values]
-    axis = _axis_of(key, _with_full_presets(values) if key == "preset" else values, at)
+        values = [
+            str(folder / os.path.expanduser(name)) if isinstance(name, str) else name
+            for name in values
+        ]
+    elif key == "preset":
+        values = _with_full_presets(values)
+    axis = _axis_of(key, values, at)
     return replace(axis, name=text.partition("=")[0].strip())
 
 
-def _option(text: str, source: str, example: str) -> tuple[str, str, Origin]:
+class _Option(NamedTuple):
+    """The value of an option of the form KEY=VALUES. `written` is the text of the values."""
+
+    key: str
+    written: str
+    at: Origin
+
+
+def _option(text: str, source: str, example: str) -> _Option:
     key, _, written = text.partition("=")
-    key = _stored_name(full_key(".".join(part.strip() for part in key.split("."))))
+    key = ".".join(part.strip() for part in key.split("."))
+    key = _stored_name(full_key(key))
     at = Origin(key, source)
     if not key or not written.strip():
         raise at.wrong(text, f"must be KEY=VALUES, such as {example}")
     check_key(key, at)
-    return key, written.strip(), at
+    return _Option(key, written.strip(), at)
 
 
 def _split(text: str) -> list[str]:
     """Split at commas that are neither in brackets nor in quotes."""
-    parts, depth, quote = [""], 0, ""
+    parts = [""]
+    depth = 0
+    quote = ""
     for character in text:
         if quote:
-            quote = "" if character == quote else quote
+            if character == quote:
+                quote = ""
         elif character in "\"'":
             quote = character
-        else:
-            depth += (character in "([{") - (character in ")]}")
+        elif character in "([{":
+            depth += 1
+        elif character in ")]}":
+            depth -= 1
         if character == "," and not quote and depth <= 0:
             parts.append("")
         else:

@@ -135,8 +135,9 @@ class Base:
         self.sources_of({})
         for axis in axes:
             for key, column in zip(axis.keys, axis.columns, strict=True):
-                for value in column if key in BASE_KEYS else ():
-                    self.sources_of({key: value})
+                if key in BASE_KEYS:
+                    for value in column:
+                        self.sources_of({key: value})
         for values in points:
             self.sources_of(values)
 
@@ -174,11 +175,14 @@ class Base:
         The preset replaces any preset that the file names.
         """
         preset, file = self.source_layers(sources)
-        return (*preset, *(x for x in file if not (preset and is_preset(x.source))))
+        if not preset:
+            return tuple(file)
+        return (*preset, *(layer for layer in file if not is_preset(layer.source)))
 
     def source_layers(self, sources: BaseSources) -> tuple[Layers, Layers]:
         preset = () if sources.preset is None else self.presets[sources.preset]
-        return preset, () if sources.file is None else self.files[sources.file]
+        file = () if sources.file is None else self.files[sources.file]
+        return preset, file
 
     def layer_of(self, own: Mapping[str, Any]) -> Layer:
         """Return the layer of a point's own values, without the keys in BASE_KEYS."""
@@ -192,7 +196,8 @@ class Base:
     def description(self, own: Mapping[str, Any]) -> Description:
         """Describe the point with these values."""
         sources = self.sources if own.keys().isdisjoint(BASE_KEYS) else self.sources_of(own)
-        below, above = self.below(sources), self.above(own)
+        below = self.below(sources)
+        above = self.above(own)
         return Description(
             below, sources.under, above, {}, self.time_unit_ms, self.keys_win, self.site_is_place
         )

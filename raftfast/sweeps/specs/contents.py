@@ -72,10 +72,12 @@ class _Entry(Struct, rename={"distribution": "law"}):
         if self.distribution is not None:
             return is_valid(self.distribution)
         rows = self.matrix or ()
-        square = rows and all(len(row) == len(rows) for row in rows)
-        places = len(self.names) == len(self.within_ms) and len(self.names) in (0, len(rows))
+        if not rows or any(len(row) != len(rows) for row in rows):
+            return False
+        if len(self.names) != len(self.within_ms) or len(self.names) not in (0, len(rows)):
+            return False
         times_ms = (ms for row in (*rows, self.within_ms) for ms in row)
-        return bool(square) and places and all(0 <= ms <= MS_MAX for ms in times_ms)
+        return all(0 <= ms <= MS_MAX for ms in times_ms)
 
     def contents(self) -> Distribution | Latencies:
         return self.distribution or Latencies(self.matrix or (), self.names, self.within_ms)
@@ -104,9 +106,11 @@ def comparable_value(
         return value
     layer = from_keys({key: value}, source=source, folder=folder)
     ((whole, written),) = layer.values.items()
-    if (shape := shape_of(whole)) is None or not names_file(whole, written):
+    shape = shape_of(whole)
+    if shape is None or not names_file(whole, written):
+        is_range = shape and shape.is_range
         is_fixed = isinstance(value, list) and len(value) == 2 and value[0] == value[1]
-        return value[0] if is_fixed and shape and shape.is_range else value
+        return value[0] if is_range and is_fixed else value
     read = parse_value(whole, written, layer, dict(known))
     contents = read.matrix if isinstance(read, Latencies) else read
     return {"sha256": digest(msgspec.to_builtins(contents))}

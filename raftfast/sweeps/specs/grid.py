@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..._util.error_messages import NAMES_WIDTH, Origin, hint, listed, show
 from ...errors import InputError
-from .axes import POINTS_MAX, Axis, comparable, entries, tables_of
+from .axes import POINTS_MAX, Axis, are_numbers, comparable, entries, tables_of
 
 if TYPE_CHECKING:
     import numpy as np
@@ -119,10 +119,11 @@ class Grid:
         draws = self.combinations // self._steps[0][0]
         is_telling = np.arange(len(self.axes[0])) < draws[0] + CHECKED_DRAWS
         for column in self.axes[0].columns:
-            if {*map(type, column)} <= {int, float}:
+            if are_numbers(column):
                 is_telling[[np.argmin(column), np.argmax(column)]] = True
             else:
-                is_telling[[*{repr(value): i for i, value in enumerate(column)}.values()]] = True
+                last_draws = {repr(value): i for i, value in enumerate(column)}
+                is_telling[list(last_draws.values())] = True
         return np.flatnonzero(is_telling[draws])
 
     @cached_property
@@ -194,6 +195,7 @@ def _no_match_error(exclude: Mapping[str, Any], axes: Sequence[Axis], at: Origin
     for key, value in exclude.items():
         axis = next(axis for axis in axes if key in axis.keys)
         if not matching(axis, {key: value}):
-            values = listed(show(x, NAMES_WIDTH) for x in axis.columns[axis.keys.index(key)])
+            column = axis.columns[axis.keys.index(key)]
+            values = listed(show(swept, NAMES_WIDTH) for swept in column)
             return at.part(key).wrong(value, f"no point has this value; the values are {values}")
     return at.wrong(exclude, "no point has all of these values")

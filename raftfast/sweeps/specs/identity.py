@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 _ELSEWHERE = (*TOP_KEYS, SETTINGS)
 _SWEEP = "sweep."
 _BELOW = " (below base.under)"
-_LOSS, _LATENCY = "network.loss", "network.latency_ms"
+_LOSS = "network.loss"
+_LATENCY = "network.latency_ms"
 
 KEYS_WIN = "explicit keys override the strategy"
 SITE_IS_PLACE = "site-loss takes down a place"
@@ -45,17 +46,19 @@ def identity(spec: SpecParts, grid: Grid) -> Identity:
     insert layers between them. Presets that no point uses are ignored. Raises InputError if a file
     is unreadable.
     """
-    base, known = spec.base, spec.known
+    base = spec.base
+    known = spec.known
     points = [values for _, values in spec.points]
-    columns = dict(zip(grid.keys, chain(*(axis.columns for axis in grid.axes)), strict=True))
-    varied = {*columns}.union(*points)
+    axis_columns = chain.from_iterable(axis.columns for axis in grid.axes)
+    columns = dict(zip(grid.keys, axis_columns, strict=True))
+    varied = set(columns).union(*points)
 
     def comparable(key: str, value: Any) -> Any:
         return comparable_value(key, value, base.source, base.folder, known)
 
     parts: dict[str, Any] = {"seed": spec.seed, "common_random_numbers": spec.common_random_numbers}
     parts |= _base(spec, grid, varied)
-    stated = [x.values[TIME_UNIT] for x in base.all_layers() if TIME_UNIT in x.values]
+    stated = [layer.values[TIME_UNIT] for layer in base.all_layers() if TIME_UNIT in layer.values]
     if base.time_unit_ms is not None:
         parts[TIME_UNIT] = base.time_unit_ms
     elif stated == [OWN_UNIT]:  # Such a sweep equals the sweep of a release without this key.
@@ -105,8 +108,9 @@ def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, 
     The layers are merged, except for layers that points can replace and layers below a built-in
     scenario.
     """
-    base, known = spec.base, spec.known
-    in_grid = {*grid.keys} if len(grid) else varied
+    base = spec.base
+    known = spec.known
+    in_grid = set(grid.keys) if len(grid) else varied
     set_by_all = in_grid.intersection(*(values for _, values in spec.points))
     under = base.sources.under is not None or "under" in varied
     below: tuple[Layer, ...] = ()
@@ -118,7 +122,8 @@ def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, 
                 for key, value, _ in _given_values(layers, known):
                     yield f"base.{name}: {key}", value
     for key, value, rank in _given_values((*below, *base.above({})), known):
-        yield f"base.{key}{_BELOW if under and rank <= len(below) else ''}", value
+        suffix = _BELOW if under and rank <= len(below) else ""
+        yield f"base.{key}{suffix}", value
     if base.sources.under is not None and "under" not in set_by_all:
         yield "base.under", base.sources.under
 
@@ -129,15 +134,17 @@ def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
     These keys depend on the order of the layers, so each layer is listed separately.
     """
     layers = [layer.values for layer in base.all_layers()]
-    if not any(map(is_setting, {*map(scenario_key, varied)}.union(*layers))):
+    keys = {scenario_key(key) for key in varied}.union(*layers)
+    if not any(is_setting(key) for key in keys):
         return {}
     behind = keys_behind(base.all_layers())
-    return {
-        f"layer {i}: {key}": to_builtins(without_advice(value) if key == SETTINGS else value)
-        for i, values in enumerate(layers)
-        for key, value in values.items()
-        if key in behind or key == SETTINGS or is_setting(key)
-    }
+    controlled = {}
+    for i, values in enumerate(layers):
+        for key, value in values.items():
+            if key in behind or key == SETTINGS or is_setting(key):
+                compared = without_advice(value) if key == SETTINGS else value
+                controlled[f"layer {i}: {key}"] = to_builtins(compared)
+    return controlled
 
 
 def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple[str, Any, int]]:
@@ -180,13 +187,20 @@ class KeyChange(NamedTuple):
 def differences(first: Identity, other: Identity, places: tuple[str, str]) -> list[KeyChange]:
     changes = []
     for key in dict.fromkeys((*first, *other)):
-        before, after, at = first.get(key, _NOTHING), other.get(key, _NOTHING), None
+        before = first.get(key, _NOTHING)
+        after = other.get(key, _NOTHING)
         if _NOTHING not in (before, after) and canonical(before) == canonical(after):
             continue
-        before, after = (x.tolist() if isinstance(x, array) else x for x in (before, after))
+        if isinstance(before, array):
+            before = before.tolist()
+        if isinstance(after, array):
+            after = after.tolist()
+        at = None
         are_lists = isinstance(before, list) and isinstance(after, list)
         if key.startswith(_SWEEP) and are_lists and len(before) == len(after):
-            at = next(j for j, x in enumerate(before) if canonical(x) != canonical(after[j]))
+            at = next(
+                j for j, value in enumerate(before) if canonical(value) != canonical(after[j])
+            )
             before, after = before[at], after[at]
         changes.append(KeyChange(key, _shown(before), _shown(after), places, at))
     return changes
@@ -198,7 +212,7 @@ _NOTHING: Any = object()
 def _shown(value: Any) -> str:
     if value is _NOTHING:
         return "nothing"
-    if isinstance(value, Mapping) and {*value} == {"sha256"}:
+    if isinstance(value, Mapping) and set(value) == {"sha256"}:
         return f"a file with contents {value['sha256'][:12]}"
     shown = show(value)
     if isinstance(value, list) and shown.endswith("..."):

@@ -113,9 +113,11 @@ class PointScenarios:
         """Return the first point for each combination in each group of axes, and each [[point]]."""
         import numpy as np
 
-        firsts = (self.grid.first_points(axes, among) for axes in groups if self.grid.axes)
+        firsts = []
+        if self.grid.axes:
+            firsts = [self.grid.first_points(axes, among) for axes in groups]
         explicit = np.arange(len(self.grid), self.size)
-        return sorted({*np.concatenate([*firsts, explicit]).tolist()})
+        return sorted(set(np.concatenate([*firsts, explicit]).tolist()))
 
     @cached_property
     def shared(self) -> SharedTables:
@@ -125,14 +127,16 @@ class PointScenarios:
     def checked_axes(self) -> set[tuple[int, ...]]:
         """Each axis by itself, and the axes that each rule across keys depends on."""
         each_axis = {(i,) for i in range(len(self.grid.axes))}
-        return each_axis | {*map(self.shared.axes_of, CHECKS.values())}
+        return each_axis | {self.shared.axes_of(concerned) for concerned in CHECKS.values()}
 
     @cached_property
     def is_checked_late(self) -> bool:
         """Whether the workers check the points, because one process would take too long."""
-        sizes = (math.prod(len(self.grid.axes[i]) for i in axes) for axes in self.checked_axes)
+        if self._has_large_sample:
+            return True
+        sizes = [math.prod(len(self.grid.axes[i]) for i in axes) for axes in self.checked_axes]
         # With [[exclude]], invalid points are likely, and need not lie on the edges of the grid.
-        return self._has_large_sample or (max(sizes) > _CHECKS_MAX and not self.parts.excludes)
+        return max(sizes) > _CHECKS_MAX and not self.parts.excludes
 
     @cached_property
     def telling(self) -> Ints | None:
@@ -156,9 +160,9 @@ class PointScenarios:
 
     def _seed(self, values: Mapping[str, Any]) -> int:
         """Return a point's seed: the sweep's seed, or a hash of that and the point's values."""
-        seed: int = (
-            checked("seed", values["seed"], self.source) if "seed" in values else self.parts.seed
-        )
+        seed = self.parts.seed
+        if "seed" in values:
+            seed = checked("seed", values["seed"], self.source)
         if self.parts.common_random_numbers:
             return seed
         others = {key: self._comparable_value(key, values[key]) for key in values if key != "seed"}
@@ -173,7 +177,8 @@ class PointScenarios:
             return value
         at = key, repr(value)
         if at not in self._comparable:
-            base, known = self.parts.base, self.parts.known
+            base = self.parts.base
+            known = self.parts.known
             self._comparable[at] = comparable_value(key, value, base.source, base.folder, known)
         return self._comparable[at]
 
@@ -185,7 +190,9 @@ class PointScenarios:
             if error.key and source == self.source and error.key.startswith(keys):
                 source = axis.source
         name = "" if point.name is None else f" {show(point.name)}"
-        of = f" of {self.source}" if self.source and self.source not in (source or "") else ""
+        of = ""
+        if self.source and self.source not in (source or ""):
+            of = f" of {self.source}"
         problem = f"{error.problem} (point {point.index}{name}{of}: {shown_values(point)})"
         if self.is_conflict(point):
             problem += "; use [[exclude]] to leave out this combination"

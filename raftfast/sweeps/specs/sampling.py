@@ -61,7 +61,8 @@ def read_sample(sample: object, source: str | None) -> Axis:
         limit = f"a sample can have {VALUES_MAX:,} values"
         most = f"with {len(specs)} keys, use at most {VALUES_MAX // len(specs):,} points"
         raise at.part("points").wrong(points, f"{limit}; {most}")
-    columns, recipe = [], Recipe({**sample, "keys": specs}, {})
+    columns = []
+    recipe = Recipe({**sample, "keys": specs}, {})
     for key, spec in specs.items():
         shares = _shares(method, points, Random(f"{seed} {key}"))
         column = _values(key, spec, shares, at.part("keys").part(key))
@@ -117,7 +118,7 @@ def _values(key: str, spec: object, shares: Floats, at: Origin) -> Any:
     """
     import numpy as np
 
-    def both(ends: object, expected: str, above: float = -math.inf) -> tuple[Any, Any]:
+    def checked_ends(ends: object, expected: str, above: float = -math.inf) -> tuple[Any, Any]:
         if (
             isinstance(ends, list)
             and len(ends) == 2
@@ -129,18 +130,18 @@ def _values(key: str, spec: object, shares: Floats, at: Origin) -> Any:
 
     match spec:
         case {"low": low, "high": high, **rest} if not rest:
-            low, high = both([low, high], "two numbers, low and high")
+            low, high = checked_ends([low, high], "two numbers, low and high")
             if is_integer_key(key):
                 problem = f"the key takes whole numbers; use {{ int = [{low:g}, {high:g}] }}"
                 raise at.wrong(spec, problem)
             return float(low) + shares * float(high - low)
         case {"log": ends, **rest} if not rest:
-            low, high = both(ends, "[low, high], two numbers above 0", 0.0)
+            low, high = checked_ends(ends, "[low, high], two numbers above 0", 0.0)
             exponents = math.log(high / low) * shares
             numbers = float(low) * np.fromiter(map(math.exp, exponents.data), np.float64)
-            return [*map(round, numbers.data)] if is_integer_key(key) else numbers
+            return list(map(round, numbers.data)) if is_integer_key(key) else numbers
         case {"int": ends, **rest} if not rest:
-            low, high = both(ends, "[low, high], two whole numbers")
+            low, high = checked_ends(ends, "[low, high], two whole numbers")
             if not isinstance(low, int) or not isinstance(high, int):
                 raise at.wrong(spec, "must be [low, high], two whole numbers")
             return [low + min(int(share * (high - low + 1)), high - low) for share in shares.data]
@@ -148,5 +149,5 @@ def _values(key: str, spec: object, shares: Floats, at: Origin) -> Any:
             if not isinstance(choices, list) or not choices:
                 raise at.wrong(spec, "choice must be a list of values, at least one")
             chosen = np.minimum((shares * len(choices)).astype(int), len(choices) - 1)
-            return [*map(choices.__getitem__, chosen.data)]
+            return list(map(choices.__getitem__, chosen.data))
     raise at.wrong(spec, f"must be {_FORMS}")

@@ -50,9 +50,9 @@ class _Cache:
         self.name = name
         self.independent = [column for column in columns if column.key in independent]
         self.others = [column for column in columns if column.key not in independent]
-        self.place: Callable[[Sequence[int]], object] = (
-            itemgetter(*{column.axis for column in columns}) if columns else len
-        )
+        self.place: Callable[[Sequence[int]], object] = len  # This is the same for all points.
+        if columns:
+            self.place = itemgetter(*{column.axis for column in columns})
         self.tables: dict[object, Any] = {}
         self.templates: dict[str, Template] = {}
 
@@ -61,7 +61,9 @@ class SharedTables:
     """The tables of all points. `build` returns a point's scenario, or raises its InputError."""
 
     def __init__(self, grid: Grid, base: Base, build: Callable[[int], Scenario]) -> None:
-        self._grid, self._base, self._build = grid, base, lru_cache(maxsize=1)(build)
+        self._grid = grid
+        self._base = base
+        self._build = lru_cache(maxsize=1)(build)
         given = set(grid.keys).union(*(layer.values for layer in base.all_layers()))
         self._has_own_units = TIME_UNIT in given or base.time_unit_ms is None
         self._fault_keys = set(builtin.CLUSTER_KEYS)
@@ -72,11 +74,11 @@ class SharedTables:
             for i, axis in enumerate(grid.axes)
             for key, values in zip(axis.keys, axis.columns, strict=True)
         ]
-        fixed = {
-            scenario_key(key)
-            for key, _, values in self._columns
-            if "under" in self._names(key) or not is_independent(scenario_key(key), key, values)
-        }
+        fixed = set()
+        for key, _, values in self._columns:
+            whole = scenario_key(key)
+            if "under" in self._names(key) or not is_independent(whole, key, values):
+                fixed.add(whole)
         independent = {key for key in grid.keys if scenario_key(key) not in fixed}
         self._caches = {
             name: _Cache(name, self._deciding([name, _SOURCES.get(name, name)]), independent)
@@ -92,10 +94,14 @@ class SharedTables:
     def tables(self, point: int) -> list[Any]:
         """Return the TABLES of a valid point."""
         at = self._grid.positions(point)
-        return [x.tables.get(x.place(at)) or self._new(x, point, at) for x in self._caches.values()]
+        return [
+            cache.tables.get(cache.place(at)) or self._new(cache, point, at)
+            for cache in self._caches.values()
+        ]
 
     def table(self, name: str, point: int) -> Any:
-        at, cache = self._grid.positions(point), self._caches[name]
+        at = self._grid.positions(point)
+        cache = self._caches[name]
         return cache.tables.get(cache.place(at)) or self._new(cache, point, at)
 
     def checked(self, point: int) -> list[Any]:
@@ -119,7 +125,8 @@ class SharedTables:
         return tuple(sorted({column.axis for column in self._deciding(concerned)}))
 
     def _new(self, cache: _Cache, point: int, at: Sequence[int]) -> Any:
-        shape, table = _shape(cache.others, at), None
+        shape = _shape(cache.others, at)
+        table = None
         if (template := cache.templates.get(shape)) is None:
             template = Template(self._build(point), cache.name)
             table = template.table
@@ -153,8 +160,10 @@ class SharedTables:
             names |= {"timeouts", "protocol", "protocol.priority"}
         sets_unit = self._has_own_units and (sets_others or whole in TIMEOUT_KEYS)
         has_times = builtin.has_times(self._base.sources.under) or "under" in self._grid.keys
-        decides = whole == TIME_UNIT or (has_times and (sets_unit or whole in self._fault_keys))
-        return names | {"under"} if decides else names
+        changes_fault = has_times and (sets_unit or whole in self._fault_keys)
+        if whole == TIME_UNIT or changes_fault:
+            names.add("under")
+        return names
 
 
 def _shape(columns: list[_Column], at: Sequence[int]) -> str:

@@ -241,13 +241,14 @@ class Spec:
     def kinds(self) -> list[Scenario]:
         """The scenarios of a few points, which cover the faults and the stop rules."""
         scenarios = self._caches.scenarios
-        axes = tuple(i for i, axis in enumerate(self.parts.axes) if _KIND_KEYS & {*axis.keys})
+        axes = tuple(i for i, axis in enumerate(self.parts.axes) if _KIND_KEYS & set(axis.keys))
         firsts: dict[str, int] = {}
         can_differ = axes or self.parts.points
-        for point in scenarios.first_points([axes], scenarios.telling) if can_differ else [0]:
+        points = scenarios.first_points([axes], scenarios.telling) if can_differ else [0]
+        for point in points:
             values = self.point(point).values
             firsts.setdefault(repr([values.get(key) for key in _KIND_KEYS]), point)
-        return [*map(self.scenario, firsts.values())]
+        return [self.scenario(point) for point in firsts.values()]
 
     @property
     def size(self) -> int:
@@ -336,13 +337,13 @@ class Spec:
     ) -> dict[str, list[Any]]:
         """Return each varying key's `effective_values` at many points, after `convert`."""
         if self.parts.points or not points:
-            rows = [*map(self.effective_values, points)]
+            rows = [self.effective_values(point) for point in points]
             return {key: [convert(row[key]) for row in rows] for key in self.keys}
         values = {}
         for axis, positions in zip(self._grid.axes, self._grid.positions_of(points), strict=True):
             for key, column in zip(axis.keys, axis.columns, strict=True):
-                converted = {position: convert(column[position]) for position in {*positions}}
-                values[key] = [*map(converted.__getitem__, positions)]
+                converted = {position: convert(column[position]) for position in set(positions)}
+                values[key] = list(map(converted.__getitem__, positions))
         return values
 
     def validate(self, progress: Progress | None = None) -> None:
@@ -372,8 +373,8 @@ class Spec:
         with suppress(InputError):
             self.validate(progress)
             return self, []
-        conflicts = [*self._caches.checker.conflicts(progress)]
-        if 0 < len(conflicts) == len(self._grid):
+        conflicts = list(self._caches.checker.conflicts(progress))
+        if conflicts and len(conflicts) == len(self._grid):
             raise InputError(f"no point is valid; the first: {conflicts[0][1]}", key="sweep")
         excludes = (*self.parts.excludes, *(values for values, _ in conflicts))
         spec = Spec(with_common_unit(replace(self.parts, excludes=excludes)))
@@ -406,7 +407,9 @@ class Spec:
 
     def do_keys_override_strategy(self) -> bool:
         """Return whether any point would differ without the rule `keys_win`."""
-        keys = {*map(scenario_key, self.keys)}.union(*(x.values for x in self._base.over))
+        keys = {scenario_key(key) for key in self.keys}
+        for layer in self._base.over:
+            keys.update(layer.values)
         if not self._base.keys_win or STRATEGY not in keys:
             return False
         earlier = Spec(replace(self.parts, base=replace(self._base, keys_win=False)))
@@ -428,7 +431,8 @@ class Spec:
 
     def differences(self, other: Spec, places: tuple[str, str] = ("here", "there")) -> list[str]:
         """Return a line on each difference that affects results. `places` label the two sweeps."""
-        return [*map(str, identity.differences(self.identity, other.identity, places))]
+        changes = identity.differences(self.identity, other.identity, places)
+        return [str(change) for change in changes]
 
 
 def template() -> str:
@@ -438,7 +442,9 @@ def template() -> str:
 
 def needed_columns(spec: Spec) -> tuple[str, ...]:
     """Return the names of the columns whose values `has_enough` needs."""
-    return ("trials", *(spec.adaptive.columns if spec.adaptive else ()))
+    if spec.adaptive is None:
+        return ("trials",)
+    return ("trials", *spec.adaptive.columns)
 
 
 def has_enough(spec: Spec, trials: int, *cells: float | None) -> bool:

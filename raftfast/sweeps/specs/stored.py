@@ -124,8 +124,8 @@ def to_stored(parts: SpecParts) -> dict[str, Any]:
         ways=base.sources,
         own=_written(base.own),
         over=[_written(layer) for layer in base.over],
-        presets={name: [*map(_written, layers)] for name, layers in base.presets.items()},
-        files={name: [*map(_written, layers)] for name, layers in base.files.items()},
+        presets=_written_by_name(base.presets),
+        files=_written_by_name(base.files),
         axes=[],
         exclude=[dict(exclude) for exclude in parts.excludes],
         points=[_Point(name, values) for name, values in parts.points],
@@ -137,9 +137,15 @@ def to_stored(parts: SpecParts) -> dict[str, Any]:
     axes = parts.axes
     # Store the values if they fit, so that releases before 0.5.0 can read the file. The margin
     # allows for the error of the estimate.
-    if axes and axes[0].recipe and _load(axes, json.dumps(msgspec.to_builtins(stored))) > 0.98:
-        stored.format, stored.recipe, axes = RECIPE_FORMAT, axes[0].recipe, axes[1:]
-    stored.axes = [_Axis([*a.keys], [[*c] for c in a.columns], a.source) for a in axes]
+    if axes and axes[0].recipe:
+        rest = json.dumps(msgspec.to_builtins(stored))
+        if _share_of_limits(axes, rest) > 0.98:
+            stored.format = RECIPE_FORMAT
+            stored.recipe = axes[0].recipe
+            axes = axes[1:]
+    for axis in axes:
+        columns = [list(column) for column in axis.columns]
+        stored.axes.append(_Axis(list(axis.keys), columns, axis.source))
     tables: dict[str, Any] = msgspec.to_builtins(stored, str_keys=True)
     return tables
 
@@ -151,18 +157,20 @@ def has_recipe(text: str) -> bool:
 
 def check_size(parts: SpecParts) -> None:
     """Raise InputError if the lists and ranges of a sweep are clearly too long to be stored."""
-    if (load := _load(axis for axis in parts.axes if axis.recipe is None)) > 1.02:
+    load = _share_of_limits(axis for axis in parts.axes if axis.recipe is None)
+    if load > 1.02:
         problem = f"its lists and ranges are {load:.2f} times as long as a results file can hold"
         remedy = "use fewer values for each key, or use [sample]"
         raise InputError(f"{problem}; {remedy}", key="sweep", source=parts.base.source)
 
 
-def _load(axes: Iterable[Axis], rest: str = "") -> float:
+def _share_of_limits(axes: Iterable[Axis], rest: str = "") -> float:
     """Estimate which share of a definition's limits the axes and some other JSON would take."""
     texts = [(rest, 1.0)]
     for column in chain.from_iterable(axis.columns for axis in axes):
         # A prime step avoids picking only the round numbers of a range.
-        some = [*column[:: 101 if len(column) > 100_000 else 1]]
+        step = 101 if len(column) > 100_000 else 1
+        some = list(column[::step])
         texts.append((json.dumps(some, default=str), len(column) / len(some)))
     size = sum(len(text) * weight for text, weight in texts)
     containers = sum((text.count("[") + text.count("{")) * weight for text, weight in texts)
@@ -178,6 +186,10 @@ def _base(parts: SpecParts) -> dict[str, Any] | None:
 
 def _written(layer: Layer) -> _Layer:
     return _Layer(layer.source, str(layer.folder), dict(layer.values), layer.fault, layer.yields_to)
+
+
+def _written_by_name(sources: Mapping[str, Iterable[Layer]]) -> dict[str, list[_Layer]]:
+    return {name: [_written(layer) for layer in layers] for name, layers in sources.items()}
 
 
 def _read(layer: _Layer) -> Layer:
@@ -205,7 +217,8 @@ def parse(text: str) -> Any:
         raise InputError(f"is not valid JSON: {error}", key="spec") from None
     level = [tables]
     for _ in range(_DEPTH_MAX):
-        parts, level = chain.from_iterable(map(_parts, level)), []
+        parts = chain.from_iterable(map(_parts, level))
+        level = []
         for part in parts:
             if type(part) is float:
                 if not math.isfinite(part):
@@ -235,7 +248,7 @@ def from_stored(tables: Mapping[str, Any]) -> SpecParts:
         stored = msgspec.convert(tables, _StoredSpec, str_keys=True)
     except msgspec.ValidationError as error:
         raise InputError(f"is not a stored sweep: {error}", key="spec") from None
-    axes = tuple(Axis(tuple(a.keys), tuple(a.values), a.source) for a in stored.axes)
+    axes = tuple(Axis(tuple(axis.keys), tuple(axis.values), axis.source) for axis in stored.axes)
     if stored.recipe is not None:
         axes = (redrawn(stored.recipe, stored.source), *axes)
     _check(stored, axes)
@@ -276,11 +289,14 @@ def _check(stored: _StoredSpec, axes: tuple[Axis, ...]) -> None:
     swept = [key for axis in axes for key in axis.keys]
     for axis in stored.axes:
         lengths = {len(column) for column in axis.values}
-        if not axis.keys or len(axis.keys) != len(axis.values) or len(lengths) > 1 or 0 in lengths:
+        has_column_per_key = len(axis.keys) == len(axis.values)
+        has_one_length = len(lengths) == 1 and 0 not in lengths
+        if not (has_column_per_key and has_one_length):
             raise InputError("an axis must have the same number of values for each key", key="axes")
-    if len({*swept}) < len(swept):
+    if len(set(swept)) < len(swept):
         raise InputError("a key varies in two axes", key="axes")
-    for key in dict.fromkeys([*swept, *(key for point in stored.points for key in point.values)]):
+    explicit = [key for point in stored.points for key in point.values]
+    for key in dict.fromkeys(swept + explicit):
         check_key(key, Origin(key, None))
     if not swept and not stored.points:
         raise InputError("nothing varies", key="axes")

@@ -21,8 +21,9 @@ def with_common_unit(parts: SpecParts) -> SpecParts:
     as in earlier releases.
     """
     unit_ms = None
-    varied = (*(axis.keys for axis in parts.axes), *(values for _, values in parts.points))
-    if builtin.has_times(parts.base.sources.under) or any("under" in keys for keys in varied):
+    varies_fault = any("under" in axis.keys for axis in parts.axes)
+    point_has_fault = any("under" in values for _, values in parts.points)
+    if builtin.has_times(parts.base.sources.under) or varies_fault or point_has_fault:
         with suppress(InputError):  # Validation reports an invalid point, or leaves it out.
             unit_ms = _longest_ms(parts)
     return _with_unit(parts, unit_ms)
@@ -40,7 +41,7 @@ def _longest_ms(parts: SpecParts) -> float | None:
 
     if not any(map(takes_unit, scenarios.distinct_points(TIME_UNIT))):
         return None
-    tables = (scenarios.table("timeouts", x) for x in scenarios.distinct_points("timeouts"))
+    tables = (scenarios.table("timeouts", point) for point in scenarios.distinct_points("timeouts"))
     longest_ms: set[float] = {timeouts.scaled_ms[1] for timeouts in tables}
     return max(longest_ms) if len(longest_ms) > 1 else None
 

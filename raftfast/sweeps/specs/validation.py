@@ -27,18 +27,19 @@ class PointChecker:
 
     def __init__(self, scenarios: PointScenarios) -> None:
         self._scenarios = scenarios
-        self._is_valid = self._may_start = False
+        self._is_valid = False
+        self._may_start = False
 
     def check_all(self, progress: Progress | None) -> None:
-        self._check_points(() if self._is_valid else self._to_check(None), progress)
+        points = () if self._is_valid else self._to_check(None)
+        self._check_points(points, progress)
         self._is_valid = True
 
     def check_to_start(self, progress: Progress | None) -> None:
         if self._scenarios.is_checked_late:
             progress = None  # It would claim that all points were checked.
-        self._check_points(
-            () if self._may_start else self._to_check(self._scenarios.telling), progress
-        )
+        points = () if self._may_start else self._to_check(self._scenarios.telling)
+        self._check_points(points, progress)
 
     def trust_points(self) -> None:
         """Check only the sweep as a whole, because each point is known to be valid."""
@@ -81,7 +82,8 @@ class PointChecker:
         """Raise InputError if a parameter varies or is set by -p, but no point uses it."""
         parts = self._scenarios.parts
         explicit = (key for _, values in parts.points for key in values)
-        overridden = (key for x in parts.base.over if x.source != KEYWORDS for key in x.values)
+        options = [layer for layer in parts.base.over if layer.source != KEYWORDS]
+        overridden = (key for layer in options for key in layer.values)
         all_keys = dict.fromkeys((*self._scenarios.grid.keys, *explicit, *overridden))
         for key in filter(is_parameter, all_keys):
             name = key.removeprefix(f"{PARAMETERS}.")
@@ -89,7 +91,10 @@ class PointChecker:
                 self._scenarios.table("timeouts", i) for i in self._scenarios.strategy_points()
             ]
             if not any(uses_parameter(timeouts, name) for timeouts in tables):
-                known = {other for x in tables for other, _ in x.parameters or ()} - {name}
+                known: set[str] = set()
+                for timeouts in tables:
+                    known.update(other for other, _ in timeouts.parameters or ())
+                known.discard(name)
                 others = f"; the other parameters are {', '.join(sorted(known))}" if known else ""
                 raise InputError(f"no formula or class of this sweep uses {name}{others}", key=key)
 
@@ -99,14 +104,10 @@ class PointChecker:
         The caches rest on hand-kept tables of dependencies, and a missing entry would otherwise
         simulate the wrong scenario in silence.
         """
-        sample = random.Random(self._scenarios.size).sample(
-            range(self._scenarios.size), min(self._scenarios.size, _REBUILT)
-        )
-        for index in sample:
-            cached, fresh = (
-                self._scenarios.simulated(index),
-                self._scenarios.built(self._scenarios.point(index).values, None),
-            )
+        size = self._scenarios.size
+        for index in random.Random(size).sample(range(size), min(size, _REBUILT)):
+            cached = self._scenarios.simulated(index)
+            fresh = self._scenarios.built(self._scenarios.point(index).values, None)
             for name in ("seed", *TABLES):
                 if getattr(cached, name) != getattr(fresh, name):
                     problem = f"point {index} has a wrong [{name}] in the cache of scenarios"

@@ -25,7 +25,7 @@ def of_rows(heads: Sequence[Sequence[Any]], stored: NDArray[np.float64]) -> Sums
 
     `stored` holds the statistics as `as_stored` returns them.
     """
-    cells = [*zip(*heads, strict=True)]
+    cells = list(zip(*heads, strict=True))
     weights = weights_of(cells[0])
     first = np.array([of_column(weights, column) for column in cells], dtype=np.uint64)
     return np.append(first, np.einsum("i,ij->j", weights, _mixed(stored)))
@@ -37,8 +37,10 @@ def weights_of(points: Sequence[int]) -> Sums:
 
 
 def of_column(weights: Sums, cells: Sequence[Any]) -> int:
-    if str in {*map(type, cells)}:
-        cells = [crc32(x.encode(errors="replace")) if type(x) is str else x for x in cells]
+    if str in set(map(type, cells)):
+        cells = [
+            crc32(cell.encode(errors="replace")) if type(cell) is str else cell for cell in cells
+        ]
     return int(weights @ _mixed(as_stored(cells)))
 
 

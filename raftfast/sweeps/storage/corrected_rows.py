@@ -56,7 +56,9 @@ class CorrectedRows:
     """Reads columns and rows as `Store` does, with the figures that this release would store."""
 
     def __init__(self, store: Store, spec: Callable[[], Spec]) -> None:
-        self._store, self._spec, self._header = store, spec, store.header()
+        self._store = store
+        self._spec = spec
+        self._header = store.header()
         self._places = {name: place for place, name in enumerate(statistics())}
         self._rows: dict[int, Floats] = {}
         self._revision: object = None
@@ -75,18 +77,22 @@ class CorrectedRows:
             if has_rates:
                 outdated |= _with_closed_rates(*(read[name] for name in _RATE_SIGNS))
         for name in self._places.keys() & names:
-            cells = read[name] = [*read[name]]
+            cells = list(read[name])
             if name in _MEAN_OF:
                 pairs = zip(cells, read[_MEAN_OF[name]], strict=True)
-                cells[:] = [mean if own is None else own for own, mean in pairs]
+                cells = [mean if own is None else own for own, mean in pairs]
             for place, row in self._computed(outdated).items():
                 cells[place] = _cell(name, row[self._places[name]])
+            read[name] = cells
         return [read[name] for name in names]
 
     def block(self, stored: RowBlock) -> RowBlock:
         names = self._header[-stored.statistics.shape[1] :]
-        numbers, cells = stored.statistics.copy(), [*map(list, stored.cells)]
-        for restricted, mean in ((names.index(x), names.index(y)) for x, y in _MEAN_OF.items()):
+        numbers = stored.statistics.copy()
+        cells = [list(row) for row in stored.cells]
+        for restricted_name, mean_name in _MEAN_OF.items():
+            restricted = names.index(restricted_name)
+            mean = names.index(mean_name)
             (places,) = np.isnan(numbers[:, restricted]).nonzero()
             numbers[places, restricted] = numbers[places, mean]
             for place in places.tolist():
@@ -104,20 +110,26 @@ class CorrectedRows:
             outdated = _outdated(*map(column, _SIGNS))
             outdated |= _with_closed_rates(*map(column, _RATE_SIGNS))
         for place, row in self._computed(outdated).items():
-            numbers[place], cells[place] = row, [*map(_cell, names, row)]
+            numbers[place] = row
+            cells[place] = list(map(_cell, names, row))
         return RowBlock(stored.heads, cells, numbers)
 
     def _computed(self, outdated: dict[int, int]) -> dict[int, Floats]:
         """Return the statistics for each place, and keep them until the file changes."""
-        if outdated and (revision := self._store.file.revision()) != self._revision:
-            self._revision, self._rows = revision, {}
+        if not outdated:
+            return {}
+        revision = self._store.file.revision()
+        if revision != self._revision:
+            self._revision = revision
+            self._rows = {}
         missing = [point for point in outdated.values() if point not in self._rows]
         for start in range(0, len(missing), _BLOCK):
-            wholes = [*self._store.wholes(missing[start : start + _BLOCK])]
-            points, block = [x.point for x in wholes], block_of([x.histograms() for x in wholes])
-            rows = rows_of(
-                block, [x.blocks for x in wholes], [*map(self._spec().simulated, points)]
-            )
+            wholes = list(self._store.wholes(missing[start : start + _BLOCK]))
+            points = [whole.point for whole in wholes]
+            block = block_of([whole.histograms() for whole in wholes])
+            digests = [whole.blocks for whole in wholes]
+            spec = self._spec()
+            rows = rows_of(block, digests, [spec.simulated(point) for point in points])
             self._rows.update(zip(points, rows.statistics, strict=True))
         return {place: self._rows[point] for place, point in outdated.items()}
 

@@ -28,7 +28,17 @@ def insert_points(
     """Insert or replace the rows and histograms of some points, and return their column sums."""
     stored = as_stored(statistics)
     insert_results(db, heads, stored)
-    rows = ((p.point, p.record, p.blocks, p.elapsed_s, p.events, part_checksum(p)) for p in wholes)
+    rows = (
+        (
+            whole.point,
+            whole.record,
+            whole.blocks,
+            whole.elapsed_s,
+            whole.events,
+            part_checksum(whole),
+        )
+        for whole in wholes
+    )
     db.executemany("INSERT OR REPLACE INTO distribution VALUES (?, ?, ?, ?, ?, ?)", rows)
     return column_sums.of_rows(heads, stored)
 
@@ -54,7 +64,8 @@ def insert_results(db: sqlite3.Connection, heads: Sequence[Sequence[Any]], store
             values.append(row_checksum(heads[i], stored[i]))
         return values
 
-    rows = ", ".join([f"({', '.join('?' * width)})"] * size)
+    marks = ", ".join("?" * width)
+    rows = ", ".join([f"({marks})"] * size)
     select = f"SELECT {', '.join(cells)}, column{width} FROM (VALUES {rows})"
     # The last rows may be inserted twice, which is faster than preparing a shorter statement.
     last = len(heads) - size
@@ -70,8 +81,9 @@ def _expressions(statistics: Floats, head_size: int) -> tuple[list[str], list[in
     storing it.
     """
     first = statistics[0]
-    is_literal = (statistics.view(np.int64) == first.view(np.int64)).all(axis=0)
-    is_literal &= np.isnan(first) | (first == first.round()) & (abs(first) < 2**53)
+    is_constant = (statistics.view(np.int64) == first.view(np.int64)).all(axis=0)
+    is_integer = (first == first.round()) & (abs(first) < 2**53)
+    is_literal = is_constant & (np.isnan(first) | is_integer)
     cells = [f"column{i + 1}" for i in range(head_size)]
     needed: list[int] = []
     names: dict[bytes, str] = {}
@@ -79,7 +91,8 @@ def _expressions(statistics: Floats, head_size: int) -> tuple[list[str], list[in
         if literal:
             cells.append("NULL" if math.isnan(value) else str(int(value)))
             continue
-        if (column := statistics[:, i].tobytes()) not in names:
+        column = statistics[:, i].tobytes()
+        if column not in names:
             needed.append(i)
             names[column] = f"column{head_size + len(needed)}"
         cells.append(names[column])

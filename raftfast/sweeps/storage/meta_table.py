@@ -17,9 +17,12 @@ from .results_file import Count, Duration, ResultsFile
 from .sql_schema import text_checksum
 
 _META = ("spec", "fingerprint", "version")
-_STALLS, _FIGURES, _NO_FIGURES = "stalls", "figures of point ", "no figures of point "
+_STALLS = "stalls"
+_FIGURES = "figures of point "
+_NO_FIGURES = "no figures of point "
 _SAMPLES = "keeps samples"
-_SUMS, _BEGUN = "sums of the columns", "begun trials of point "
+_SUMS = "sums of the columns"
+_BEGUN = "begun trials of point "
 
 FIGURES = ("failover_ms", "failover_tail_ms", "failover_p99_ms", "needless_per_month")
 """The figures that a sweep with stalls stores for each point, each with its interval."""
@@ -143,4 +146,5 @@ class MetaTable:
 
 def options_meta(stalls: Mapping[str, Any] | None, samples: bool) -> dict[str, str]:
     """Return the rows of `meta` with which a new file remembers the options of its sweep."""
-    return {key: json.dumps(x) for key, x in ((_STALLS, stalls), (_SAMPLES, samples)) if x}
+    options = {_STALLS: stalls, _SAMPLES: samples}
+    return {key: json.dumps(value) for key, value in options.items() if value}

@@ -61,7 +61,8 @@ def _add_metrics(db: sqlite3.Connection) -> None:
     for *cells, stored in db.execute("SELECT * FROM earlier"):
         if stored != row_checksum(cells[:head], as_stored(cells[head:])):
             raise ValueError(f"point {cells[0]} does not match its checksum")
-        row = [*(added | dict(zip(old, cells, strict=True))).values()]
+        by_name = added | dict(zip(old, cells, strict=True))
+        row = list(by_name.values())
         checksum = row_checksum(row[:head], as_stored(row[head:]))
         db.execute(f"INSERT INTO result VALUES ({marks})", (*row, checksum))
     db.execute("DROP TABLE earlier")

@@ -226,14 +226,16 @@ def merge(out: FilePath, parts: Sequence[FilePath]) -> SweepResult:
         ...     points.status()["done"]
         2
     """
-    if isinstance(parts, str) or not (parts := [*parts]):
+    paths = [] if isinstance(parts, str) else list(parts)
+    if not paths:
         raise InputError("expects the files to merge, as a list", key="parts")
     with ExitStack() as opened:
-        sources = [opened.enter_context(closing(Store.open(part))) for part in parts]
+        sources = [opened.enter_context(closing(Store.open(path))) for path in paths]
         spec = sources[0].spec()
         for source in sources:
             places = (f"in {sources[0].path}", f"in {source.path}")
-            changes = spec.differences(other := source.spec(), places)
+            other = source.spec()
+            changes = spec.differences(other, places)
             if changes and not _is_layered_otherwise(spec, other):
                 problem = f"belongs to another sweep than {sources[0].path} "
                 problem += f"({'; '.join(changes)})"
@@ -249,7 +251,8 @@ def merge(out: FilePath, parts: Sequence[FilePath]) -> SweepResult:
 def _copy(source: Store, store: Store) -> None:
     """Copy the points that are missing from `store`, or that have more trials in `source`."""
     theirs = source.header()
-    trials, digest = theirs.index("trials"), theirs.index("digest")
+    trials = theirs.index("trials")
+    digest = theirs.index("digest")
     # The keys of a [[point]] may be in a different order.
     head = itemgetter(*map(theirs.index, store.header()[: digest + 1]))
     columns = store.columns(["point", "trials", "digest"])
@@ -272,6 +275,8 @@ def _copy(source: Store, store: Store) -> None:
     if (stalls := source.meta.stalls()) is not None:
         store.meta.set_stalls(stalls)
         store.meta.keep_figures({**source.meta.stall_problems(), **source.meta.figures()})
-    done = {*store.columns(["point"])[0]}
+    done = set(store.columns(["point"])[0])
     with store.file.writing():
-        store.fail((p, error) for p, error in source.failures().items() if p not in done)
+        store.fail(
+            (point, error) for point, error in source.failures().items() if point not in done
+        )

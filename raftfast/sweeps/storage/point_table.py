@@ -91,11 +91,15 @@ class PointTable:
         with self._store.file.reading():
             revision = self._store.file.revision()
             if revision != self._revision or len(self._kept) > _KEPT_MAX:
-                self._revision, self._kept, self._arrays = revision, {}, {}
+                self._revision = revision
+                self._kept = {}
+                self._arrays = {}
             needed = [name if name in self.header else "point" for name in names]
             if any(name not in self._kept for name in needed):
                 wanted = dict.fromkeys([*needed, *also, *_ALWAYS_READ])
-                missing = [x for x in wanted if x in self.header and x not in self._kept]
+                missing = [
+                    name for name in wanted if name in self.header and name not in self._kept
+                ]
                 for name, cells in zip(missing, self._corrected.columns(missing), strict=True):
                     self._kept[name] = self._values(name, cells)
         kept = self._kept  # Deriving a column may begin a new cache.
@@ -109,7 +113,7 @@ class PointTable:
         (values,) = self.columns([name], also)
         if name not in self._arrays:
             is_statistic = self._places.get(name, 0) >= self.head_size
-            are_numbers = is_statistic or {*map(type, values)} <= {int, float, bool, type(None)}
+            are_numbers = is_statistic or set(map(type, values)) <= {int, float, bool, type(None)}
             self._arrays[name] = np.array(values, dtype=np.float64) if are_numbers else None
         return self._arrays[name]
 
@@ -134,9 +138,12 @@ class PointTable:
             return condition.holds(values)
         bounds = self.bounds(condition.column, points, values)
         is_exceeded = Metric.of(condition.column).is_time and condition.operand > 0
-        meets = condition.holds([*map(bounds.get, points, values)])
+        meets = condition.holds(list(map(bounds.get, points, values)))
+        if not is_exceeded:
+            return meets
+        # A censored time is longer than its bound, so a bound that equals the limit is enough.
         return [
-            met or (is_exceeded and bounds.get(point) == condition.operand)
+            met or bounds.get(point) == condition.operand
             for point, met in zip(points, meets, strict=True)
         ]
 
@@ -167,17 +174,19 @@ class PointTable:
         has_bounds = metric.column in METRICS or metric.can_be_open
         if not has_bounds or metric.end or None not in values:
             return {}
-        censored = {*compress(*self.columns(["point", "censored"]))}
-        unknown = [x for x, y in zip(points, values, strict=True) if y is None and x in censored]
+        censored = set(compress(*self.columns(["point", "censored"])))
+        pairs = zip(points, values, strict=True)
+        unknown = [point for point, value in pairs if value is None and point in censored]
         estimates = self._estimated(metric, unknown)
-        return {x: least for x in unknown if (least := estimates[x].at_least) is not None}
+        bounds = {point: estimates[point].at_least for point in unknown}
+        return {point: least for point, least in bounds.items() if least is not None}
 
     def blocks(self, points: Sequence[int] | None = None) -> Iterator[RowBlock]:
         """Yield the complete rows of the given points (by default all), verifying the checksums."""
         for block in map(self._corrected.block, self._store.blocks(points)):
             by_column = zip(self.header, zip(*block.heads, strict=True), strict=False)
             columns = (self._values(name, cells) for name, cells in by_column)
-            yield block._replace(heads=[*zip(*columns, strict=True)])
+            yield block._replace(heads=list(zip(*columns, strict=True)))
 
     def rows(self, block: RowBlock, names: Sequence[str]) -> list[Sequence[Any]]:
         parts = zip(block.heads, block.cells, strict=True)
@@ -191,7 +200,7 @@ class PointTable:
             else self._derived(name, points)
             for name in names
         )
-        return [*zip(*columns, strict=True)]
+        return list(zip(*columns, strict=True))
 
     def _values(self, name: str, cells: Sequence[Any]) -> Sequence[Any]:
         if name not in self.header[1 : self.head_size - len(COUNTS)]:
@@ -200,10 +209,10 @@ class PointTable:
 
     def _derived(self, name: str, points: Sequence[int]) -> list[Any]:
         if name == NAME:
-            first, tables = self.spec.size - len(self.spec.parts.points), self.spec.parts.points
-            return [
-                tables[point - first][0] or None if point >= first else None for point in points
-            ]
+            tables = self.spec.parts.points
+            first = self.spec.size - len(tables)
+            labels = [tables[point - first][0] if point >= first else None for point in points]
+            return [label or None for label in labels]
         if self.is_computed(name):
             end = Metric.of(name).end
             estimates = self._estimated(Metric.of(name.removesuffix(f".{end}")), points)
@@ -211,13 +220,16 @@ class PointTable:
         if name in self.added:
             if (revision := self._store.file.revision()) != self._figures[0]:
                 self._figures = revision, self._store.meta.figures()
-            figures, place = self._figures[1], _ADDED.index(name)
+            _, figures = self._figures
+            place = _ADDED.index(name)
             return [figures[point][place] if point in figures else None for point in points]
         key, part = PART_KEYS.get(name, (name, ""))
 
         @cache
         def value(ends: tuple[float, float]) -> Any:
-            return part_of(ends, part) if part else [part_of(ends, "low"), part_of(ends, "high")]
+            if part:
+                return part_of(ends, part)
+            return [part_of(ends, "low"), part_of(ends, "high")]
 
         return [value(range_of(self.spec.table("timeouts", point), key)) for point in points]
 

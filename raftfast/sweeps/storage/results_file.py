@@ -105,7 +105,9 @@ class ResultsFile:
                 if points >= _MANY_POINTS:
                     file.db.execute(sql_schema.LARGE_PAGES)
                 file._create_tables(meta, header)
-        return file if source == database.MEMORY else file._checked(to_write=True)
+        if source == database.MEMORY:
+            return file
+        return file._checked(to_write=True)
 
     def _create_tables(self, meta: Mapping[str, str], header: Sequence[str]) -> None:
         with self.writing():
@@ -184,9 +186,12 @@ class ResultsFile:
         if OLDEST < version - sql_schema.WITH_RECIPE <= sql_schema.FORMAT:
             version -= sql_schema.WITH_RECIPE
         if not OLDEST <= version <= sql_schema.FORMAT:
-            age, remedy = "an older", "run the sweep again into a new file"
             if version > sql_schema.FORMAT:
-                age, remedy = "a newer", "upgrade raftfast to read it"
+                age = "a newer"
+                remedy = "upgrade raftfast to read it"
+            else:
+                age = "an older"
+                remedy = "run the sweep again into a new file"
             problem = f"was written by {age} raftfast (format {version}); {remedy}"
             raise InputError(problem, source=self.path)
         return int(version)
@@ -207,7 +212,7 @@ class ResultsFile:
         if isinstance(result, str) and result.startswith("CREATE TABLE"):
             header = self.header
             swept = header[1 : -len(rows.header((), metrics)) + 1]
-            if header == rows.header(swept, metrics) and {*objects} == sql_schema.objects(header):
+            if header == rows.header(swept, metrics) and set(objects) == sql_schema.objects(header):
                 return
         raise self.damaged("its tables are not those of a results file")
 

@@ -126,7 +126,7 @@ def as_stored(statistics: ArrayLike) -> NDArray[np.float64]:
 
 def row_checksum(head: Sequence[Any], statistics: NDArray[np.float64]) -> int:
     """Return the checksum of a point's row, given its leading cells and its statistics."""
-    return crc32(statistics.data, crc32(repr([*head]).encode()))
+    return crc32(statistics.data, crc32(repr(list(head)).encode()))
 
 
 def part_checksum(part: Part) -> int:

@@ -107,7 +107,8 @@ class Store:
         points: int = 0,
     ) -> Store:
         """Open a file for writing; see `ResultsFile.create`."""
-        store = cls(file := ResultsFile.create(path, meta, header, points))
+        file = ResultsFile.create(path, meta, header, points)
+        store = cls(file)
         if file.path != database.MEMORY:
             with file.closed_on_error(), file.translate_errors():
                 file.begin_log()
@@ -128,7 +129,7 @@ class Store:
             spec = Spec.from_resolved(parse(text))
         except InputError as error:
             raise self.file.damaged(str(error)) from None
-        if {*rows.header(spec.keys)} != {*self.file.header}:
+        if set(rows.header(spec.keys)) != set(self.file.header):
             raise self.file.damaged("its columns do not match its sweep")
         for table in ("result", "part", "failure"):
             ((last,),) = self.file.select(f"SELECT max(point) FROM {table}", ())
@@ -159,9 +160,8 @@ class Store:
         """
         chosen = "" if points is None else f"WHERE point IN ({', '.join(map(str, points))})"
         kinds = [self._kinds[name] for name in self.file.header[: self._head]]
-        for block in self.file.select_blocks(
-            f"SELECT * FROM result {chosen} ORDER BY point", kinds
-        ):
+        query = f"SELECT * FROM result {chosen} ORDER BY point"
+        for block in self.file.select_blocks(query, kinds):
             heads = [row[: self._head] for row in block]
             cells = [row[self._head : -1] for row in block]
             if not have_type(tuple[_Statistic, ...], cells):
@@ -179,21 +179,24 @@ class Store:
 
         Raises InputError if a cell is damaged.
         """
-        asked, names = names, [*dict.fromkeys(["point", *names])]
+        asked = names
+        names = list(dict.fromkeys(["point", *names]))
         query = f"SELECT {', '.join(map(sql_schema.quoted, names))} FROM result ORDER BY point"
         with self.file.reading():
             # Slicing one flat list takes a third less time than transposing a list of rows.
-            flat = [*chain.from_iterable(self.file.db.execute(query))]
-            sums, revision = self.meta.sums(), self.file.revision()
+            flat = list(chain.from_iterable(self.file.db.execute(query)))
+            sums = self.meta.sums()
+            revision = self.file.revision()
         columns: list[Sequence[Any]] = [flat[i :: len(names)] for i in range(len(names))]
         for name, cells in zip(names, columns, strict=True):
             if not have_type(self._kinds[name], cells):
                 raise self.file.damaged(f"its column {name} has a value of the wrong type")
         weights = column_sums.weights_of(columns[0])
-        if revision != self._verified and any(
-            column_sums.of_column(weights, cells) != sums[self.file.header.index(name)]
+        matches = (
+            column_sums.of_column(weights, cells) == sums[self.file.header.index(name)]
             for name, cells in zip(names, columns, strict=True)
-        ):
+        )
+        if revision != self._verified and not all(matches):
             deque(self.blocks(), maxlen=0)
             self._verified = revision
         return [columns[names.index(name)] for name in asked]
@@ -214,7 +217,8 @@ class Store:
         """Yield the `whole` of each of these finished points."""
         for start in range(0, len(points), READ_BLOCK):
             some = points[start : start + READ_BLOCK]
-            parts = [*self._wholes(f"WHERE d.point IN ({', '.join('?' * len(some))})", *some)]
+            marks = ", ".join("?" * len(some))
+            parts = list(self._wholes(f"WHERE d.point IN ({marks})", *some))
             if len(parts) < len(some):
                 raise self.file.damaged("a finished point has no distribution")
             yield from parts
@@ -230,7 +234,8 @@ class Store:
             yield self._part(row)
 
     def _part(self, row: Sequence[Any]) -> Part:
-        part, checksum = Part(*row[:-1]), row[-1]
+        part = Part(*row[:-1])
+        checksum = row[-1]
         self.file.compare(f"the distribution of point {part.point}", checksum, part_checksum(part))
         return part
 
@@ -261,7 +266,8 @@ class Store:
         db = self.file.db
         with self.file.translate_errors():
             db.rollback()
-            if all(name != "batch" for _, name, _ in db.execute("PRAGMA database_list").fetchall()):
+            attached = [name for _, name, _ in db.execute("PRAGMA database_list")]
+            if "batch" not in attached:
                 db.execute("ATTACH ':memory:' AS batch")
             db.deserialize(batch.image, name="batch")
             with self.file.writing(timeout_s):
@@ -283,8 +289,9 @@ class Store:
         numbers = [head[0] for head in heads]
         query = "SELECT 1 FROM result WHERE point BETWEEN ? AND ? LIMIT 1"
         may_replace = self.file.db.execute(query, (min(numbers), max(numbers))).fetchone()
-        for replaced in self.blocks(numbers) if may_replace else ():
-            sums -= column_sums.of_rows(replaced.heads, replaced.statistics)
+        if may_replace:
+            for replaced in self.blocks(numbers):
+                sums -= column_sums.of_rows(replaced.heads, replaced.statistics)
         self.meta.set_sums(sums + insert_points(self.file.db, heads, statistics, wholes))
         self.meta.drop_begun(numbers)
         for table in ("part", "failure"):
@@ -316,7 +323,9 @@ class Store:
 
     def clear_failures(self, points: Iterable[int]) -> None:
         """Delete the errors of points that need no more trials."""
-        self.file.db.executemany("DELETE FROM failure WHERE point = ?", [(p,) for p in points])
+        self.file.db.executemany(
+            "DELETE FROM failure WHERE point = ?", [(point,) for point in points]
+        )
 
     def record_session(
         self, elapsed_s: float, points: int, trials: int, facts: Sequence[Any]

@@ -16,23 +16,24 @@ from ..._util.printable import without_commands
 if TYPE_CHECKING:
     from ..reports.document import Item, Report
 
-_MODULES = sorted(x[:-3] for x in os.listdir(__path__[0]) if x.endswith(".py") and x[0] != "_")
-FORMATS = (*dict.fromkeys(["table", "json", "csv", "md", *_MODULES]),)
+_FILES = [name for name in os.listdir(__path__[0]) if name.endswith(".py")]
+_MODULES = sorted(name.removesuffix(".py") for name in _FILES if not name.startswith("_"))
+FORMATS = tuple(dict.fromkeys(["table", "json", "csv", "md", *_MODULES]))
 """The names of all formats. The first is the default."""
 
-_ALSO = {"text": "table"}
+_ALIASES = {"text": "table"}
 """The format aliases that `raftfast trace` accepts."""
 
 
 def text(report: Report, form: str) -> str:
-    return str(import_module(f".{_ALSO.get(form, form)}", __name__).text(report))
+    return str(import_module(f".{_ALIASES.get(form, form)}", __name__).text(report))
 
 
 def write(report: Report, form: str) -> None:
     written = text(report, form)
     prints.restore()
     # Leave data formats unchanged, unless GitHub could read a line as a workflow command.
-    is_shown = _ALSO.get(form, form) in ("table", "md") or _is_for_github()
+    is_shown = _ALIASES.get(form, form) in ("table", "md") or _is_for_github()
     click.echo(without_commands(written) if is_shown else written, nl=False)
 
 

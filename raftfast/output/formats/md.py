@@ -26,9 +26,10 @@ def _lines(item: OnPage) -> Iterator[str]:
             yield f"| {' | '.join(map(_inline, row))} |"
     elif isinstance(item, Lines):
         # Unlike fenced code, indented code can be nested inside another fence.
-        yield from [f"```{item.language}"] if item.language else []
-        yield from (f"{'' if item.language else '    '}{line}" for line in item.lines)
-        yield from ["```"] if item.language else []
+        if item.language:
+            yield from [f"```{item.language}", *item.lines, "```"]
+        else:
+            yield from (f"    {line}" for line in item.lines)
     elif isinstance(item, Heading):
         yield f"{'#' * item.level} {_inline(item.text)}"
     else:
@@ -36,7 +37,7 @@ def _lines(item: OnPage) -> Iterator[str]:
 
 
 def _inline(text: str) -> str:
-    if isinstance(text, CodeText) and not {*text} & {*"`|"}:
+    if isinstance(text, CodeText) and "`" not in text and "|" not in text:
         name, space, rest = text.strip().partition(" (")
         return f"`{name}`{space}{markdown_text(rest)}"
     return f"**{markdown_text(text)}**" if isinstance(text, Strong) else markdown_text(text)

@@ -6,6 +6,7 @@ import math
 import os
 import sys
 import textwrap
+from collections.abc import Sequence
 from itertools import count, pairwise
 from shutil import get_terminal_size
 
@@ -45,7 +46,12 @@ def _lines(item: Item, width: int) -> list[str]:
         return [_styled(item.title, Aside), *_bars(item)]
     if isinstance(item, Lines):
         return [_styled(f"{'':{item.indent}}{line}", type(line)) for line in item.lines]
-    words, kind = (item.text, Strong) if isinstance(item, Heading) else (item, type(item))
+    if isinstance(item, Heading):
+        return _paragraph(item.text, Strong, width)
+    return _paragraph(item, type(item), width)
+
+
+def _paragraph(words: str, kind: type[str], width: int) -> list[str]:
     words = words.replace(" %", "\N{NO-BREAK SPACE}%")
     lines = textwrap.wrap(words, min(width, _PROSE_MAX), break_on_hyphens=False)
     return [_styled(line.replace("\N{NO-BREAK SPACE}%", " %"), kind) for line in lines]
@@ -67,60 +73,76 @@ def _table(table: Table, width: int) -> list[str]:
         return []
     dropped = fit(table, columns, width)
     kept = [k for k in range(len(columns)) if k not in dropped]
-    rows = [[*row] for row in zip(*(columns[k] for k in kept), strict=True)]
+    rows: list[Sequence[str]] = list(zip(*(columns[k] for k in kept), strict=True))
+    first_number = next(k for k in count() if k not in table.left)
+    left_aligned = set(range(first_number))
     if table.is_prose:
-        left = width - sum(max(map(len, columns[k])) + table.gap for k in kept[:-1]) - 1
-        rows = [
-            [*(cell if i == 0 else "" for cell in row[:-1]), f" {line}"]
-            for row in rows
-            for i, line in enumerate(textwrap.wrap(row[-1], max(PROSE_MIN, left)) or [""])
-        ]
+        taken = sum(max(map(len, columns[k])) + table.gap for k in kept[:-1])
+        rows = _wrap_last_column(rows, max(PROSE_MIN, width - taken - 1))
+        left_aligned.add(kept[-1])
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    words = {*range(next(k for k in count() if k not in table.left))}
-    words |= {kept[-1]} if table.is_prose else set()
+    alignments = ["<" if k in left_aligned else ">" for k in kept]
     lines = []
     for i, row in enumerate(rows):
-        cells = zip(kept, row, widths, strict=True)
-        line = (" " * table.gap).join(f"{x:{'<' if k in words else '>'}{n}}" for k, x, n in cells)
+        cells = zip(row, alignments, widths, strict=True)
+        line = (" " * table.gap).join(f"{cell:{align}{size}}" for cell, align, size in cells)
         # An indented row belongs to the one above.
-        lines.append(
-            _styled(line.rstrip(), Aside if i < header_lines or row[0][:2] == "  " else str)
-        )
-    if names := [x for k in sorted(dropped) if table.header and (x := table.header[k].strip())]:
-        some = (
-            joined([f'"{x}"' if " " in x else x for x in names])
-            if len(names) <= _NAMED_MAX
-            else f"{len(names)} more columns"
-        )
-        lines += _lines(Aside(f"To see {some}, {table.remedy}."), width)
-    return lines
+        is_aside = i < header_lines or row[0].startswith("  ")
+        lines.append(_styled(line.rstrip(), Aside if is_aside else str))
+    return lines + _dropped_note(table, dropped, width)
+
+
+def _wrap_last_column(rows: Sequence[Sequence[str]], width: int) -> list[Sequence[str]]:
+    wrapped: list[Sequence[str]] = []
+    for *cells, prose in rows:
+        first, *others = textwrap.wrap(prose, width) or [""]
+        wrapped.append([*cells, f" {first}"])
+        blanks = [""] * len(cells)
+        wrapped += ([*blanks, f" {line}"] for line in others)
+    return wrapped
+
+
+def _dropped_note(table: Table, dropped: Sequence[int], width: int) -> list[str]:
+    """Return the lines that explain how to see the dropped columns."""
+    if not table.header:
+        return []
+    headings = [table.header[k].strip() for k in sorted(dropped)]
+    names = [heading for heading in headings if heading]
+    if not names:
+        return []
+    if len(names) <= _NAMED_MAX:
+        some = joined([f'"{name}"' if " " in name else name for name in names])
+    else:
+        some = f"{len(names)} more columns"
+    return _paragraph(f"To see {some}, {table.remedy}.", Aside, width)
 
 
 def _bars(chart: Chart) -> list[str]:
     """Return one line per bin, showing its range and then each histogram's bar and percentage."""
-    samples, names = chart.samples, chart.names
+    samples = chart.samples
     block = "█" if _can_write("█") else "#"
     totals = [sum(counts) for counts in samples]
     most = max(max(counts) / total for counts, total in zip(samples, totals, strict=True))
     places = decimals([chart.edges[:2]])
-    ranges = [
-        f"{low:.{places}f} to {high:.{places}f}"
-        if math.isfinite(high)
-        else f"over {low:.{places}f}"
-        for low, high in pairwise(chart.edges)
-    ]
+    ranges = []
+    for low, high in pairwise(chart.edges):
+        if math.isfinite(high):
+            ranges.append(f"{low:.{places}f} to {high:.{places}f}")
+        else:
+            ranges.append(f"over {low:.{places}f}")
     label = max(map(len, ranges))
     space = (WIDTH - label - 4) // len(samples) - 10
-    headings = (f"  {name:<{space + 8}}" for name in shorten_all(names, space + 6))
-    lines = [f"  {'':{label}}{''.join(headings)}"]
+    lines = []
+    if chart.names:
+        headings = (f"  {name:<{space + 8}}" for name in shorten_all(chart.names, space + 6))
+        lines.append(f"  {'':{label}}{''.join(headings)}")
     for i, bin_range in enumerate(ranges):
-        parts = [
-            f"  {block * math.ceil(round(counts[i] / total / most * space, 9)):<{space}} "
-            f"{_share(counts[i], total)}"
-            for counts, total in zip(samples, totals, strict=True)
-        ]
-        lines.append(f"  {bin_range:>{label}}{''.join(parts)}")
-    return [in_line(line.rstrip()) for line in lines[not names :]]
+        line = f"  {bin_range:>{label}}"
+        for counts, total in zip(samples, totals, strict=True):
+            length = math.ceil(round(counts[i] / total / most * space, 9))
+            line += f"  {block * length:<{space}} {_share(counts[i], total)}"
+        lines.append(line)
+    return [in_line(line.rstrip()) for line in lines]
 
 
 def _share(count: int, total: int) -> str:

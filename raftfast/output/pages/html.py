@@ -49,6 +49,7 @@ def _row(table: Table, row: Sequence[str]) -> str:
         how = "" if column in words else ' style="text-align:right"'
         tag = "th" if row is table.header and cell.strip() else "td"
         text = inline(cell).replace(" (", " <wbr>(")
-        text = text.replace(".", ".<wbr>") if row is table.header else text
+        if row is table.header:
+            text = text.replace(".", ".<wbr>")
         cells.append(f"<{tag}{how}>{text}</{tag}>\n")
     return f"<tr>\n{''.join(cells)}</tr>\n"

@@ -57,8 +57,10 @@ def report(result: Any) -> Report:
         return ComparisonReport(result) if is_simulated else report_on_times(result)
     if isinstance(result, SweepResult):
         return BestPointsReport(result, best_points(result))
-    known = (x for kind, x in _REPORTS.items() if isinstance(result, kind))
-    make: Callable[[Any], Report] = next(known, None) or pkgutil.resolve_name(result._REPORT)
+    for kind, report_of in _REPORTS.items():
+        if isinstance(result, kind):
+            return report_of(result)
+    make: Callable[[Any], Report] = pkgutil.resolve_name(result._REPORT)
     return make(result)
 
 
@@ -78,12 +80,13 @@ def text(result: Any) -> str | None:
 
 
 def data(result: Any) -> object:
-    return [*result.rows()] if isinstance(result, SweepResult) else report(result).json()
+    return list(result.rows()) if isinstance(result, SweepResult) else report(result).json()
 
 
 def write_csv(result: Any, path: FilePath | None) -> str | None:
     memory = io.BytesIO()
-    with nullcontext(memory) if path is None else whole_file(os.fspath(path), "path") as file:
+    target = nullcontext(memory) if path is None else whole_file(os.fspath(path), "path")
+    with target as file:
         if isinstance(result, SweepResult):
             export(result, "csv", file)
         else:
@@ -109,9 +112,6 @@ def plot(
     if ax is not None:
         return ax
     pyplot.figure(FigureClass=lambda **_: figure)
-    shown = [
-        axes
-        for axes in figure.axes
-        if axes.axison and axes.get_visible() and axes.get_label() not in ("<colorbar>", "<tail>")
-    ]
+    visible = [axes for axes in figure.axes if axes.axison and axes.get_visible()]
+    shown = [axes for axes in visible if axes.get_label() not in ("<colorbar>", "<tail>")]
     return shown[0] if len(shown) == 1 else np.array(shown, dtype=object)

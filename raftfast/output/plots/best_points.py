@@ -51,7 +51,8 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
     if ranking.regions and any(ranking.ranges_of(group.region) for group in groups):
         return _draw_regions(ranking, groups, title, facts)
     best: list[PointRow] = [group.rows[0] if group.rows else {} for group in groups]
-    facts += "; with 95 % intervals" if ranking.ends else ""
+    if ranking.ends:
+        facts += "; with 95 % intervals"
     figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
     axes = new_panels(figure)
     values, *ends = (_numbers(best, name) for name in (ranking.by, *ranking.ends))
@@ -67,10 +68,7 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
     axes.set_xlabel(metric_name(ranking.by))
     names = [_label(group.values, ranking.per) for group in groups]
     settings = [_label(row, ranking.settings) if row else "no point qualifies" for row in best]
-    for side, labels in ((axes, names), (axes.secondary_yaxis("right"), settings)):
-        side.set_yticks(places, labels)
-        side.tick_params(axis="y", length=0)
-    axes.set_ylim(len(groups) - 0.5, -0.5)
+    _label_rows(axes, names, settings)
     per = Dimension.of(ranking.per, [[]] * len(ranking.per))
     axes.set_ylabel(shorten(per.label, _LABEL_MAX))
     if ranking.settings:
@@ -88,28 +86,36 @@ def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, fact
     spans = {row: values[key] for row, values in enumerate(ranges) if values}
     figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
     axes = new_panels(figure)
-    low, high = np.array([*spans.values()]).T
-    axes.barh([*spans], high - low, 0.5, low, color=COLOURS[0])
+    low, high = np.array(list(spans.values())).T
+    axes.barh(list(spans), high - low, 0.5, low, color=COLOURS[0])
     axes.use_sticky_edges = False
     if 0 < _LOG_RATIO / 4 * low.min() < high.max():
         plain_log_axis(axes)
     texts = [_region_label(group.region, ranking) for group in groups]
     axes.set_title(f"best {_names(ranking.regions)}", loc="right")
     names = [_label(group.values, ranking.per) for group in groups]
-    for side, labels in ((axes, names), (axes.secondary_yaxis("right"), texts)):
-        side.set_yticks(range(len(groups)), labels)
-        side.tick_params(axis="y", length=0)
-    axes.set_ylim(len(groups) - 0.5, -0.5)
+    _label_rows(axes, names, texts)
     axes.set_xlabel(with_unit(key))
     axes.set_ylabel(shorten(_names(ranking.per), _LABEL_MAX))
-    explain(axes, (low + high) / 2, [*spans], [f"{short_name(key)} = {texts[y]}" for y in spans])
+    readouts = [f"{short_name(key)} = {texts[row]}" for row in spans]
+    explain(axes, (low + high) / 2, list(spans), readouts)
     return figure
+
+
+def _label_rows(axes: Axes, left: Sequence[str], right: Sequence[str]) -> None:
+    """Label the rows on both sides of the axes, from top to bottom."""
+    for side, labels in ((axes, left), (axes.secondary_yaxis("right"), right)):
+        side.set_yticks(range(len(labels)), labels)
+        side.tick_params(axis="y", length=0)
+    axes.set_ylim(len(left) - 0.5, -0.5)
 
 
 def _region_label(region: Region | None, ranking: BestPoints) -> str:
     if region is None or not ranking.ranges_of(region):
         return "no reliable range" if ranking.has_limits else "none"
-    values = _label({x: region.values.get(x, "any") for x in ranking.regions}, ranking.regions)
+    values = _label(
+        {key: region.values.get(key, "any") for key in ranking.regions}, ranking.regions
+    )
     share = math.floor(100 * region.outcome + 1e-9)
     return f"{values}: {share} % qualify" if ranking.has_limits else values
 
@@ -125,18 +131,19 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
     facts += "".join(f"; only {condition}" for condition in ranking.where)
     figure = new_figure(title, f"{facts}; grey: beaten points nearby")
     axes = new_panels(figure)
-    chosen = np.isin(result["point"], [x for group in ranking.groups for x in group.points])
+    chosen = np.isin(result["point"], [point for group in ranking.groups for point in group.points])
     x, y = (result[name][chosen] * _factor(name) for name in names)
     axes.scatter(x, y, 8, FAINT, alpha=0.4, linewidths=0, rasterized=x.size > _VECTORS_MAX)
     rows = ranking.rows
-    keys = [key for key in ranking.settings if any(row[key] != rows[0][key] for row in rows)]
-    keys = keys if len(rows) > 1 else ranking.settings
+    keys = ranking.settings
     if len(rows) > 1:
+        keys = [key for key in keys if any(row[key] != rows[0][key] for row in rows)]
         _zoom(axes, *(_numbers(rows, name) for name in names))
     groups = [group for group in ranking.groups if group.rows]
     for i, group in enumerate(groups):
         x, y = (_numbers(group.rows, name) for name in names)
-        label, colour = _label(group.values, ranking.per), COLOURS[i % len(COLOURS)]
+        label = _label(group.values, ranking.per)
+        colour = COLOURS[i % len(COLOURS)]
         axes.plot(x, y, "o-", color=colour, linewidth=1, drawstyle="steps-post", label=label)
         explain(axes, x, y, [_words(row, ranking, names) for row in group.rows])
         if len(groups) == 1:
@@ -192,5 +199,5 @@ def _words(row: PointRow, ranking: BestPoints, columns: Sequence[str]) -> str:
     keys = [
         f"{short_name(key)} = {label_of(row[key])}" for key in (*ranking.per, *ranking.settings)
     ]
-    values = [f"{metric_name(x)}: {number(_factor(x) * row[x], 4)}" for x in columns]
+    values = [f"{metric_name(name)}: {number(_factor(name) * row[name], 4)}" for name in columns]
     return "\n".join([*keys, *values])

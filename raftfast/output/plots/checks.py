@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -23,8 +23,11 @@ if TYPE_CHECKING:
     from ...checks.history import History, Trend
     from ...checks.result import CheckResult
     from ...comparisons.metric_rows import Comparison
+    from ...statistics.differences import Ends
 
-_PANELS_MAX, _TICKS_MAX, _ROWS_MAX = 6, 8, 24
+_PANELS_MAX = 6
+_TICKS_MAX = 8
+_ROWS_MAX = 24
 _ROOM = 1.3
 """The axis of a plot of runs extends this far beyond the values that decide the verdicts."""
 
@@ -42,7 +45,8 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
         facts += "; points are the best runs"
     else:
         facts += "; bands are 95 % intervals"
-    facts += ", and dashed lines are steps" if has_lines else ""
+    if has_lines:
+        facts += ", and dashed lines are steps"
     if any(trend.bounds for trend in trends):
         facts += "; triangles are lower bounds"
     if len(trends) < len(history.trends):
@@ -52,13 +56,15 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
     for axes, trend in zip(panels, trends, strict=True):
         label, scale = _label_and_scale(trend)
         x = [point.version for point in trend.course]
-        values, lows, highs = scale * np.array([(p.value, *p.ends) for p in trend.course], float).T
+        figures = np.array([(point.value, *point.ends) for point in trend.course], float)
+        values, lows, highs = scale * figures.T
         axes.fill_between(x, lows, highs, color=COLOURS[0], alpha=0.18, linewidth=0)
         axes.plot(x, values, color=COLOURS[0], marker="o" if len(x) < 60 else "", markersize=3)
         for point in trend.bounds:
             axes.plot(point.version, scale * point.value, "^", color=COLOURS[1], markersize=7)
-        for step in () if trend.is_drift else trend.steps:
-            axes.axvline(step.version - 0.5, color=COLOURS[1], linestyle="--", linewidth=1)
+        if not trend.is_drift:
+            for step in trend.steps:
+                axes.axvline(step.version - 0.5, color=COLOURS[1], linestyle="--", linewidth=1)
         axes.set_title(f"{shorten(trend.title, 50)}: {label}")
         axes.ticklabel_format(axis="y", useOffset=False)
         axes.grid(visible=False, axis="x")
@@ -84,34 +90,55 @@ def draw_check(results: Sequence[CheckResult], title: str, facts: str) -> Figure
     Without a baseline, the intervals are drawn around the values themselves.
     """
     is_compared = any(result.reference for result in results)
-    rows = [x for x in results if x.value is not None and (x.reference if is_compared else x.value)]
-    rows = sorted(rows, key=lambda x: (x.status != BREACHED, not x.has_own_threshold))[:_ROWS_MAX]
+    if is_compared:
+        rows = [result for result in results if result.value is not None and result.reference]
+    else:
+        rows = [result for result in results if result.value]
+    rows.sort(key=lambda result: (result.status != BREACHED, not result.has_own_threshold))
+    rows = rows[:_ROWS_MAX]
     facts += "; lines are 95 % intervals, and bars are thresholds"
     figure = new_figure(title, facts, 1.9 + 0.3 * len(rows), made="Checked")
     axes = new_panels(figure)
-    drawn = []
-    for result in rows:
-        value, threshold = result.value or 0.0, result.threshold
-        # Without a reference, the interval and the bounds apply to the value itself.
-        offset = value if result.reference is None else 0.0
-        scale = 100 / abs(result.reference or value)
-        middle = 0.0 if result.reference is None else value - result.reference
-        is_drawn = threshold is not None and threshold.is_relative == (result.reference is not None)
-        bounds = threshold.bounds(result.reference) if threshold and is_drawn else ()
-        interval = as_changes(result.reference, result.ratio_ends) or result.ends
-        low, high = (None if end is None else scale * (end - offset) for end in interval)
-        drawn.append(
-            (scale * middle, (low, high), [scale * (x - offset) for x in bounds if x is not None])
-        )
-    known = [x for middle, ends, bars in drawn for x in (middle, *ends, *bars) if x]
+    drawn = [_percentages(result) for result in rows]
+    known = []
+    for middle, ends, bars in drawn:
+        known += [percentage for percentage in (middle, *ends, *bars) if percentage]
     _set_limits(axes, known, len(rows))
     for y, (result, (middle, ends, bars)) in enumerate(zip(rows, drawn, strict=True)):
         draw_interval(axes, y, middle, ends, color=COLOURS[result.status == BREACHED])
         axes.plot(bars, [y] * len(bars), "|", color=COLOURS[-1], markersize=11)
-    labels = [f"{shorten(x.title, 24)}: {x.label} ({x.status})" for x in rows]
+    labels = [f"{shorten(result.title, 24)}: {result.label} ({result.status})" for result in rows]
     axes.set_yticks(range(len(rows)), labels, size=9)
     axes.set_xlabel(f"difference from the {'baseline' if is_compared else 'value'} (%)")
     return figure
+
+
+class _Percentages(NamedTuple):
+    """The change in a result, the ends of its interval, and the bounds of its threshold."""
+
+    middle: float
+    ends: Ends
+    bars: list[float]
+
+
+def _percentages(result: CheckResult) -> _Percentages:
+    value = result.value or 0.0
+    threshold = result.threshold
+    if result.reference is None:
+        # Without a reference, the interval and the bounds apply to the value itself.
+        offset = value
+        middle = 0.0
+    else:
+        offset = 0.0
+        middle = value - result.reference
+    scale = 100 / abs(result.reference or value)
+    bars = []
+    if threshold and threshold.is_relative == (result.reference is not None):
+        bounds = threshold.bounds(result.reference)
+        bars = [scale * (bound - offset) for bound in bounds if bound is not None]
+    interval = as_changes(result.reference, result.ratio_ends) or result.ends
+    low, high = (None if end is None else scale * (end - offset) for end in interval)
+    return _Percentages(scale * middle, (low, high), bars)
 
 
 @style()
@@ -121,8 +148,10 @@ def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figur
     facts = f"{len(shown)} of {len(rows)} benchmarks, the clearest first; lines are 95 % intervals"
     figure = new_figure(title, facts, 1.9 + 0.3 * len(shown), made="Compared")
     axes = new_panels(figure)
-    changes = [[x and 100 * (x - 1) for x in (row.ratio, *row.ratio_ci95)] for _, row in shown]
-    _set_limits(axes, [x for part in changes for x in part if x], len(shown))
+    changes = []
+    for _, row in shown:
+        changes.append([ratio and 100 * (ratio - 1) for ratio in (row.ratio, *row.ratio_ci95)])
+    _set_limits(axes, [change for part in changes for change in part if change], len(shown))
     for y, ((_, row), (middle, low, high)) in enumerate(zip(shown, changes, strict=True)):
         draw_interval(axes, y, middle, (low, high), color=COLOURS[row.verdict == "higher"])
     axes.set_yticks(range(len(shown)), shorten_all([name for name, _ in shown], 44), size=9)
@@ -134,7 +163,8 @@ def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figur
 def draw_runs(benchmarks: Sequence[DrawnRuns], title: str) -> Figure:
     """Draw each run and the threshold of each benchmark, relative to its first side's best run."""
     timed = [benchmark for benchmark in benchmarks if 0 < min(benchmark.sides_ms[0]) < np.inf]
-    shown = sorted(timed, key=lambda x: (not x.is_bad, -abs(_best_change(x))))[:_ROWS_MAX]
+    timed.sort(key=lambda benchmark: (not benchmark.is_bad, -abs(_best_change(benchmark))))
+    shown = timed[:_ROWS_MAX]
     facts = f"{len(shown)} of {len(benchmarks)} benchmarks, the largest changes first"
     facts += "; circles are old runs, crosses are new runs, and arrows are runs beyond the axis"
     facts += "; a verdict needs the best new run beyond the bar"
@@ -142,8 +172,9 @@ def draw_runs(benchmarks: Sequence[DrawnRuns], title: str) -> Figure:
     axes = new_panels(figure)
     # A busy machine can delay a run many times over, so only the deciding values set the scale.
     deciding = [_best_change(benchmark) for benchmark in shown]
-    deciding += [change for x in shown for change in _changes(x, x.bounds_ms)]
-    _set_limits(axes, [_ROOM * x for x in deciding if np.isfinite(x)], len(shown))
+    for benchmark in shown:
+        deciding.extend(_changes(benchmark, benchmark.bounds_ms))
+    _set_limits(axes, [_ROOM * change for change in deciding if np.isfinite(change)], len(shown))
     for y, benchmark in enumerate(shown):
         colours = COLOURS[benchmark.is_bad], FAINT
         for side_ms, marker, colour in zip(benchmark.sides_ms[::-1], "xo", colours, strict=False):
@@ -152,7 +183,8 @@ def draw_runs(benchmarks: Sequence[DrawnRuns], title: str) -> Figure:
         axes.plot(bars, [y] * bars.size, "|", color=COLOURS[-1], markersize=13)
     names = shorten_all([benchmark.name for benchmark in shown], 40)
     labels = [
-        f"{name} ({x.verdict})" if x.verdict else name for name, x in zip(names, shown, strict=True)
+        f"{name} ({benchmark.verdict})" if benchmark.verdict else name
+        for name, benchmark in zip(names, shown, strict=True)
     ]
     axes.set_yticks(range(len(shown)), labels, size=9)
     axes.set_xlabel("difference from the best run of the first side (%)")

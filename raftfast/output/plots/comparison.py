@@ -29,7 +29,9 @@ from .style import (
     style,
 )
 
-_METRICS_MAX, _VALUES_MAX, _LABEL_MAX = 6, 20, 24
+_METRICS_MAX = 6
+_VALUES_MAX = 20
+_LABEL_MAX = 24
 _COLUMNS = 2
 
 
@@ -47,12 +49,14 @@ def draw_differences(
     `dots` are the individual differences behind the averages, each with its row index.
     """
     factor = 100.0 if is_rate(metric) else 1.0
-    scaled = [
-        [None if x is None else factor * x for x in (row.difference, *row.ci95)] if row else []
-        for row in rows
-    ]
-    known = [0.0, *(x for difference in scaled for x in difference if x is not None)]
-    known += (factor * x for _, x in dots)
+    scaled = []
+    for row in rows:
+        figures = (row.difference, *row.ci95) if row else ()
+        scaled.append([None if figure is None else factor * figure for figure in figures])
+    known = [0.0]
+    for difference in scaled:
+        known += [figure for figure in difference if figure is not None]
+    known += (factor * dot for _, dot in dots)
     space = margin * (max(known) - min(known)) or 1.0
     axes.set_xlim(min(known) - space, max(known) + space)
     axes.set_ylim(len(rows) - 0.5, -0.5)
@@ -65,14 +69,14 @@ def draw_differences(
             factor * x, y + 0.25, 6, FAINT, alpha=0.4, linewidths=0, rasterized=len(x) > 2000
         )
     for i, (name, difference) in enumerate(zip(names, scaled, strict=True)):
-        if difference and difference[0] is not None:
-            value, *ends = ("?" if x is None else number(x) for x in difference)
+        if not difference:
+            continue
+        middle, low, high = difference
+        if middle is not None:
+            value, *ends = ("?" if figure is None else number(figure) for figure in difference)
             text = f"{name}\ndifference {value}\n95 % interval {' to '.join(ends)}"
-            explain(axes, [difference[0]], [i], [text])
-        if difference:
-            draw_interval(
-                axes, i, difference[0], (difference[1], difference[2]), **line_style(styles[i])
-            )
+            explain(axes, [middle], [i], [text])
+        draw_interval(axes, i, middle, (low, high), **line_style(styles[i]))
 
 
 @style()
@@ -90,9 +94,10 @@ def draw_effects(
     """
     shown = means[:_VALUES_MAX]
     rows = by_metric(map(compared.shown_rows, shown))
-    metrics = [*rows][:_METRICS_MAX]
+    metrics = list(rows)[:_METRICS_MAX]
     facts += f"; difference from {shorten(compared.reference, 40)} with 95 % intervals"
-    if len(compared.pairs) > len(means):
+    has_groups = len(compared.pairs) > len(means)
+    if has_groups:
         facts += "; dots: each group of points that differ only in this key"
     if len(means) > _VALUES_MAX:
         facts += f"; only the first {_VALUES_MAX} values"
@@ -103,20 +108,27 @@ def draw_effects(
         axes.set_visible(False)
     names = shorten_all([label(pair.name) for pair in shown], _LABEL_MAX)
     for axes, metric in zip(panels.flat, metrics, strict=False):
-        dots = [
-            (i, row.difference)
-            for i, effect in enumerate(shown)
-            for pair in compared.pairs
-            if pair.name == effect.name and len(compared.pairs) > len(means)
-            for row in pair.rows
-            if row.metric == metric and row.difference is not None
-        ]
+        dots = _group_differences(compared.pairs, shown, metric) if has_groups else []
         draw_differences(axes, metric, rows[metric], names, [0] * len(names), dots)
         axes.set_yticks(range(len(shown)), names)
     return figure
 
 
-_PANELS_MAX, _ROWS_MAX = 5, 30
+def _group_differences(
+    pairs: Sequence[PairwiseResult], means: Sequence[PairwiseResult], metric: str
+) -> list[tuple[int, float]]:
+    """Return the difference in each group of points, with the index of its average in `means`."""
+    dots = []
+    for i, mean in enumerate(means):
+        rows = (row for pair in pairs if pair.name == mean.name for row in pair.rows)
+        for row in rows:
+            if row.metric == metric and row.difference is not None:
+                dots.append((i, row.difference))
+    return dots
+
+
+_PANELS_MAX = 5
+_ROWS_MAX = 30
 _LINE_CHARACTERS = 100
 
 

@@ -59,9 +59,9 @@ def sample_of(result: Result, column: str) -> Sample:
         return Sample.of(times, limit_ms(column, result.scenario.stop))
     times = result.samples[column]
     counted = ~np.isnan(times) | (result.samples["censored"] > 0)
-    return Sample.of(
-        times[counted] if counted.any() else times, limit_ms(column, result.scenario.stop)
-    )
+    if counted.any():
+        times = times[counted]
+    return Sample.of(times, limit_ms(column, result.scenario.stop))
 
 
 def set_axes(
@@ -75,7 +75,8 @@ def set_axes(
     `results` holds the result behind each sample, and is empty for measured times of `column`.
     """
     drawn = [sample.ascending[: sample.seen] for sample in samples if sample.seen]
-    low, high = min((times[0] for times in drawn), default=0.0), max(map(_end_ms, samples))
+    low = min((times[0] for times in drawn), default=0.0)
+    high = max(_end_ms(sample) for sample in samples)
     if high - low < 0.02 * high:
         low, high = 0.0, 1.5 * high
     if low > 0 and high > _LOG_RATIO * min(np.quantile(times, 0.9) for times in drawn):
@@ -86,9 +87,11 @@ def set_axes(
     axes.set_xlim(low, high or 1.0)
     axes.set_ylim(0, 103)
     axes.set_yticks(range(0, 101, 20))
-    column = results[0].scenario.stop.main_time if results else column
+    if results:
+        column = results[0].scenario.stop.main_time
     what = _TIMES[column]
-    if column == "election_ms" and {x.scenario.scenario.kind for x in results} == {"leader-crash"}:
+    kinds = {result.scenario.scenario.kind for result in results}
+    if column == "election_ms" and kinds == {"leader-crash"}:
         what = "from the crash to a new leader"
     counted = "trials" if results else "elections"
     scale = ", logarithmic" if axes.get_xscale() == "log" else ""
@@ -147,7 +150,8 @@ def mark_limits(axes: Axes, samples: Sequence[Sample]) -> None:
 def mark_quantile(axes: Axes, estimate: Estimate, share: float, words: str) -> None:
     """Mark and label a quantile and its interval. Nothing is drawn if the quantile is 0, or if
     there are too few trials for an interval."""
-    value, ends = estimate.value, (estimate.low, estimate.high)
+    value = estimate.value
+    ends = estimate.low, estimate.high
     if value and None not in ends:
         draw_interval(axes, 100 * share, value, ends, color=INK)
         between = " to ".join(number(end) for end in ends if end is not None)
@@ -172,7 +176,8 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
     """
     figure = new_figure(title, f"{facts}; shaded: 95 % confidence", 6.8)
     if has_given_axes():
-        axes, below = new_panels(figure), None
+        axes = new_panels(figure)
+        below = None
     else:
         axes, below = new_panels(figure, 2, height_ratios=(4, 3))
     column = result.scenario.stop.main_time
@@ -195,17 +200,21 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
 def _draw_tail(axes: Axes, result: Result, column: str) -> None:
     """Draw the share of slower trials on a logarithmic axis, as far as the slowest one."""
     ended, cut = result.histograms().both(column)
-    parts = [x.ordered() for x in (ended, cut) if x.size]
+    parts = [part.ordered() for part in (ended, cut) if part.size]
     size = ended.size + cut.size + cut.missing or result.trials
-    high = max((x.at(x.size) for x in parts), default=0.0)
-    high = limit_ms(column, result.scenario.stop) if cut.missing else high or 1.0
-    low = min((x.at(1) for x in parts), default=0.0)
+    if cut.missing:
+        high = limit_ms(column, result.scenario.stop)
+    else:
+        high = max((part.at(part.size) for part in parts), default=0.0) or 1.0
+    low = min((part.at(1) for part in parts), default=0.0)
     if low > 0 and high > _LOG_RATIO**2 * low:
         plain_log_axis(axes)
         times = np.geomspace(low, high, _POSITIONS)
     else:
         times = np.linspace(0, high, _POSITIONS)
-    slower = sum((x.size - x.below(times) for x in parts), np.full(times.size, cut.missing))
+    slower = sum(
+        (part.size - part.below(times) for part in parts), np.full(times.size, cut.missing)
+    )
     share, least, most = (100 * part for part in wilson(slower, size))
     plain_log_axis(axes, is_vertical=True)
     axes.set_ylim(30 / size, 150)

@@ -26,7 +26,8 @@ from .cumulative import draw_curve, set_axes
 from .many_sides import Row, draw_many_sides, scaled
 from .style import draw_interval, line_style, metric_name, new_figure, new_panels, style
 
-_NAME_MAX, _INSIDE_MAX = 40, 3
+_NAME_MAX = 40
+_INSIDE_MAX = 3
 _LOSSES = CHANGES, "faults that cost the leadership (%)"
 
 
@@ -46,38 +47,35 @@ def draw_measured(
         title, f"{facts}; shaded: 95 % confidence", 4.5 + 0.12 * len(sides), made=made
     )
     axes = new_panels(figure)
-    sides = dict(zip(shorten_all([*sides], _NAME_MAX), sides.values(), strict=True))
+    sides = dict(zip(shorten_all(list(sides), _NAME_MAX), sides.values(), strict=True))
     stalls = [side for side in sides.values() if side.are_stalls]
     lacks_lengths = any(side.stalls_ms is None for side in stalls)
     if lacks_lengths or (stalls and all(side.method.for_ms for side in stalls)):
-        _draw_estimates(axes, [*sides], [*sides.values()], *_LOSSES)
+        _draw_estimates(axes, list(sides), list(sides.values()), *_LOSSES)
         return figure
     unit, unit_ms = "ms", 1.0
     is_code = all(side.method.tool for side in sides.values())
     if is_code:
         unit, unit_ms = unit_of_times(sides.values())
     if any(side.method.is_summary for side in sides.values()):  # These have no distribution.
-        _draw_estimates(axes, [*sides], [*sides.values()], MEAN, f"mean time ({unit})", unit_ms)
+        _draw_estimates(
+            axes, list(sides), list(sides.values()), MEAN, f"mean time ({unit})", unit_ms
+        )
         return figure
     if stalls:
         _draw_stalls(axes, sides)
     else:
         column = "failover_ms" if is_known("failover_ms.p50", *sides.values()) else "election_ms"
         if is_known("committed_ms.p50", *sides.values()):
-            column = time = "committed_ms"
+            column = "committed_ms"
+            time = column
         samples = {name: _in_unit(side.sample_of(column), unit_ms) for name, side in sides.items()}
-        set_axes(axes, [*samples.values()], column=time)
+        set_axes(axes, list(samples.values()), column=time)
         if is_code:
             _label_runs(axes, unit)
         for i, (name, sample) in enumerate(samples.items()):
-            draw_curve(
-                axes,
-                sample,
-                0.5 / (1 + len(sides)),
-                unit,
-                **line_style(i),
-                label=name,
-            )
+            shade = 0.5 / (1 + len(sides))
+            draw_curve(axes, sample, shade, unit, **line_style(i), label=name)
             draw_interval(axes, 50, sample.quantile(0.5), sample.interval(0.5), **line_style(i))
     if len(sides) > _INSIDE_MAX:
         axes.legend(loc="lower left", bbox_to_anchor=(0, 1), ncols=2, fontsize=8)
@@ -95,8 +93,10 @@ def draw_measured_in_rows(
     times: dict[Row, Elections] = {}
     for name, side in sides.items():
         estimates = {metric: scaled(side.estimate(metric), 1 / unit_ms) for metric in metrics}
-        remark = "" if side.sample.seen else "all failed" if is_code else "no leader"
-        times[Row(name, estimates, not times, remark)] = side
+        remark = ""
+        if not side.sample.seen:
+            remark = "all failed" if is_code else "no leader"
+        times[Row(name, estimates, is_reference=not times, remark=remark)] = side
 
     def draw_curves(axes: Axes, styles: Mapping[Row, Mapping[str, Any]]) -> None:
         samples = [_in_unit(times[row].sample, unit_ms) for row in styles]
@@ -131,7 +131,7 @@ def draw_faults(
     """Draw a panel for each fault, with the main result of each of the variants in `names`."""
     height_in = 4.2 + 0.5 * len(names)
     figure = new_figure(title, f"{facts}; shaded: 95 % confidence", height_in, made="Measured")
-    grid = new_panels(figure, -(-len(panels) // 2), 2, sharey=True)
+    grid = new_panels(figure, (len(panels) + 1) // 2, 2, sharey=True)
     for axes, (heading, sides) in zip(grid.flat, panels.items(), strict=False):
         what = _LOSSES if sides[0].are_stalls else ("failover_ms.p50", "median failover (ms)")
         _draw_estimates(axes, shorten_all(names, _NAME_MAX), sides, *what)
@@ -143,9 +143,11 @@ def draw_faults(
 
 def _draw_stalls(axes: Axes, sides: Mapping[str, Elections]) -> None:
     for i, (name, side) in enumerate(sides.items()):
-        low_ms, high_ms, sizes, changes = np.array([x for x in changes_by_length(side) if x[2]]).T
+        bins = np.array(changes_by_length(side))
+        low_ms, high_ms, sizes, changes = bins[bins[:, 2] > 0].T
         share, least, most = (100 * part for part in wilson(changes, sizes))
-        middle_ms, look = (low_ms + high_ms) / 2, line_style(i)
+        middle_ms = (low_ms + high_ms) / 2
+        look = line_style(i)
         axes.fill_between(middle_ms, least, most, color=look["color"], alpha=0.2)
         axes.plot(middle_ms, share, marker="o", label=name, **look)
     axes.set_ylim(-3, 103)

@@ -7,7 +7,7 @@ import math
 import textwrap
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from matplotlib import colormaps
@@ -62,6 +62,14 @@ _UNSURE = "~"
 """The mark for values that may be as good as the best value."""
 
 
+class Arrangement(NamedTuple):
+    """The indices of the sweep's axes to draw horizontally, vertically and as panels."""
+
+    across: int
+    up: int
+    panels: list[int]
+
+
 @dataclass(frozen=True)
 class Layout:
     """The assignment of swept keys to the axes and panels of a heat map.
@@ -81,8 +89,9 @@ class Layout:
     def check(self, axes: Sequence[Axis]) -> None:
         """Raise InputError if a chosen key is not varied independently, or is chosen twice."""
         varying = [axis for axis in axes if len(axis) > 1]
-        if has_bins := any(map(is_scattered, varying)):
-            varying = [x for axis in varying for x in _each_key(axis)]
+        has_bins = any(is_scattered(axis) for axis in varying)
+        if has_bins:
+            varying = [single for axis in varying for single in _each_key(axis)]
         chosen: dict[int, str] = {}
         for option, key in self.chosen.items():
             names = [name for axis in varying for name in axis.keys]
@@ -92,7 +101,7 @@ class Layout:
                 if not near and Metric.of(full_metric(key)).column in (*COLUMNS, RATE):
                     meant += "; to plot a metric, use --by"
                 raise InputError(f"value {show(key)}: does not vary; {meant}", key=option)
-            place = next(i for i, axis in enumerate(varying) if key in axis.keys)
+            place = _axis_of(key, varying)
             if place in chosen:
                 problem = f"value {show(key)}: varies together with the key of {chosen[place]}"
                 raise InputError(problem, key=option)
@@ -111,33 +120,38 @@ class Layout:
         named = {"--x": self.x, "--y": self.y, "--facet": self.facet}
         return {option: key for option, key in named.items() if key is not None}
 
-    def arrange(self, varying: Sequence[Axis], widths: Sequence[int]) -> tuple[int, int, list[int]]:
+    def arrange(self, varying: Sequence[Axis], widths: Sequence[int]) -> Arrangement:
         """Return the indices of the sweep's axes to draw horizontally, vertically and as panels.
 
         `widths` holds the length of the longest label of each axis.
         """
-        places = {
-            option: next(i for i, axis in enumerate(varying) if key in axis.keys)
-            for option, key in self.chosen.items()
-        }
+        places = {option: _axis_of(key, varying) for option, key in self.chosen.items()}
         ranks = {key: rank for rank, key in enumerate(self.order)}
 
         def importance(i: int) -> tuple[int, int]:
             return min(ranks.get(key, len(ranks)) for key in varying[i].keys), -len(varying[i])
 
-        free = sorted({*range(len(varying))} - {*places.values()}, key=importance)
-        across, up = (places.get(option, -1) for option in ("--x", "--y"))
+        free = [i for i in range(len(varying)) if i not in places.values()]
+        free.sort(key=importance)
+        across = places.get("--x", -1)
+        up = places.get("--y", -1)
         if across < 0 and up < 0:
             # Long labels are easier to read on the vertical axis.
             across, up = sorted(free[:2], key=lambda i: widths[i])
-        elif min(across, up) < 0:
-            across, up = (free[0] if i < 0 else i for i in (across, up))
+        elif across < 0:
+            across = free[0]
+        elif up < 0:
+            up = free[0]
         if "--facet" in places:
-            return across, up, [places["--facet"]]
+            return Arrangement(across, up, [places["--facet"]])
         panels = [i for i in free if i not in (across, up)]
         while math.prod(len(varying[i]) for i in panels) > _PANELS_MAX:
             panels.pop()
-        return across, up, sorted(panels)
+        return Arrangement(across, up, sorted(panels))
+
+
+def _axis_of(key: str, axes: Sequence[Axis]) -> int:
+    return next(i for i, axis in enumerate(axes) if key in axis.keys)
 
 
 def is_scattered(axis: Axis) -> bool:
@@ -167,7 +181,8 @@ def draw_heat_maps(
         for i, dimension in enumerate(dimensions)
         if i not in (across, up, *others)
     ]
-    title += f", with {counted(len(fixed), 'key')} fixed at the outlined point" if fixed else ""
+    if fixed:
+        title += f", with {counted(len(fixed), 'key')} fixed at the outlined point"
     facts += "".join(f"; only {dimension}" for dimension in fixed)
 
     panels = list(itertools.product(*(range(shape[i]) for i in others)))
@@ -182,7 +197,7 @@ def draw_heat_maps(
     grid = new_panels(figure, rows, columns, sharex=True, sharey=True, squeeze=False)
     places = np.arange(math.prod(shape)).reshape(shape)
     for axes, panel in zip(grid.flat, panels, strict=False):
-        index: list[Any] = [*best]
+        index: list[Any] = list(best)
         for i, k in zip(others, panel, strict=True):
             index[i] = k
         index[across] = index[up] = slice(None)
@@ -192,8 +207,10 @@ def draw_heat_maps(
         axes.set_title("\n".join(_wrapped(name, _HEADING_MAX) for name in names), fontsize=9)
     for axes in grid.flat[len(panels) :]:
         axes.set_visible(False)
-    _label([*grid.flat[: len(panels)]], columns, dimensions[across], dimensions[up])
-    bar = figure.colorbar(cells.scale, ax=grid, label=column.label, format=lambda x, _: number(x))
+    _label(list(grid.flat[: len(panels)]), columns, dimensions[across], dimensions[up])
+    bar = figure.colorbar(
+        cells.scale, ax=grid, label=column.label, format=lambda tick, _: number(tick)
+    )
     if isinstance(cells.scale.norm, LogNorm):
         plain_log_ticks(bar.ax.yaxis)
     elif column.best < 0:
@@ -212,13 +229,11 @@ class _Cells:
         self.column = column
         self.best = column.best if column.ranked else -1
         self.unsure = column.may_be_best & column.has_intervals
-        size = max(len(number(x)) for x in (low, high))
+        size = max(len(number(end)) for end in (low, high))
         self.has_text = width_in >= max(_TEXT_IN, _CHARACTER_IN * (size + 2)) and height_in >= 0.2
-        self.has_intervals = (
-            width_in >= max(_INTERVAL_IN, _CHARACTER_IN * (2 * size + 3))
-            and height_in >= 0.4
-            and column.has_intervals
-        )
+        interval_in = max(_INTERVAL_IN, _CHARACTER_IN * (2 * size + 3))
+        has_room = width_in >= interval_in and height_in >= 0.4
+        self.has_intervals = has_room and column.has_intervals
 
     @property
     def explanation(self) -> str:

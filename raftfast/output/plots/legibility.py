@@ -24,21 +24,21 @@ class _PlainLogLocator(Locator):
         assert self.axis is not None
         low, high = sorted(self.axis.get_view_interval())
         every = math.ceil(math.log10(high / low) / _TICKS_MAX) or 1
-        for locator in (
-            *([LogLocator(subs=(1, 3)), LogLocator(subs=(1, 2, 5))] if every == 1 else []),
-            LogLocator(10.0**every, numticks=999),
-        ):
-            ticks = [x for x in locator.tick_values(low, high) if low <= x <= high]
+        locators = [LogLocator(10.0**every, numticks=999)]
+        if every == 1:
+            locators = [LogLocator(subs=(1, 3)), LogLocator(subs=(1, 2, 5)), *locators]
+        for locator in locators:
+            ticks = [tick for tick in locator.tick_values(low, high) if low <= tick <= high]
             if _TICKS_MIN <= len(ticks) <= _TICKS_MAX + 1:
                 return ticks
-        return [x for x in MaxNLocator(5).tick_values(low, high) if x > 0]
+        return [tick for tick in MaxNLocator(5).tick_values(low, high) if tick > 0]
 
 
 def plain_log_ticks(axis: Axis) -> None:
     """Give a logarithmic axis labels such as 0.01 and 3000, instead of powers of ten."""
     axis.set_major_locator(_PlainLogLocator())
     axis.set_minor_locator(NullLocator())
-    axis.set_major_formatter(FuncFormatter(lambda x, _: f"{x:.10f}".rstrip("0").rstrip(".")))
+    axis.set_major_formatter(FuncFormatter(lambda tick, _: f"{tick:.10f}".rstrip("0").rstrip(".")))
 
 
 class LegibleLayout(ConstrainedLayoutEngine):
@@ -47,13 +47,17 @@ class LegibleLayout(ConstrainedLayoutEngine):
     def execute(self, fig: Figure) -> Any:
         layout = super().execute(fig)
         gap = _GAP_PT * fig.dpi / 72
-        for axes in (x for x in fig.axes if x.get_visible() and x.axison):
+        for axes in fig.axes:
+            if not (axes.get_visible() and axes.axison):
+                continue
             taken = [*_thinned(axes.xaxis, gap), *_thinned(axes.yaxis, 0)]
             legend = axes.get_legend()
-            fixed = [axes.xaxis.label, axes.yaxis.label, *(legend.texts if legend else ())]
+            fixed = [axes.xaxis.label, axes.yaxis.label]
+            if legend:
+                fixed += legend.texts
             taken += (text.get_window_extent() for text in fixed if text.get_text())
             # Bold texts are the findings, so they get their places first.
-            for text in sorted(axes.texts, key=lambda x: x.get_fontweight() != "bold"):
+            for text in sorted(axes.texts, key=lambda text: text.get_fontweight() != "bold"):
                 if isinstance(text, Annotation) and text.arrow_patch is None and text.get_text():
                     _place(text, taken, fig.bbox)
         return layout
@@ -70,7 +74,8 @@ def _thinned(axis: Axis, gap: float) -> Iterator[Bbox]:
             # An invisible label would be missing from the list when the figure is drawn again.
             label.set_alpha(0 if is_crowded else None)
             if not is_crowded:
-                yield (last := box)
+                last = box
+                yield box
 
 
 def _place(text: Annotation, taken: list[Bbox], figure: BboxBase) -> None:

@@ -31,7 +31,8 @@ _ROWS_MAX = 40
 _CURVES_MAX = 3
 """The number of best sides whose curves are drawn beside the reference's."""
 _NAME_MAX = 34
-_ROW_IN, _CURVES_IN = 0.21, 2.8
+_ROW_IN = 0.21
+_CURVES_IN = 2.8
 _LOG_RATIO = 5
 """An axis is logarithmic if its largest value is this multiple of its smallest value."""
 
@@ -55,7 +56,9 @@ class Row:
         estimate = self.estimates[metric]
         if estimate.value is None:
             return True, estimate.at_least or math.inf
-        return False, -estimate.value if Metric.of(metric).is_better_if_larger else estimate.value
+        if Metric.of(metric).is_better_if_larger:
+            return False, -estimate.value
+        return False, estimate.value
 
 
 @style()
@@ -70,12 +73,14 @@ def draw_many_sides(
 ) -> Figure:
     """Draw a panel for each metric, with the rows in their order. The first metric ranks them."""
     reference = next(row for row in rows if row.is_reference)
-    others = sorted((row for row in rows if row is not reference), key=lambda x: x.cost(metrics[0]))
+    others = [row for row in rows if row is not reference]
+    others.sort(key=lambda row: row.cost(metrics[0]))
     shown = [row for row in rows if row is reference or row in others[: _ROWS_MAX - 1]]
     if len(shown) < len(rows):
         facts = f"the best {len(shown) - 1} of {len(others):,} sides and the reference; {facts}"
     facts += f"; with 95 % intervals; percentages: change from {shorten(reference.name, 40)}"
-    if any(x.value is not None and None in x.ends for row in shown for x in row.estimates.values()):
+    estimates = (estimate for row in shown for estimate in row.estimates.values())
+    if any(estimate.value is not None and None in estimate.ends for estimate in estimates):
         facts += "; arrow: too few trials for that end of the interval"
     curved = [row for row in (reference, *others[:_CURVES_MAX]) if not row.remark]
     styles = {row: line_style(place) for place, row in enumerate(curved)}
@@ -112,11 +117,12 @@ def _draw_panel(
 ) -> None:
     factor = 100.0 if Metric.of(metric).is_share else 1.0
     estimates = [None if row.remark else scaled(row.estimates[metric], factor) for row in rows]
-    _set_scale(axes, [x for x in estimates if x is not None and x.value is not None])
+    drawn = [estimate for estimate in estimates if estimate is not None]
+    _set_scale(axes, [estimate for estimate in drawn if estimate.value is not None])
     axes.set_ylim(len(rows) - 0.5, -0.5)
     axes.set_yticks(range(len(rows)), [""] * len(rows))
     axes.tick_params(axis="y", length=0)
-    own = next(x for row, x in zip(rows, estimates, strict=True) if row.is_reference)
+    own = next(estimate for row, estimate in zip(rows, estimates, strict=True) if row.is_reference)
     reference = None if own is None else own.value
     if reference is not None:
         axes.axvline(reference, color=FAINT, linewidth=1, linestyle="--")
@@ -136,15 +142,15 @@ def _draw_panel(
 
 
 def scaled(estimate: Estimate, factor: float) -> Estimate:
-    product = Estimate(*(None if x is None else factor * x for x in estimate))
+    product = Estimate(*(None if figure is None else factor * figure for figure in estimate))
     if estimate.at_least is not None:
         product.at_least = factor * estimate.at_least
     return product
 
 
 def _set_scale(axes: Axes, estimates: Sequence[Estimate]) -> None:
-    known = [x for estimate in estimates for x in estimate if x is not None] or [0.0]
-    low, high = min(known), max(known)
+    known = [figure for estimate in estimates for figure in estimate if figure is not None]
+    low, high = min(known, default=0.0), max(known, default=0.0)
     if low > 0 and high > _LOG_RATIO * low:
         plain_log_axis(axes)
         axes.set_xlim(low / 1.15, high * 1.15)
@@ -164,5 +170,9 @@ def _value_text(estimate: Estimate | None, reference: float | None) -> str:
     if not reference:
         return number(estimate.value)
     change = round(100 * (estimate.value / reference - 1))
-    sign = "+" if change > 0 else "\N{MINUS SIGN}" if change < 0 else ""
+    sign = ""
+    if change > 0:
+        sign = "+"
+    elif change < 0:
+        sign = "\N{MINUS SIGN}"
     return f"{number(estimate.value)}, {sign}{abs(change)} %"

@@ -48,11 +48,10 @@ def explained(figure: Figure) -> list[Readouts]:
         pixels = artist.axes.transData.transform(artist.points)
         inside = artist.axes.bbox.padded(1)
         places = figure.transFigure.inverted().transform(pixels)
+        points = zip(places, pixels, artist.texts, artist.tables, strict=True)
         series = [
             (round(float(x), 4), round(1 - float(y), 4), text, table)
-            for (x, y), at, text, table in zip(
-                places, pixels, artist.texts, artist.tables, strict=True
-            )
+            for (x, y), at, text, table in points
             if inside.contains(*at)
         ]
         readouts.append(sorted(series, key=lambda point: point[0]))

@@ -129,7 +129,10 @@ def new_figure(
 
     from .legibility import LegibleLayout
 
-    while len(title) > _TITLE_MAX and (end := max(map(title.rfind, ("; ", ". ")))) > 0:
+    while len(title) > _TITLE_MAX:
+        end = max(title.rfind("; "), title.rfind(". "))
+        if end <= 0:
+            break
         title = f"{title[:end]}."
     # Keep a number on the same line as its unit, and a key on the same line as its value.
     title = shorten(title, 2 * _TITLE_MAX)
@@ -141,8 +144,10 @@ def new_figure(
     title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")
     figure = Figure(figsize=(WIDTH_IN, height_in), layout=LegibleLayout())
     # When matplotlib wraps text, it treats an unescaped "$" as the start of a formula.
-    facts = facts and f"{made} with raftfast: {in_line(facts)}"
-    title, facts = (text.replace("$", "\\$") for text in (title, facts))
+    if facts:
+        facts = f"{made} with raftfast: {in_line(facts)}"
+    title = title.replace("$", "\\$")
+    facts = facts.replace("$", "\\$")
     how: dict[str, Any] = {"x": 0.1 / WIDTH_IN, "ha": "left", "wrap": True, "parse_math": True}
     figure.suptitle(title, fontsize=12, weight="bold", **how)
     if facts:
@@ -202,8 +207,12 @@ def plain_log_axis(axes: Axes, *, is_vertical: bool = False) -> None:
     """Make an axis logarithmic, with ticks such as 100, 300 and 1000."""
     from .legibility import plain_log_ticks
 
-    (axes.set_yscale if is_vertical else axes.set_xscale)("log")
-    plain_log_ticks(axes.yaxis if is_vertical else axes.xaxis)
+    if is_vertical:
+        axes.set_yscale("log")
+        plain_log_ticks(axes.yaxis)
+    else:
+        axes.set_xscale("log")
+        plain_log_ticks(axes.xaxis)
 
 
 def with_unit(key: str) -> str:
@@ -215,8 +224,10 @@ def with_unit(key: str) -> str:
 def metric_name(metric: str) -> str:
     """Return the name of a metric with its unit, such as "election time, p99 (ms)"."""
     named = Metric.of(metric)
-    words = [named.column.replace("_ms", " time"), named.statistic]
-    name = ", ".join(filter(None, words[1:] if named.column == RATE else words)).replace("_", " ")
+    words = [named.statistic]
+    if named.column != RATE:
+        words.insert(0, named.column.replace("_ms", " time"))
+    name = ", ".join(filter(None, words)).replace("_", " ")
     if named.is_share:
         return f"{name} (%)"
     return f"{name} (ms)" if named.column.endswith("_ms") else name

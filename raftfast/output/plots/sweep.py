@@ -29,9 +29,12 @@ ROWS_MAX = 30
 """The maximum number of points in a plot with one row for each point. The best points are shown."""
 
 _LABEL_MAX = 40
-_INTERVALS_MAX, _VECTORS_MAX = 500, 5000
-_PANELS_MAX, _KEY_MAX = 9, 30
-_BINS_MAX, _PER_BIN = 25, 20
+_INTERVALS_MAX = 500
+_VECTORS_MAX = 5000
+_PANELS_MAX = 9
+_KEY_MAX = 30
+_BINS_MAX = 25
+_PER_BIN = 20
 _DOTS_MAX = 300
 _BAND = (0.1, 0.5, 0.9)
 Keys = Mapping[str, Sequence[Any]]
@@ -72,9 +75,11 @@ def draw_sweep(
     if column.is_beyond.any():
         facts += "; arrows or ?: too many trials reached their limit"
     only = Dimension.of(varying[0].keys, varying[0].columns) if len(varying) == 1 else None
-    if not scattered and len(varying) < 2 and (only is None or only.numbers is None):
-        labels = [*(only.labels if only else ["[base]"] * size), *points]
-        return _draw_rows(labels, only.label if only else "", column, title, facts + intervals)
+    has_numbers = only is not None and only.numbers is not None
+    if not scattered and len(varying) < 2 and not has_numbers:
+        labels = only.labels if only else ["[base]"] * size
+        heading = only.label if only else ""
+        return _draw_rows([*labels, *points], heading, column, title, facts + intervals)
 
     values = column.value[size:].tolist()
     others = [
@@ -82,7 +87,8 @@ def draw_sweep(
         for name, value in zip(points, values, strict=True)
         if not math.isnan(value)
     ]
-    facts += f"; beside the grid: {', '.join(others)}" if others else ""
+    if others:
+        facts += f"; beside the grid: {', '.join(others)}"
     column = column.at(slice(size))
     if scattered:
         return draw_sampled(varying, column, title, facts, layout)
@@ -102,18 +108,17 @@ def _without_filtered(
     shape = [len(axis) for axis in varying]
     size = math.prod(shape)
     if not varying or not column.is_done[:size].any():
-        return [*varying], column
-    is_done, is_filtered = (
-        x[:size].reshape(shape) for x in (column.is_done, column.point == FILTERED)
-    )
+        return list(varying), column
+    is_done = column.is_done[:size].reshape(shape)
+    is_filtered = (column.point == FILTERED)[:size].reshape(shape)
     kept = []
     for i in range(len(shape)):
         others = tuple(k for k in range(len(shape)) if k != i)
         kept.append(np.flatnonzero(is_done.any(axis=others) | ~is_filtered.any(axis=others)))
-    axes = [
-        replace(axis, columns=tuple([values[i] for i in at.tolist()] for values in axis.columns))
-        for axis, at in zip(varying, kept, strict=True)
-    ]
+    axes = []
+    for axis, indices in zip(varying, kept, strict=True):
+        columns = tuple([values[i] for i in indices.tolist()] for values in axis.columns)
+        axes.append(replace(axis, columns=columns))
     places = np.arange(size).reshape(shape)[np.ix_(*kept)]
     return axes, column.at(np.append(places, np.arange(size, column.value.size)))
 
@@ -151,11 +156,15 @@ def _draw_values(
     """
     if column.is_logarithmic:
         plain_log_axis(axes, is_vertical=upright)
-    (axes.set_ylim if upright else axes.set_xlim)(column.range)
-    if column.best < 0:
-        (axes.set_yticks if upright else axes.set_xticks)([])
+    set_limits = axes.set_ylim if upright else axes.set_xlim
+    set_ticks = axes.set_yticks if upright else axes.set_xticks
     draw_lines = axes.vlines if upright else axes.hlines
-    done, beyond, colours = column.is_done, column.is_beyond, column.colours
+    set_limits(column.range)
+    if column.best < 0:
+        set_ticks([])
+    done = column.is_done
+    beyond = column.is_beyond
+    colours = column.colours
     low, high = column.drawn_ends()
     if places.size <= _INTERVALS_MAX:
         draw_lines(places[done], low[done], high[done], colors=colours[done].tolist())
@@ -198,16 +207,17 @@ def draw_sampled(
     Both show the medians of bins, because the points of a sample would merge.
     """
     positions = np.unravel_index(np.arange(column.value.size), [len(axis) for axis in varying])
-    keys = {
-        key: [values[i] for i in at.tolist()]
-        for axis, at in zip(varying, positions, strict=True)
-        for key, values in zip(axis.keys, axis.columns, strict=True)
-    }
-    order = [*dict.fromkeys(x for x in (*layout.order, *keys) if x in keys)]
-    chosen = [*layout.chosen.values()]
+    keys = {}
+    for axis, indices in zip(varying, positions, strict=True):
+        for key, values in zip(axis.keys, axis.columns, strict=True):
+            keys[key] = [values[i] for i in indices.tolist()]
+    order = [key for key in dict.fromkeys((*layout.order, *keys)) if key in keys]
+    chosen = list(layout.chosen.values())
     if len(keys) > 1 and (len(chosen) > 1 or layout.facet):
-        shown = [*dict.fromkeys((*chosen, *order))][: 3 if layout.facet else 2]
-        return _draw_map({x: keys[x] for x in shown}, varying[0], column, title, facts, layout)
+        count = 3 if layout.facet else 2
+        chosen_first = list(dict.fromkeys((*chosen, *order)))
+        mapped = {key: keys[key] for key in chosen_first[:count]}
+        return _draw_map(mapped, varying[0], column, title, facts, layout)
     shown = (chosen or order)[:_PANELS_MAX]
     rows = math.ceil(len(shown) / 3)
     facts += "; line: the median of the points in a bin; band: the middle 80 % of them"
@@ -243,9 +253,10 @@ def _quantiles(index: NDArray[np.intp], size: int, column: PlottedColumn) -> Flo
 def _draw_band(axes: Axes, key: str, values: Sequence[Any], column: PlottedColumn) -> Floats:
     """Draw the median and the band over one key, and return the numbers that were drawn."""
     bins = Bins.of(values, min(_BINS_MAX, max(4, int(column.is_done.sum()) // _PER_BIN)))
-    low, median, high = drawn = _quantiles(bins.index, len(bins.values), column)
+    drawn = _quantiles(bins.index, len(bins.values), column)
+    low, median, high = drawn
     if isinstance(bins.values[0], Span):
-        Dimension(key, [], [*values]).set_x_axis(axes)
+        Dimension(key, [], list(values)).set_x_axis(axes)
         ends = np.array(bins.values)
         x = np.sqrt(ends.prod(axis=1)) if axes.get_xscale() == "log" else ends.mean(axis=1)
         axes.fill_between(x, low, high, color=COLOURS[0], alpha=0.2, lw=0)
@@ -272,13 +283,15 @@ def _draw_map(
     keys: Keys, like: Axis, column: PlottedColumn, title: str, facts: str, layout: Layout
 ) -> Figure:
     bins = {key: Bins.of(values, 9 if key == layout.facet else 12) for key, values in keys.items()}
-    shape = [len(x.values) for x in bins.values()]
-    index = np.ravel_multi_index([x.index for x in bins.values()], shape)
+    shape = [len(binned.values) for binned in bins.values()]
+    index = np.ravel_multi_index([binned.index for binned in bins.values()], shape)
     median = _quantiles(index, math.prod(shape), column)[1]
     is_done = np.bincount(index[column.is_done], minlength=median.size) > 0
     # A cell is no point, so it has no interval and no tooltip.
     point = np.where(is_done, 0, FILTERED)
     cells = replace(column, value=median, low=median, high=median, point=point, ranked=())
-    axes = [replace(like, keys=(key,), columns=([*x.values],)) for key, x in bins.items()]
+    axes = [
+        replace(like, keys=(key,), columns=(list(binned.values),)) for key, binned in bins.items()
+    ]
     facts += "; each cell is the median of its points, whatever their other keys are"
     return draw_heat_maps(axes, cells, title, facts, layout)

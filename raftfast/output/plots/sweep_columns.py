@@ -45,7 +45,7 @@ class PlottedColumn(GridColumn):
         """
         column = GridColumn.read(result, name, largest=largest, where=where)
         factor = 100 if is_rate(name) else 1
-        value, low, high = (factor * x for x in (column.value, column.low, column.high))
+        value, low, high = (factor * figures for figures in (column.value, column.low, column.high))
         return cls(value, low, high, column.point, column.ranked, name, largest, result.spec)
 
     def at(self, places: Any) -> PlottedColumn:
@@ -101,7 +101,8 @@ class PlottedColumn(GridColumn):
     @property
     def range(self) -> tuple[float, float]:
         """The ends of an axis that shows all values and intervals."""
-        known = np.concatenate([x[np.isfinite(x)] for x in (self.value, self.low, self.high)])
+        every = np.concatenate([self.value, self.low, self.high])
+        known = every[np.isfinite(every)]
         low, high = (float(known.min()), float(known.max())) if known.size else (0.0, 1.0)
         if self.is_logarithmic:
             low = float(known[known > 0].min())
@@ -112,8 +113,9 @@ class PlottedColumn(GridColumn):
     def texts(self, place: Any, digits: int, end_digits: int) -> list[str]:
         """Format a value and the ends of its interval with the given numbers of digits. Unknown
         numbers are shown as "?"."""
-        columns = (self.value, digits), (self.low, end_digits), (self.high, end_digits)
-        return ["?" if math.isnan(x[place]) else number(x[place], kept) for x, kept in columns]
+        figures = self.value[place], self.low[place], self.high[place]
+        pairs = zip(figures, (digits, end_digits, end_digits), strict=True)
+        return ["?" if math.isnan(figure) else number(figure, kept) for figure, kept in pairs]
 
     def explain(self, axes: Axes, x: Floats, y: Floats) -> None:
         """Attach a tooltip to each point, showing the point's keys and value."""
@@ -169,7 +171,7 @@ class Dimension:
         labels = [" / ".join(map(label_of, row)) for row in zip(*columns, strict=True)]
         numbers = len(columns) == 1 and all(map(_is_number, columns[0]))
         name = " / ".join(map(short_name, keys))
-        return cls(name, labels, [*columns[0]] if numbers else None)
+        return cls(name, labels, list(columns[0]) if numbers else None)
 
     def __len__(self) -> int:
         return len(self.labels)
@@ -184,7 +186,8 @@ class Dimension:
         Values that are not numbers share a position if their labels are equal.
         """
         labels = {label: place for place, label in enumerate(dict.fromkeys(self.labels))}
-        places = np.array(self.numbers or [*map(labels.__getitem__, self.labels)], dtype=np.float64)
+        positions = self.numbers or [labels[label] for label in self.labels]
+        places = np.array(positions, dtype=np.float64)
         low, high = places.min(), places.max()
         if self.numbers and is_logarithmic(places):
             plain_log_axis(axes)

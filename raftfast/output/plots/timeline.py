@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import pairwise
 from statistics import median
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -73,7 +73,8 @@ _FATES: dict[str, dict[str, Any]] = {
     "lost": {"marker": "x", "color": "#999999", "markersize": 4},
     _LATE: {"marker": "s", "color": INK, "markersize": 5, "markerfacecolor": "white"},
 }
-_TIMER, _TIMER_LABEL = GRID, "time left until an election"
+_TIMER = GRID
+_TIMER_LABEL = "time left until an election"
 _LEGEND = (*_ROLES, _TIMER_LABEL, *_MESSAGES, *_FATES, *_TROUBLES)
 
 _ROLE_HEIGHT, _TIMER_HEIGHT, _TROUBLE_HEIGHT = 0.16, 0.32, 0.9
@@ -90,6 +91,14 @@ _LINE_IN, _CHARACTER_IN = 0.135, 0.062
 """The line height and the character width of small text, in inches."""
 
 
+class _PlacedCaption(NamedTuple):
+    """The horizontal position of a caption's time, the caption's left edge, and its text."""
+
+    x: float
+    left: float
+    lines: list[str]
+
+
 @style()
 def draw_timeline(transcript: Transcript) -> Figure:
     """Draw a trial's election. If the trial has several elections, draw the longest one.
@@ -99,11 +108,13 @@ def draw_timeline(transcript: Transcript) -> Figure:
     shown = timeline(transcript)
     axis = time_axis(shown)
     captions = _lay_out([caption for caption in shown.captions if axis.shows(caption.at_ms)], axis)
-    lines = max((len(text) for _, _, text in captions), default=0)
+    lines = max((len(caption.lines) for caption in captions), default=0)
     height_in = 1.9 + _LINE_IN * lines + 0.42 * shown.servers
     part = "; only the longest election is shown" if shown.from_ms > 0 else ""
-    labelled = {line for _, _, text in captions for line in text}
-    if hidden := sum(x.heading not in labelled for x in shown.captions if x.heading):
+    labelled = {line for caption in captions for line in caption.lines}
+    headings = [caption.heading for caption in shown.captions if caption.heading]
+    hidden = sum(heading not in labelled for heading in headings)
+    if hidden:
         part += f"; there is no room to label {counted(hidden, 'term')} (see --summary)"
     figure = new_figure(shown.finding, transcript.heading + part, height_in)
     if has_given_axes():
@@ -130,7 +141,8 @@ def draw_timeline(transcript: Transcript) -> Figure:
     _draw_messages(axes, [message for message in messages if axis.shows(message.from_ms)], axis)
     _explain_events(axes, transcript, axis)
     below.axis("off")
-    of_label = dict(zip(*reversed(axes.get_legend_handles_labels()), strict=True))
+    handles, labels = axes.get_legend_handles_labels()
+    of_label = dict(zip(labels, handles, strict=True))
     below.legend(
         handles=[of_label[label] for label in _LEGEND if label in of_label],
         loc="upper left",
@@ -148,16 +160,14 @@ def _explain_events(axes: Axes, transcript: Transcript, axis: TimeAxis) -> None:
     moments = [state for state in server_states(transcript) if axis.shows(state[0].at_ms)]
     moments = moments[:_EXPLAINED_MAX]
     events = [event for event, _ in moments]
-    explain(
-        axes,
-        [axis.position(event.at_ms) for event in events],
-        [-0.5 if event.server is None else event.server for event in events],
-        [f"{event.at_ms:,.1f} ms\n{event.place()} {event.words()}" for event in events],
-        [
-            [STATE_HEADER, *(state.cells(i, event.at_ms) for i, state in enumerate(states))]
-            for event, states in moments
-        ],
-    )
+    x = [axis.position(event.at_ms) for event in events]
+    y = [-0.5 if event.server is None else event.server for event in events]
+    texts = [f"{event.at_ms:,.1f} ms\n{event.place()} {event.words()}" for event in events]
+    tables = []
+    for event, states in moments:
+        rows = [state.cells(server, event.at_ms) for server, state in enumerate(states)]
+        tables.append([STATE_HEADER, *rows])
+    explain(axes, x, y, texts, tables)
 
 
 def time_axis(shown: Timeline) -> TimeAxis:
@@ -170,9 +180,8 @@ def time_axis(shown: Timeline) -> TimeAxis:
     # Collapse gaps that are long relative to the timeline or a timeout, but not message delays.
     timeouts_ms = [timer.expires_ms - timer.from_ms for timer in shown.timers]
     wait_ms = min(0.03 * (shown.to_ms - shown.from_ms), 0.5 * min(timeouts_ms, default=math.inf))
-    wait_ms = max(
-        wait_ms, 3 * median([0.0, *(message.to_ms - message.from_ms for message in messages)])
-    )
+    delays_ms = [message.to_ms - message.from_ms for message in messages]
+    wait_ms = max(wait_ms, 3 * median([0.0, *delays_ms]))
     return TimeAxis(instants, marks, (shown.from_ms, shown.to_ms), wait_ms)
 
 
@@ -228,7 +237,7 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> Non
         lines = np.stack([begin, begin + way], axis=1)
         how: dict[str, Any] = {"color": colour, "zorder": 3}
         axes.add_collection(
-            LineCollection([*lines], label=kind, linestyle=dashes, linewidth=width, **how)
+            LineCollection(list(lines), label=kind, linestyle=dashes, linewidth=width, **how)
         )
         # Arrows cannot be dashed, so draw them too thin to see and use only their heads.
         axes.quiver(
@@ -270,8 +279,8 @@ def _draw_times(axes: Axes, axis: TimeAxis) -> None:
             axes.text((begin + end) / 2, 0, text, **how)
 
 
-def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[tuple[float, float, list[str]]]:
-    """Place the captions that fit, and return the time position, left edge and lines of each.
+def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[_PlacedCaption]:
+    """Place the captions that fit.
 
     A caption begins at its time, or as close to it as the other captions allow.
     """
@@ -286,16 +295,13 @@ def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[tuple[float, float
     laid_out = []
     for caption, x, left, right in zip(captions, places, edges, edges[1:], strict=False):
         characters = int((right - left) * _AXES_IN / _CHARACTER_IN) - 1
-        lines = ([caption.heading] if caption.heading else []) + textwrap.wrap(
-            caption.text, characters
-        )
-        laid_out.append((x, left, lines))
+        lines = [caption.heading] if caption.heading else []
+        lines += textwrap.wrap(caption.text, characters)
+        laid_out.append(_PlacedCaption(x, left, lines))
     return laid_out
 
 
-def _draw_captions(
-    axes: Axes, captions: Iterable[tuple[float, float, list[str]]], most_lines: int
-) -> None:
+def _draw_captions(axes: Axes, captions: Iterable[_PlacedCaption], most_lines: int) -> None:
     """Write the captions above the lanes, and mark their times."""
     for x, left, lines in captions:
         axes.axvline(x, color=GRID, linewidth=1, zorder=0)
@@ -313,7 +319,8 @@ def _draw_captions(
 
 
 _SCENES_MAX = 8
-_FOLD_WIDTH, _FOLDS_WIDTH_MAX = 0.2, 0.45
+_FOLD_WIDTH = 0.2
+_FOLDS_WIDTH_MAX = 0.45
 _END = 0.97
 """The horizontal position of the last event. The room to its right shows the final state."""
 
@@ -342,7 +349,7 @@ class TimeAxis:
         times = np.array(sorted({*instants, *marks}))
         times = times[(times >= ends[0]) & (times <= ends[1])]
         scenes = np.split(times, np.flatnonzero(np.diff(times) > wait_ms) + 1)
-        scenes = _most_important(scenes, np.array([*marks]))
+        scenes = _most_important(scenes, np.array(list(marks)))
         self.times = np.concatenate(scenes)
         self.scenes = [(float(scene[0]), float(scene[-1])) for scene in scenes]
         self.folds = [(begin, end) for (_, begin), (end, _) in pairwise(self.scenes)]
@@ -370,8 +377,11 @@ def _most_important(
     scenes: Sequence[NDArray[np.float64]], marks: NDArray[np.float64]
 ) -> list[NDArray[np.float64]]:
     """Return the `_SCENES_MAX` most important scenes, in chronological order."""
-    order = [
-        (not np.isin(scene, marks).any(), min(i, len(scenes) - 1 - i), i)
-        for i, scene in enumerate(scenes)
-    ]
-    return [scenes[i] for i in sorted(i for _, _, i in sorted(order)[:_SCENES_MAX])]
+
+    def importance(i: int) -> tuple[bool, int]:
+        is_marked = np.isin(scenes[i], marks).any()
+        from_an_end = min(i, len(scenes) - 1 - i)
+        return not is_marked, from_an_end
+
+    kept = sorted(range(len(scenes)), key=importance)[:_SCENES_MAX]
+    return [scenes[i] for i in sorted(kept)]

@@ -49,7 +49,8 @@ def shown_trends(trends: Sequence[Trend]) -> list[Trend]:
 
 def _preference(trend: Trend) -> tuple[bool, int, bool]:
     has_news = trend.has_changed and Metric.of(trend.metric).is_time
-    return not has_news, rank_of(trend.verdict) if has_news else 0, not trend.steps
+    rank = rank_of(trend.verdict) if has_news else 0
+    return not has_news, rank, not trend.steps
 
 
 def _row(trend: Trend, versions: Sequence[Version], *, is_labelled: bool) -> BenchmarkRow:
@@ -63,7 +64,8 @@ def _row(trend: Trend, versions: Sequence[Version], *, is_labelled: bool) -> Ben
     first, last = trend.points[0], trend.points[-1]
     has_last = last.version == len(versions) - 1
     first_ms = None if has_last and first is last else first.value
-    return BenchmarkRow(name, first_ms, last.value if has_last else None, trend.verdict, steps)
+    last_ms = last.value if has_last else None
+    return BenchmarkRow(name, first_ms, last_ms, trend.verdict, steps)
 
 
 def trends_headline(trends: Sequence[Trend]) -> str:

@@ -48,7 +48,8 @@ _UNKNOWN_NOTE = (
     'If {} has ">", it is a lower bound, because trials reached their limit (stop.limit_ms). '
     "Such points are ranked by the worst value that they may have."
 )
-_RIVALS, _INTERVAL = "as good", "95 % interval"
+_RIVALS = "as good"
+_INTERVAL = "95 % interval"
 _NEEDLESS = "needless_per_month"
 _GAP = 2
 _TITLE_MAX = 72
@@ -64,24 +65,32 @@ def headline(ranking: BestPoints) -> str:
         return regions_sentence(ranking)
     if ranking.per or ranking.frontier:
         return f"{_title(ranking)}."
-    is_bound = bound_of(ranking.by) in ranking.rows[0]
-    if ranking.rows[0][ranking.by] is None and not (is_bound and ranking.largest):
-        which = "the first" if any(x[ranking.by] is not None for x in ranking.rows) else "any"
+    best = ranking.rows[0]
+    is_bound = bound_of(ranking.by) in best
+    if best[ranking.by] is None and not (is_bound and ranking.largest):
+        has_values = any(row[ranking.by] is not None for row in ranking.rows)
+        which = "the first" if has_values else "any"
         return f"{listed([ranking.by]).capitalize()}: not known for {which} point."
+    return _best_point_sentence(ranking)
+
+
+def _best_point_sentence(ranking: BestPoints) -> str:
     first = {name: texts[0] for name, texts in _columns(ranking)}
     best = ranking.rows[0]
     values = key_values({key: best[key] for key in ranking.settings if best[key] is not None})
     order = "Largest" if ranking.largest else "Smallest"
-    what = _quantity(ranking.by)
-    unit = " ms" if Metric.of(ranking.by).is_time or ranking.by.startswith("failover") else ""
-    place = f", with {values}" if values else ""
-    alike = "large" if ranking.largest else "small"
-    is_unsure = any(_unsure_rows(ranking)) or (ranking.total > 1 and _open_ends(ranking))
-    others = f"; others may be as {alike}" if is_unsure else ""
-    price = ""
+    sentence = f"{order} {_quantity(ranking.by)}: {first[ranking.by]}"
+    if Metric.of(ranking.by).is_time or ranking.by.startswith("failover"):
+        sentence += " ms"
+    if values:
+        sentence += f", with {values}"
+    if any(_unsure_rows(ranking)) or (ranking.total > 1 and _open_ends(ranking)):
+        alike = "large" if ranking.largest else "small"
+        sentence += f"; others may be as {alike}"
+    sentence += "."
     if _NEEDLESS in first and ranking.by != _NEEDLESS:
-        price = f" That point has {first[_NEEDLESS]} needless elections a month."
-    return f"{order} {what}: {first[ranking.by]}{unit}{place}{others}.{price}"
+        sentence += f" That point has {first[_NEEDLESS]} needless elections a month."
+    return sentence
 
 
 def _quantity(column: str) -> str:
@@ -92,7 +101,8 @@ def _quantity(column: str) -> str:
 
 
 def _title(ranking: BestPoints) -> str:
-    count, order = len(ranking.rows), "largest" if ranking.largest else "smallest"
+    count = len(ranking.rows)
+    order = "largest" if ranking.largest else "smallest"
     each = f" for each {key_names(ranking.per)}" if ranking.per else ""
     if ranking.frontier:
         points = f"The {count:,} of {counted(ranking.total, 'point')}"
@@ -128,7 +138,8 @@ def facts(result: SweepResult) -> str:
 
 def facts_of_figures(result: SweepResult) -> str:
     """Like `facts`, for the figures that come from long runs with stalls instead of trials."""
-    spec, stalls = result.spec, result._store.meta.stalls() or {}
+    spec = result.spec
+    stalls = result._store.meta.stalls() or {}
     conditions = [without_stop_rule(fact) for fact in _common(spec)]
     if stalls.get("per_day") is None:
         conditions.append("stalls as the scenario says")
@@ -140,25 +151,28 @@ def facts_of_figures(result: SweepResult) -> str:
 
 def faults(spec: Spec) -> list[str]:
     """Describe the built-in faults of a sweep."""
-    return fault_lines(spec.kinds) and fault_lines([*spec.kinds, *_some_scenarios(spec)])
+    if not fault_lines(spec.kinds):
+        return []
+    return fault_lines([*spec.kinds, *_some_scenarios(spec)])
 
 
 def _some_scenarios(spec: Spec) -> list[Scenario]:
     # A key that varies in a grid differs between the first and the last point.
     points = {*range(0, spec.size, math.ceil(spec.size / _DESCRIBED)), spec.size - 1}
-    return [*map(spec.scenario, sorted(points))]
+    return [spec.scenario(point) for point in sorted(points)]
 
 
 def _common(spec: Spec) -> list[str]:
     """Describe what all points simulate, such as the system and the fault."""
-    first, *others = ([x.name, *describe(x)] for x in _some_scenarios(spec))
+    first, *others = ([scenario.name, *describe(scenario)] for scenario in _some_scenarios(spec))
     return [fact for fact in first if fact and all(fact in other for other in others)]
 
 
 def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
     """Return notes on the marks in the visible cells, and on the points that are left out."""
     notes = _few_trials(ranking) + _open_ends(ranking)
-    if empty := [key_values(group.values) for group in ranking.groups if not group.rows]:
+    empty = [key_values(group.values) for group in ranking.groups if not group.rows]
+    if empty:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
         notes.append(Strong(f"No point qualifies with {'; '.join(empty[:_EMPTY_SHOWN])}{more}."))
     if any(_unsure_rows(ranking)) and any(_UNSURE in cell for cell in cells):
@@ -168,7 +182,8 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
         notes.append(f'"{_RIVALS}" counts the other points whose intervals overlap.')
     elif _has_rivals(ranking):
         notes.append("In some rows, other points may be as good: their intervals overlap.")
-    notes += [] if ranking.worst else doubts(ranking)
+    if not ranking.worst:
+        notes += doubts(ranking)
     notes += _bounds_note(ranking)
     if ranking.without_election:
         notes.append(
@@ -185,7 +200,8 @@ def _bounds_note(ranking: BestPoints) -> list[str]:
 
 def _with_bounds(column: str, texts: Sequence[str], rows: Sequence[PointRow]) -> list[str]:
     """Replace the cell of each unknown value with its lower bound, if it has one."""
-    bounds, is_time = (row.get(bound_of(column)) for row in rows), Metric.of(column).is_time
+    bounds = (row.get(bound_of(column)) for row in rows)
+    is_time = Metric.of(column).is_time
     return [
         cell if least is None else at_least(text(least, column), is_time=is_time)
         for cell, least in zip(texts, bounds, strict=True)
@@ -197,18 +213,20 @@ def doubts(ranking: BestPoints) -> list[str]:
     if ranking.largest and Metric.of(ranking.by).is_time:
         return ["With --largest, the longest time counts as the best; --worst finds the worst."]
     notes = []
+    edges = [f"the {end} {short_name(key)}" for key, end in ranking.edges.items()]
     if _NEEDLESS in ranking.more and _NEEDLESS not in ranking.filtered:
         notes.append(
             "This order ignores needless elections. To limit them, use "
             f"--where '{_NEEDLESS}<=1' in `raftfast top`."
         )
-    elif edges := [f"the {end} {short_name(key)}" for key, end in ranking.edges.items()]:
+    elif edges:
         which = "At least one of the best points" if ranking.per else "The best point"
         notes.append(
             f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
         )
     environment = [key for key in ranking.settings if key.startswith(ENVIRONMENT)]
-    if ranking.unlike and {*ranking.settings} - {*ranking.unlike, *environment}:
+    other_settings = set(ranking.settings) - set(ranking.unlike) - set(environment)
+    if ranking.unlike and other_settings:
         keys = as_option([*ranking.per, *ranking.unlike, *environment])
         notes.append(
             f"The rows also differ in {key_names(ranking.unlike)}; to compare like with like, use "
@@ -232,7 +250,9 @@ def _few_trials(ranking: BestPoints) -> list[str]:
 
 def _has_rivals(ranking: BestPoints) -> bool:
     """Return whether the table should count the other points of each group that may be as good."""
-    groups = [] if _open_ends(ranking) else ranking.groups
+    if _open_ends(ranking):
+        return False
+    groups = ranking.groups
     return any(group.rivals for group in groups) and all(len(group.rows) < 2 for group in groups)
 
 
@@ -242,54 +262,81 @@ def _columns(ranking: BestPoints) -> list[tuple[str, list[str]]]:
     points = [f"{_UNSURE if is_unsure else ''}{row['point']}" for is_unsure, row in marks]
     columns: list[tuple[str, list[str]]] = [(CodeText("point"), points)]
     groups = [group for group in ranking.groups for _ in group.rows]
-    columns += [(CodeText(key), cells_of([x.values[key] for x in groups])) for key in ranking.per]
-    # A group without any known value has no best setting.
-    known = [x.rows[0][ranking.by] is not None or ranking.worst or not ranking.per for x in groups]
+    for key in ranking.per:
+        columns.append((CodeText(key), cells_of([group.values[key] for group in groups])))
+    known = [_has_best_setting(ranking, group) for group in groups]
     for key in ranking.settings:
-        texts = cells_of([row[key] if x else None for row, x in zip(rows, known, strict=True)])
-        columns.append((CodeText(key), texts))
+        values = [row[key] if is_known else None for row, is_known in zip(rows, known, strict=True)]
+        columns.append((CodeText(key), cells_of(values)))
     if ranking.ends:
-        factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
-        intervals = [
-            [None if row[end] is None else factor * row[end] for end in ranking.ends]
-            for row in rows
-        ]
-        places = decimals(intervals)
-        values = [None if row[ranking.by] is None else factor * row[ranking.by] for row in rows]
-        texts = ["-" if value is None else f"{value:.{places}f}{unit}" for value in values]
-        columns.append((CodeText(ranking.by), texts))
-        columns.append((_INTERVAL, [between(ends, places, unit) for ends in intervals]))
+        columns += _value_and_interval(ranking)
     if _has_rivals(ranking):
-        columns.append((_RIVALS, [f"{x.rivals:,}" for x in ranking.groups if x.rows]))
+        columns.append((_RIVALS, [f"{group.rivals:,}" for group in ranking.groups if group.rows]))
     others = [] if ranking.ends else [ranking.by]
-    others += filter(None, [ranking.frontier])
+    if ranking.frontier:
+        others.append(ranking.frontier)
     shown = {*others, *ranking.keys, *(name for name, _ in columns)}
-    others += (x for x in dict.fromkeys([*ranking.filtered, *ranking.more]) if x not in shown)
-    columns += [(CodeText(name), cells_of([row[name] for row in rows], name)) for name in others]
+    requested = dict.fromkeys([*ranking.filtered, *ranking.more])
+    others += [name for name in requested if name not in shown]
+    for name in others:
+        columns.append((CodeText(name), cells_of([row[name] for row in rows], name)))
     return [(name, _with_bounds(name, texts, rows)) for name, texts in columns]
+
+
+def _has_best_setting(ranking: BestPoints, group: Group) -> bool:
+    """A group without any known value has no best setting."""
+    if ranking.worst or not ranking.per:
+        return True
+    return group.rows[0][ranking.by] is not None
+
+
+def _value_and_interval(ranking: BestPoints) -> list[tuple[str, list[str]]]:
+    """Return the ranked column and the column of its intervals, with the same decimals."""
+    rows = ranking.rows
+    factor, unit = (100, " %") if is_rate(ranking.by) else (1, "")
+
+    def scaled(value: float | None) -> float | None:
+        return None if value is None else factor * value
+
+    intervals = [[scaled(row[end]) for end in ranking.ends] for row in rows]
+    places = decimals(intervals)
+    values = [scaled(row[ranking.by]) for row in rows]
+    texts = ["-" if value is None else f"{value:.{places}f}{unit}" for value in values]
+    return [
+        (CodeText(ranking.by), texts),
+        (_INTERVAL, [between(ends, places, unit) for ends in intervals]),
+    ]
 
 
 def _unsure_rows(ranking: BestPoints) -> list[bool]:
     """Return a flag for each row that says whether it may be as good as its group's first row."""
-    return [_is_unsure(ranking, row, x.rows[0]) for x in ranking.groups for row in x.rows]
+    return [
+        _is_unsure(ranking, row, group.rows[0]) for group in ranking.groups for row in group.rows
+    ]
 
 
 def _is_unsure(ranking: BestPoints, row: PointRow, best: PointRow) -> bool:
     """Return whether a point's interval overlaps the first point's, if both its ends are known."""
     if row is best or len(ranking.ends) < 2 or row[ranking.by] is None or ranking.frontier:
         return False
-    (low, high), (least, most) = ([x[end] for end in ranking.ends] for x in (row, best))
+    low, high = (row[end] for end in ranking.ends)
+    least, most = (best[end] for end in ranking.ends)
     if least is None or most is None:
         return False
-    return (low is None or low <= most) and (high is None or least <= high)
+    reaches_down = low is None or low <= most
+    reaches_up = high is None or least <= high
+    return reaches_down and reaches_up
 
 
 def _open_ends(ranking: BestPoints) -> list[str]:
     """Return a note if the first point of some group has no complete interval."""
-    firsts = (x.rows[0] for x in ranking.groups if x.rows and x.rows[0][ranking.by] is not None)
+    firsts = (group.rows[0] for group in ranking.groups if group.rows)
+    known = (row for row in firsts if row[ranking.by] is not None)
+    if not any(row[end] is None for row in known for end in ranking.ends):
+        return []
     note = f"The interval of {ranking.by} has an open end, so the order may be due to chance."
     note += " More trials may close it."
-    return [note] if any(row[end] is None for row in firsts for end in ranking.ends) else []
+    return [note]
 
 
 @dataclass
@@ -363,9 +410,10 @@ class BestPointsReport(Report):
 
     def title(self) -> str:
         """Say what the plot and the HTML report show. Keys are counted if their names are long."""
-        ranking, what = self.ranking, _quantity(self.plotted[0])
-        axes = self.result.spec.parts.axes
-        keys = ranking.per or [key for axis in axes if len(axis) > 1 for key in axis.keys]
+        ranking = self.ranking
+        what = _quantity(self.plotted[0])
+        varying = [axis for axis in self.result.spec.parts.axes if len(axis) > 1]
+        keys = ranking.per or [key for axis in varying for key in axis.keys]
         if ranking.frontier:
             return f"Trade-off between {what} and {_quantity(ranking.frontier)}"
         if ranking.regions:
@@ -375,23 +423,27 @@ class BestPointsReport(Report):
         title = f"{what} by {key_names(keys)}" if keys else f"{what} of each point"
         if keys and len(title) > _TITLE_MAX:
             title = f"{what} in a sweep of {counted(len(keys), 'key')}"
-        return title if "_" in title.split()[0] else title[0].upper() + title[1:]
+        if "_" in title.split()[0]:
+            return title  # The name of a key or a metric keeps its case.
+        return title[0].upper() + title[1:]
 
     def answer(self) -> list[Item]:
         """Return what follows the plot in an HTML report, unless that is the table of points."""
         ranking = self.ranking
         if ranking.regions and ranking.rows:
-            return [*chain(*regions(ranking))]
+            return list(chain(*regions(ranking)))
         is_table = ranking.rows and (ranking.per or ranking.frontier)
         return [] if is_table else [Strong(headline(ranking))]
 
     def _page(self) -> Document:
         status = self.result.status()
         about = [facts(self.result), f"{status['done']:,} of {status['points']:,} points are done"]
-        about += [f"{status['failed']:,} failed"] if status["failed"] else []
+        if status["failed"]:
+            about.append(f"{status['failed']:,} failed")
         about += faults(self.result.spec)
         points = [*sections(self.ranking), self.limits_of_model()] if self.ranking.rows else []
-        parts: list[Sequence[Item]] = [[Strong(self.title())], answer := self.answer()]
+        answer = self.answer()
+        parts: list[Sequence[Item]] = [[Strong(self.title())], answer]
         if self.ranking.worst:
             return Document([*parts, *points], about)
         among = " among the points that qualify" if self.ranking.where else ""
@@ -408,10 +460,9 @@ class BestPointsReport(Report):
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         rows: Any = BestPointsReport.json(self)
-        cells = [
-            [as_text([*x] if isinstance(x, Span) else x) for x in row.values()] for row in rows
-        ]
-        return [*rows[0]] if rows else self.ranking.shown, cells
+        cells = [[_csv_cell(value) for value in row.values()] for row in rows]
+        header = list(rows[0]) if rows else self.ranking.shown
+        return header, cells
 
     def figure(self) -> Figure:
         """Return a plot of all ranked points. Unless the user chose the axes, they show the most
@@ -441,18 +492,27 @@ class BestPointsReport(Report):
         rows = [] if self.ranking.per or self.ranking.frontier else self.ranking.rows[:1]
         best = [row["point"] for row in rows if row[self.ranking.by] is not None]
         scenario = self.result.spec.scenario
-        return {f"Scenario of point {x}": scenario(x).to_toml() for x in best}
+        return {f"Scenario of point {point}": scenario(point).to_toml() for point in best}
+
+
+def _csv_cell(value: Any) -> Any:
+    if isinstance(value, Span):
+        return as_text(list(value))
+    return as_text(value)
 
 
 def regions_sentence(ranking: BestPoints) -> str:
     """Return the range of the first sampled setting if all groups share it, or else a title."""
-    key, per = ranking.regions[0], key_names(ranking.per)
-    name, found = short_name(key), [x.region for x in ranking.groups if x.region]
+    key = ranking.regions[0]
+    name = short_name(key)
+    per = key_names(ranking.per)
+    found = [group.region for group in ranking.groups if group.region]
     if not ranking.has_limits:
-        if len({region.values[key] for region in found}) == 1 < len(found):
+        if len(found) > 1 and len({region.values[key] for region in found}) == 1:
             return f"The best {name} is {text(found[0].values[key])} for every {per}."
         return f"The table shows the best range of {name} for each {per}."
-    wanted, reliable = " and ".join(ranking.where), sum(x.is_reliable for x in found)
+    wanted = " and ".join(ranking.where)
+    reliable = sum(region.is_reliable for region in found)
     if not reliable:
         return f"No range of {name} reliably gives {wanted}."
     others = len(ranking.groups) - reliable
@@ -469,12 +529,17 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
     used = {key for group in ranking.groups for key in ranking.ranges_of(group.region)}
     keys = [key for key in ranking.regions if key in used] or ranking.regions[:1]
     rows = []
-    medians = cells_of([x.region and x.region.outcome for x in ranking.groups], ranking.by)
+    outcomes = [group.region and group.region.outcome for group in ranking.groups]
+    medians = cells_of(outcomes, ranking.by)
     for group, median in zip(ranking.groups, medians, strict=True):
-        cells = ["none" if ranking.has_limits else "-", *[""] * (len(keys) + 1)]
-        if (region := group.region) and ranking.ranges_of(region):
-            cells = [text(region.values.get(key, "any")) for key in keys] + [f"{region.points:,}"]
+        region = group.region
+        if region and ranking.ranges_of(region):
+            cells = [text(region.values.get(key, "any")) for key in keys]
+            cells.append(f"{region.points:,}")
             cells.append(_share(region) if ranking.has_limits else median)
+        else:
+            cells = ["none" if ranking.has_limits else "-"]
+            cells += [""] * (len(keys) + 1)
         rows.append([*map(text, group.values.values()), *cells])
     last: str = CodeText(ranking.by)
     note = "Each row has the bins with the best median, which the last column shows."
@@ -496,18 +561,21 @@ def every_point(ranking: BestPoints, width: float) -> list[Item]:
     rows = sorted(ranking.rows, key=lambda row: row["point"])
     cells = dict(_columns(replace(ranking, groups=[Group({}, rows=rows)])))
     columns: dict[str, list[str]] = {
-        CodeText(x): cells_of([row[x] for row in rows]) for x in ranking.keys
+        CodeText(key): cells_of([row[key] for row in rows]) for key in ranking.keys
     }
     metrics = [name for name in cells if name not in ("point", *ranking.keys, *ranking.settings)]
     columns |= {name: cells[name] for name in metrics}
-    names = [*columns]
-    optional = {_INTERVAL, *(() if ranking.needed else ranking.more)}
-    sizes = {x: column_width(x, columns[x]) + _GAP for x in names}
-    for name in reversed(metrics):
-        if name in optional and sum(map(sizes.__getitem__, names)) - _GAP > width:
-            names.remove(name)
-    lines = [*zip(*map(columns.__getitem__, names), strict=True)]
-    table = Table([*map(heading, names)], lines, (), _GAP, vital=range(len(names)))
+    names = list(columns)
+    optional = {_INTERVAL}
+    if not ranking.needed:
+        optional.update(ranking.more)
+    sizes = {name: column_width(name, columns[name]) + _GAP for name in names}
+    for metric in reversed(metrics):
+        if metric in optional and sum(sizes[name] for name in names) - _GAP > width:
+            names.remove(metric)
+    lines = list(zip(*(columns[name] for name in names), strict=True))
+    header = [heading(name) for name in names]
+    table = Table(header, lines, (), _GAP, vital=range(len(names)))
     return [table, *_bounds_note(ranking), *_open_ends(ranking)]
 
 
@@ -524,34 +592,59 @@ def sections(
     title: list[Item] = [Strong(_title(ranking))]
     if ranking.where:
         title.append(f"among the points with {' and '.join(ranking.where)}")
-    first, *others = ranking.rows
-    common = [
-        key for key in ranking.settings if others and all(x[key] == first[key] for x in others)
-    ]
+    common = _common_settings(ranking)
     if common:
-        title.append(f"all with {key_values({key: first[key] for key in common})}")
+        title.append(f"all with {key_values(common)}")
     columns = [(name, texts) for name, texts in _columns(ranking) if name not in common]
-    needed = len(columns) - (0 if ranking.needed else len({*ranking.more} - {*ranking.filtered}))
+    needed = len(columns)
+    if not ranking.needed:
+        needed -= len(set(ranking.more) - set(ranking.filtered))
     widths = [column_width(name, texts) + _GAP for name, texts in columns]
     fitting = sum(end - _GAP <= width for end in accumulate(widths))
-    shown = columns[: fitting if fitting >= needed else needed + _FEW]
-    vital = (x for x, (name, _) in zip(widths[:needed], columns, strict=False) if name != _INTERVAL)
-    is_many = len(ranking.rows) > _FEW + 1 and sum(vital) - _GAP <= width
-    head, *rows = ((heading(name), *texts) for name, texts in shown)
-    table = Table(["", *(f"point {x}" for x in head[1:])], rows)
-    if fitting >= needed or is_many or not {*table.header} <= {*visible_cells(table, width)}:
+    needed_widths = zip(widths[:needed], columns, strict=False)
+    vital_width = sum(size for size, (name, _) in needed_widths if name != _INTERVAL) - _GAP
+    is_many = len(ranking.rows) > _FEW + 1 and vital_width <= width
+    all_fit = fitting >= needed
+    shown = columns[:fitting] if all_fit else columns[: needed + _FEW]
+    table = _transposed_table(shown)
+    if all_fit or is_many or not set(table.header) <= set(visible_cells(table, width)):
         shown = columns[: max(fitting, needed)]
-        names, cells = zip(*shown, strict=True)
-        # The point number comes first, so that a terminal right-aligns every column.
-        words = [i for i, name in enumerate(names) if isinstance(first.get(name), str)]
-        spare = [i for i, x in enumerate(names) if x in (_RIVALS, _INTERVAL)][::-1]
-        spare += [i for i, x in enumerate(names) if x in ranking.settings][::-1]
-        asked = {ranking.by, ranking.frontier, *ranking.per, *ranking.filtered}
-        asked |= {PART_KEYS[key][0] for key in ranking.filtered if key in PART_KEYS}
-        asked |= {*ranking.more, *ranking.settings} if ranking.is_named else set()
-        kept = [i for i, x in enumerate(names) if x in asked]
-        header = [*map(heading, names)]
-        table = Table(header, [*zip(*cells, strict=True)], words, _GAP, spare=spare, vital=kept)
+        table = _table_of_points(ranking, shown)
     left_out = ", ".join(name for name, _ in columns[len(shown) :])
-    note = [f"These columns are not shown: {left_out}. {advice}"] if advice and left_out else []
+    note = []
+    if advice and left_out:
+        note.append(f"These columns are not shown: {left_out}. {advice}")
     return [title, [table], note, _notes(ranking, visible_cells(table, width))]
+
+
+def _common_settings(ranking: BestPoints) -> dict[str, Any]:
+    """Return the settings that all rows share, if there are several rows."""
+    first, *others = ranking.rows
+    if not others:
+        return {}
+    keys = [key for key in ranking.settings if all(row[key] == first[key] for row in others)]
+    return {key: first[key] for key in keys}
+
+
+def _transposed_table(columns: Sequence[tuple[str, list[str]]]) -> Table:
+    """Return a table with a column for each point."""
+    (_, points), *others = columns
+    header = ["", *(f"point {point}" for point in points)]
+    return Table(header, [(heading(name), *texts) for name, texts in others])
+
+
+def _table_of_points(ranking: BestPoints, columns: Sequence[tuple[str, list[str]]]) -> Table:
+    """Return a table with a row for each point."""
+    names, cells = zip(*columns, strict=True)
+    first = ranking.rows[0]
+    # The point number comes first, so that a terminal right-aligns every column.
+    words = [i for i, name in enumerate(names) if isinstance(first.get(name), str)]
+    spare = [i for i, name in enumerate(names) if name in (_RIVALS, _INTERVAL)][::-1]
+    spare += [i for i, name in enumerate(names) if name in ranking.settings][::-1]
+    asked = {ranking.by, ranking.frontier, *ranking.per, *ranking.filtered}
+    asked |= {PART_KEYS[key][0] for key in ranking.filtered if key in PART_KEYS}
+    if ranking.is_named:
+        asked |= {*ranking.more, *ranking.settings}
+    kept = [i for i, name in enumerate(names) if name in asked]
+    header = [heading(name) for name in names]
+    return Table(header, list(zip(*cells, strict=True)), words, _GAP, spare=spare, vital=kept)

@@ -34,23 +34,28 @@ class ComparisonReport(Report):
     def __init__(self, compared: Compared, source: str = "") -> None:
         self.compared = compared
         self.answer = ComparisonAnswer(compared)
-        common = [*self.answer.groups] if len(self.answer.groups) == 1 else []
-        self.about = [*filter(None, [source, *common])] if compared.by else self._facts()
+        if compared.by:
+            common = list(self.answer.groups) if len(self.answer.groups) == 1 else []
+            self.about = [fact for fact in (source, *common) if fact]
+        else:
+            self.about = self._facts()
 
     def document(self, width: int | None = None) -> Document:
         if len(self.answer.groups) > 1:
             sections = self._groups(width)
         else:
             sections = [[Strong(self.answer.headline())], *self._tables(self.compared.pairs, width)]
-        censored = (result for result in self.answer.results.values() if result.censored)
-        limits = dict.fromkeys(filter(None, (short_limit(x.scenario) for x in censored)))
+        results = self.answer.results
+        censored = (result for result in results.values() if result.censored)
+        limits = dict.fromkeys(filter(None, (short_limit(result.scenario) for result in censored)))
         sections[0] = [*sections[0], *list(limits)[-1:]]
         if self.compared.prices:
             if self.compared.stalls != "own":
                 sections[0] = ["In a newly started cluster, without those stalls:", *sections[0]]
             # Put this table first: choosing depends on both failover time and needless elections.
             sections.insert(0, price_section(self.compared, self.answer.label))
-        if names := [name for name, x in self.answer.results.items() if x.scenario.late_events]:
+        names = [name for name, result in results.items() if result.scenario.late_events]
+        if names:
             # A scenario that is spared its fault looks best, so this must come before the verdict.
             text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
             sections.insert(0, [Strong(f"{text} what that fault costs.")])
@@ -58,7 +63,7 @@ class ComparisonReport(Report):
             [Topic("Notes"), *notes_on(self.answer), *self._left_out(width)],
             self.repeat(),
         ]
-        faults = fault_lines(result.scenario for result in self.answer.results.values())
+        faults = fault_lines(result.scenario for result in results.values())
         return Document(sections, [*self.about, *faults, self._pairing()])
 
     def json(self) -> object:
@@ -73,7 +78,7 @@ class ComparisonReport(Report):
         """Return a row for each scenario and metric. For a sweep, each row begins with the keys of
         its group."""
         rows = self.compared.rows()
-        return [*rows[0]], [[as_text(value) for value in row.values()] for row in rows]
+        return list(rows[0]), [[as_text(value) for value in row.values()] for row in rows]
 
     def figure(self) -> Figure:
         if prices := self.compared.prices:
@@ -99,7 +104,8 @@ class ComparisonReport(Report):
         from ..plots.comparison import draw_comparison, draw_in_rows
         from ..plots.many_sides import MANY
 
-        compared, title = self.compared, self.answer.headline()
+        compared = self.compared
+        title = self.answer.headline()
         # Among curves and differences, a side without a leader would set the scale for all.
         has_stuck = any(side.censored == side.trials for side in compared.sides)
         if len(compared.sides) < (3 if has_stuck else MANY):
@@ -114,22 +120,29 @@ class ComparisonReport(Report):
         return draw_in_rows(compared, table.order, shown, title, facts)
 
     def files(self) -> Mapping[str, str]:
-        return {f"Scenario {x}": y.scenario.to_toml() for x, y in self.answer.results.items()}
+        return {
+            f"Scenario {name}": result.scenario.to_toml()
+            for name, result in self.answer.results.items()
+        }
 
     def _tables(self, pairs: Pairs, width: int | None) -> list[Section]:
         """Return a table for each pair, or one table of all sides. An HTML report has both."""
         has_sides = len(pairs) > (DETAILED_MAX if width else 1)
         sides = [Topic("Values"), *self.answer.sides(pairs).items(width)] if has_sides else []
         detailed = () if width and has_sides else pairs[:GROUPS_MAX]
-        first, *others = [[self._details(pair, width)] for pair in detailed] or [[]]
-        return [sides, [Topic("Differences"), *first], *others]
+        details: list[Section] = [[self._details(pair, width)] for pair in detailed]
+        first = details[0] if details else []
+        return [sides, [Topic("Differences"), *first], *details[1:]]
 
     def _details(self, pair: PairwiseResult, width: int | None) -> Table:
-        names = [*dict.fromkeys(side.name for side in self.compared.sides)]
-        labels = [*map(self.answer.label, names)]
-        if width and sum(sorted(map(len, labels))[-2:]) > width // 3:
+        names = list(dict.fromkeys(side.name for side in self.compared.sides))
+        labels = [self.answer.label(name) for name in names]
+        two_longest = sorted(len(label) for label in labels)[-2:]
+        if width and sum(two_longest) > width // 3:
             values = [re.sub(r"[\w.-]+=", "", label) for label in labels]
-            labels = shorten_all(values if len({*values}) == len(values) else labels, width // 6)
+            if len(set(values)) == len(values):
+                labels = values
+            labels = shorten_all(labels, width // 6)
         both = [labels[names.index(name)] for name in (self.compared.reference, pair.name)]
         return metrics.details(self.compared.shown_rows(pair), both, width)
 
@@ -145,19 +158,23 @@ class ComparisonReport(Report):
 
     def _groups(self, width: int | None) -> list[Section]:
         """Return the average effect of each value over several groups of points."""
-        means, groups = self.answer.averages, self.answer.groups
+        means = self.answer.averages
+        groups = self.answer.groups
         size = len({group_name(pair.group) for pair in averaged_pairs(self.compared)})
         averaged = f"These are averages over {counted(size, 'group')} of points."
         counts = self._verdict_counts()
         if any(f"{size:,}" not in row[2:-1] for row in counts.rows):
             averaged += " The verdicts differ between the groups."
-        if dead := len(groups) - size:
-            averaged += f" In {counted(dead, 'other group')}, all trials reached the time limit."
+        if censored := len(groups) - size:
+            averaged += (
+                f" In {counted(censored, 'other group')}, all trials reached the time limit."
+            )
         sections: list[Section] = [[Strong(self.answer.largest(means)), averaged]]
         sections += self._tables(means, width)
         sections.append([Topic("Groups of points"), counts])
         if width is None and len(groups) <= GROUPS_MAX:
-            sections += ([Strong(x), *self.answer.sides(y).items(width)] for x, y in groups.items())
+            for name, pairs in groups.items():
+                sections.append([Strong(name), *self.answer.sides(pairs).items(width)])
         return sections
 
     def _verdict_counts(self) -> Table:
@@ -169,25 +186,29 @@ class ComparisonReport(Report):
             for row in self.answer.main_rows(mean)
         }
         for pair in averaged_pairs(self.compared):
-            for row in (row for row in pair.rows if plain(row.metric) in main):
-                names = self.answer.label(pair.name), CodeText(plain(row.metric))
-                found.setdefault(names, []).append(row)
-        verdicts, rows = ("lower", "higher", "same", "undecided"), []
+            for row in pair.rows:
+                if plain(row.metric) in main:
+                    names = self.answer.label(pair.name), CodeText(plain(row.metric))
+                    found.setdefault(names, []).append(row)
+        verdicts = ("lower", "higher", "same", "undecided")
+        rows = []
         for start, own in found.items():
             count = Counter(row.verdict for row in own)
-            rows.append((*start, *(f"{count[x]:,}" for x in verdicts), _ratios(own)))
+            rows.append((*start, *(f"{count[verdict]:,}" for verdict in verdicts), _ratios(own)))
         return Table(["groups", "", *verdicts, "ratio"], rows, (0, 1), 1)
 
     def _facts(self) -> list[str]:
         """Describe the compared scenarios, in one line if they are alike or variants of one
         scenario."""
-        names = [*self.answer.results]
-        first, *others = described = [describe(x.scenario) for x in self.answer.results.values()]
+        names = list(self.answer.results)
+        scenarios = [result.scenario for result in self.answer.results.values()]
+        described = [describe(scenario) for scenario in scenarios]
+        first, *others = described
         if varied := self.compared.varied:
             common = (fact for fact in first if all(fact in other for other in others))
             lines = [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
             if "strategy" in varied and not self.answer.is_ranking:
-                own = (x.scenario for x in self.answer.results.values() if x.scenario.parameters)
+                own = (scenario for scenario in scenarios if scenario.parameters)
                 lines += dict.fromkeys(describe(scenario)[-1] for scenario in own)
             return lines
         if any(other != first for other in others):
@@ -218,5 +239,7 @@ class ComparisonReport(Report):
 def _ratios(rows: Sequence[Comparison]) -> str:
     """Return the range of the groups' ratios, because the slowest groups dominate an average."""
     ratios = sorted(row.ratio for row in rows if row.ratio is not None)
-    ends = (ratios[0], ratios[-1]) if len(ratios) == len(rows) else ()
-    return " to ".join(dict.fromkeys(f"{x:.2f}" if x < 10 else f"{x:.0f}" for x in ends))
+    if len(ratios) < len(rows):
+        return ""
+    ends = [f"{end:.2f}" if end < 10 else f"{end:.0f}" for end in (ratios[0], ratios[-1])]
+    return " to ".join(dict.fromkeys(ends))

@@ -31,7 +31,9 @@ class ComparisonAnswer:
 
     def __init__(self, compared: Compared) -> None:
         self.compared = compared
-        self.results = {x.name: x.result for x in compared.sides if x.result is not None}
+        self.results = {
+            side.name: side.result for side in compared.sides if side.result is not None
+        }
         self._is_lasting = compared.main_time == "unavailable_ms"
         self.groups: dict[str, list[PairwiseResult]] = {}
         for pair in compared.pairs:
@@ -47,7 +49,8 @@ class ComparisonAnswer:
     def _ties(self) -> dict[str, list[bool]] | None:
         if len(self.results) < 3:
             return None
-        return ties_of(self.compared, self.compared.pairs, [*map(Trials.of, self.results.values())])
+        trials = [Trials.of(result) for result in self.results.values()]
+        return ties_of(self.compared, self.compared.pairs, trials)
 
     def label(self, name: str) -> str:
         by = self.compared.by
@@ -65,33 +68,38 @@ class ComparisonAnswer:
             # The unavailable time has no rows if it equals the time of the first election.
             wanted |= {"election_ms.mean", "election_ms.restricted_mean"}
         main = [row for row in shown if row.metric in wanted]
-        main = main or [row for row in shown if row.metric == "rate.availability"]
-        return main if main and len(shown) > len(self.compared.asked) else shown
+        if not main:
+            main = [row for row in shown if row.metric == "rate.availability"]
+        if main and len(shown) > len(self.compared.asked):
+            return main
+        return shown
 
     def _finding(self, pair: PairwiseResult) -> str:
         clauses = metrics.verdicts(
             self.main_rows(pair), self.compared.band, self.compared.main_time
         )
         first, *others = clauses or ["the main metrics do not differ"]
-        name, reference = map(self.label, (pair.name, self.compared.reference))
+        name = self.label(pair.name)
+        reference = self.label(self.compared.reference)
         if not any(pair.have_leaders):
             return f"With {name} and with {reference}, all trials reached the time limit."
         if not all(pair.have_leaders):
             stuck = name if pair.have_leaders[0] else reference
             return f"With {stuck}, all trials reached the time limit."
         rest = ", and ".join(others)
-        rest = rest and f" {rest[0].upper()}{rest[1:]}."
+        if rest:
+            rest = f" {rest[0].upper()}{rest[1:]}."
         return f"With {name} instead of {reference}, {first}.{rest}"
 
     def largest(self, means: Pairs) -> str:
         """Return a sentence with the verdicts on the value that has the largest effect."""
         pairs = self.compared.pairs
-        verdicts = {(x.name, row.verdict) for x in pairs for row in self.main_rows(x)[:1]}
-        if any({(x.name, "lower"), (x.name, "higher")} <= verdicts for x in means):
+        verdicts = {(pair.name, row.verdict) for pair in pairs for row in self.main_rows(pair)[:1]}
+        if any({(mean.name, "lower"), (mean.name, "higher")} <= verdicts for mean in means):
             return f"The direction of the effect of {self.compared.by} depends on the other keys."
         if len(means) > DETAILED_MAX and any(map(self.main_rows, means)):
             return self.sides(means, only_main=True).best_sentence()
-        sizes = [[abs(row.difference or 0.0) for row in self.main_rows(x)] for x in means]
+        sizes = [[abs(row.difference or 0.0) for row in self.main_rows(mean)] for mean in means]
         return self._finding(means[sizes.index(max(sizes))])
 
     def sides(self, pairs: Pairs, *, only_main: bool = False) -> metrics.SideTable:
@@ -114,7 +122,9 @@ class ComparisonAnswer:
             return self.sameness(self.identical[0])
         if len(pairs) == 1 or not any(map(self.main_rows, pairs)):
             return self._finding(pairs[0])
-        stuck = [self.label(x.name) for x in self.compared.sides if x.censored == x.trials]
+        stuck = [
+            self.label(side.name) for side in self.compared.sides if side.censored == side.trials
+        ]
         best = self.sides(pairs, only_main=True).best_sentence()
         if not stuck:
             return best
@@ -123,7 +133,7 @@ class ComparisonAnswer:
     def sameness(self, names: Sequence[str]) -> str:
         is_small = too_few_for_same(self.compared.trials, self.compared.band)
         doubt = ", but more trials may show a rare difference" if is_small else ""
-        sides = joined([*map(self.label, names)])
+        sides = joined([self.label(name) for name in names])
         return f"{sides} give identical results, trial for trial{doubt}."
 
     @cached_property
@@ -133,7 +143,7 @@ class ComparisonAnswer:
         for side in self.compared.sides:
             if side.result is not None:
                 # The digest leaves out the leases.
-                leases = [side.result.histograms().total(x) for x in OF_LEASES]
+                leases = [side.result.histograms().total(column) for column in OF_LEASES]
                 groups.setdefault(f"{side.digest}{leases}", []).append(side.name)
         return [names for names in groups.values() if len(names) > 1]
 

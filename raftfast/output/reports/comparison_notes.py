@@ -23,22 +23,29 @@ _SAME = 1.05
 def notes_on(answer: ComparisonAnswer) -> list[str]:
     compared = answer.compared
     seen = {row.metric for pair in compared.pairs for row in compared.shown_rows(pair)}
-    notes = [answer.sameness(x) for x in answer.identical if len(x) < len(compared.sides)]
-    notes += warnings_about({answer.label(name): x for name, x in answer.results.items()})
+    notes = [
+        answer.sameness(names) for names in answer.identical if len(names) < len(compared.sides)
+    ]
+    notes += warnings_about({answer.label(name): result for name, result in answer.results.items()})
     scenarios = [result.scenario for result in answer.results.values()]
     notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
-    caveats = {answer.label(name): x.scenario.caveats for name, x in answer.results.items()}
+    caveats = {
+        answer.label(name): result.scenario.caveats for name, result in answer.results.items()
+    }
     for text in dict.fromkeys(text for own in caveats.values() for text in own):
         names = [name for name, own in caveats.items() if text in own]
         notes.append(text if len(names) == len(caveats) else f"{joined(names)}: {text}")
-    if len({x.strategy for x in scenarios}) > 1 and len({x.network for x in scenarios}) > 1:
+    strategies = {scenario.strategy for scenario in scenarios}
+    if len(strategies) > 1 and len({scenario.network for scenario in scenarios}) > 1:
         notes.append(
             "The scenarios differ in their network as well as in their strategy. For a verdict "
             "on the strategies alone, compare them on one network at a time, with -p."
         )
-    if "needless_campaigns.mean" in seen and len({x.protocol.pre_vote for x in scenarios}) != 1:
+    pre_votes = {scenario.protocol.pre_vote for scenario in scenarios}
+    if "needless_campaigns.mean" in seen and len(pre_votes) != 1:
         notes.append("Needless campaigns include any pre-votes, which depose no leader.")
-    if compared.main_time == "unavailable_ms" and any(x.startswith("election_ms") for x in seen):
+    shows_elections = any(metric.startswith("election_ms") for metric in seen)
+    if compared.main_time == "unavailable_ms" and shows_elections:
         notes.append("In a trial of a fixed duration, election_ms covers only the first election.")
     limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
     if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
@@ -51,11 +58,14 @@ def notes_on(answer: ComparisonAnswer) -> list[str]:
             f"Left out: {counted(compared.skipped, 'group')} without a point with "
             f"{compared.reference}, or without another point to compare it with."
         )
-    return [*notes, *few_trials(compared.trials), *filter(None, [_legend(answer), _open(answer)])]
+    notes += few_trials(compared.trials)
+    notes += filter(None, [_legend(answer), _undecided_advice(answer)])
+    return notes
 
 
 def _legend(answer: ComparisonAnswer) -> str:
-    compared, parts = answer.compared, []
+    compared = answer.compared
+    parts = []
     pairs = answer.averages if len(answer.groups) > 1 else compared.pairs
     shown = [row for pair in pairs for row in compared.shown_rows(pair)]
     judged = shown if len(pairs) <= DETAILED_MAX else []
@@ -72,11 +82,12 @@ def _legend(answer: ComparisonAnswer) -> str:
     return " ".join(parts)
 
 
-def _open(answer: ComparisonAnswer) -> str:
+def _undecided_advice(answer: ComparisonAnswer) -> str:
     """Return one line of advice if any verdict is undecided."""
     compared = answer.compared
     pairs = answer.averages if len(answer.groups) > 1 else compared.pairs
-    rows = [x for pair in pairs for x in compared.shown_rows(pair) if x.verdict == "undecided"]
+    shown = (row for pair in pairs for row in compared.shown_rows(pair))
+    rows = [row for row in shown if row.verdict == "undecided"]
     if all(Metric.of(row.metric).statistic == "max" for row in rows):
         return "A maximum has no interval, so it gets no verdict." if rows else ""
     if all((row.value_at_least, row.reference_at_least) != (None, None) for row in rows):
@@ -87,7 +98,9 @@ def _open(answer: ComparisonAnswer) -> str:
     how = "raise -n"
     if not compared.is_settled and (compared.until or compared.trials < MAX_TRIALS):
         how = "raise --max-trials" if compared.until else "use --until decided"
-    return f"To add trials, {'repeat the sweep with a larger -n' if compared.by else how}."
+    if compared.by:
+        how = "repeat the sweep with a larger -n"
+    return f"To add trials, {how}."
 
 
 def warnings_about(results: Mapping[str, Result]) -> list[str]:
@@ -97,34 +110,33 @@ def warnings_about(results: Mapping[str, Result]) -> list[str]:
         return []
     samples = {name: follower_timeouts(scenario) for name, scenario in scenarios.items()}
     texts = []
-    for name, x in samples.items():
+    for name, sample in samples.items():
         if not (scenarios[name].timeouts.formula or scenarios[name].timeouts.code):
             continue
-        start = f"With {name}, followers can time out after {time(x.shortest_ms)}"
-        if x.shortest_ms <= x.heartbeat_ms:
+        start = f"With {name}, followers can time out after {time(sample.shortest_ms)}"
+        heartbeat_ms = sample.heartbeat_ms
+        lease_ms = sample.lease_ms
+        if sample.shortest_ms <= heartbeat_ms:
             texts.append(
-                f"{start}, but heartbeats come only every {time(x.heartbeat_ms)}, so no leader "
+                f"{start}, but heartbeats come only every {time(heartbeat_ms)}, so no leader "
                 "would last in a running cluster."
             )
-        elif x.shortest_ms < x.lease_ms:
+        elif sample.shortest_ms < lease_ms:
             texts.append(
-                f"{start}, but voters refuse them for {time(x.lease_ms)} after the last heartbeat. "
+                f"{start}, but voters refuse them for {time(lease_ms)} after the last heartbeat. "
                 "This lease follows timeouts.election_ms and timeouts.scale, not the strategy."
             )
     # The first campaign also shows the delay of a strategy that lets timeouts pass.
     detections = {name: result.samples["detect_ms"] for name, result in results.items()}
     what = "timeout"
-    typical = {name: x.median_ms for name, x in samples.items()}
-    if all(x.stop.on != "duration" for x in scenarios.values()) and not any(
-        np.isnan(times).all() for times in detections.values()
-    ):
+    typical = {name: sample.median_ms for name, sample in samples.items()}
+    is_lasting = any(scenario.stop.on == "duration" for scenario in scenarios.values())
+    if not is_lasting and not any(np.isnan(times).all() for times in detections.values()):
         what = "time to the first campaign"
         typical = {name: float(np.nanmedian(times)) for name, times in detections.items()}
     first, *_, last = sorted(typical, key=typical.__getitem__)
-    if (
-        scenarios[first].strategy != scenarios[last].strategy
-        and typical[last] > _SAME * typical[first]
-    ):
+    strategies_differ = scenarios[first].strategy != scenarios[last].strategy
+    if strategies_differ and typical[last] > _SAME * typical[first]:
         texts.append(
             f"The median {what} is {time(typical[first])} with {first} and {time(typical[last])} "
             f"with {last}. To compare at an equal rate of needless elections, use raftfast rank."

@@ -91,6 +91,14 @@ OnPage = str | Heading | Table | Lines
 Item = OnPage | Chart
 
 
+class Page(NamedTuple):
+    """A document in the order of a Markdown or HTML report."""
+
+    headline: Any
+    about: str
+    items: list[OnPage]
+
+
 class Document(NamedTuple):
     """The text and tables of a report, for people to read.
 
@@ -103,18 +111,22 @@ class Document(NamedTuple):
     sections: Sequence[Sequence[Item]]
     about: Sequence[str] = ()
 
-    def as_page(self, *, has_topics: bool = False) -> tuple[Any, str, list[OnPage]]:
+    def as_page(self, *, has_topics: bool = False) -> Page:
         """Return the headline, a sentence about what was simulated (or ""), and all other items
         except charts."""
-        parts = [[x for x in section if not isinstance(x, Chart)] for section in self.sections]
-        headline, *items = (
-            Heading(item) if isinstance(item, Topic) else item
-            for part in parts
-            for item in part
-            if not isinstance(item, Topic) or (has_topics and len(part) > 1)
-        )
+        shown: list[OnPage] = []
+        for section in self.sections:
+            part = [item for item in section if not isinstance(item, Chart)]
+            for item in part:
+                if not isinstance(item, Topic):
+                    shown.append(item)
+                elif has_topics and len(part) > 1:
+                    shown.append(Heading(item))
+        headline, *items = shown
         about = "; ".join(line.removesuffix(".") for line in self.about)
-        return headline, about and f"{about}.", items
+        if about:
+            about += "."
+        return Page(headline, about, items)
 
 
 class Report:
@@ -148,11 +160,9 @@ class Report:
 
     def repeat(self) -> list[Item]:
         """Return the lines that show how to reproduce the result."""
-        return (
-            [Topic("Command and scenario"), "To repeat:", Lines(shell(self.command))]
-            if self.command
-            else []
-        )
+        if not self.command:
+            return []
+        return [Topic("Command and scenario"), "To repeat:", Lines(shell(self.command))]
 
 
 @dataclass

@@ -41,7 +41,7 @@ def _words(fit: Fit) -> list[str]:
     """Return the verdict on the best scenario, as clauses."""
     _, result, best = fit.fits[0]
     goal = "write" if fit.column == "committed_ms" else "leader"
-    words = [*findings(best, result.scenario.stop.limit_ms, goal)]
+    words = list(findings(best, result.scenario.stop.limit_ms, goal))
     if fit.explanation is not None:
         words.append(_explained(fit.explanation))
     elif fit.write_ms:
@@ -58,38 +58,37 @@ def _words(fit: Fit) -> list[str]:
 def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
     """Return the sections of `FitReport` for one file."""
     (name, result, best), *others = fit.fits
-    medians = numbers([x.quantiles[1].simulated for *_, x in fit.fits], 0, 10)
+    medians = numbers([compared.quantiles[1].simulated for *_, compared in fit.fits], 0, 10)
     ranking = [
-        [name, median, f"{x.statistic:.3f}", _p(x)]
-        for (name, _, x), median in zip(fit.fits, medians, strict=True)
+        [name, median, f"{compared.statistic:.3f}", _p(compared)]
+        for (name, _, compared), median in zip(fit.fits, medians, strict=True)
     ]
     words = _words(fit)
     if others:  # Elections without a leader come before everything else.
         words.insert(int(best.measured_without_leader > 0), f"the best fit is {name}")
+    answer = ". ".join(text[:1].upper() + text[1:] for text in words)
     first: list[Sequence[Item]] = [
         [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
         [
             f"{fit.path} against {name}: {', '.join(describe(result.scenario))}; "
             f"{result.trials:,} trials, seed {result.seed}"
         ],
-        [Strong(f"{'. '.join(text[:1].upper() + text[1:] for text in words)}.")],
+        [Strong(f"{answer}.")],
     ]
     header = [CodeText(fit.column), "measured", "simulated", "difference", "95 % interval"]
     distance = (
         f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
         f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
     )
-    # An HTML report must begin with its headline.
-    return [
-        *(first if width else first[::-1]),
-        [Table(header, [*map(_quantile, _estimable(best))])],
-        [distance],
-    ]
+    if not width:
+        first.reverse()  # An HTML report must begin with its headline.
+    rows = [_quantile(row) for row in _estimable(best)]
+    return [*first, [Table(header, rows)], [distance]]
 
 
 def _estimable(fit: MeasuredComparison) -> list[MeasuredQuantile]:
     fewest = min(fit.measured, fit.simulated)
-    return [x for x in fit.quantiles if x.name != "p99" or fewest >= trials_for(0.99)]
+    return [row for row in fit.quantiles if row.name != "p99" or fewest >= trials_for(0.99)]
 
 
 def _to_dict(fit: Fit) -> dict[str, Any]:
@@ -105,7 +104,8 @@ def _to_dict(fit: Fit) -> dict[str, Any]:
         "column": fit.column,
         "explanation": fit.explanation and asdict(fit.explanation),
         "ranking": [
-            {"scenario": name, "statistic": x.statistic, "p": x.p} for name, _, x in fit.fits
+            {"scenario": name, "statistic": compared.statistic, "p": compared.p}
+            for name, _, compared in fit.fits
         ],
     }
 
@@ -114,20 +114,16 @@ def _rows(fit: Fit) -> list[list[Any]]:
     """Return a row for each quantile, and a row named "ks" with the Kolmogorov-Smirnov distance
     and its p-value."""
     best = fit.fits[0][2]
-    rows: list[list[Any]] = [
-        [
-            q.name,
-            q.measured,
-            *q.measured_ci95,
-            q.simulated,
-            *q.simulated_ci95,
-            q.difference,
-            *q.difference_ci95,
-            None,
-        ]
-        for q in best.quantiles
-    ]
-    return [*rows, ["ks", *[None] * 6, best.statistic, None, None, best.p]]
+    rows = [_quantile_cells(quantile) for quantile in best.quantiles]
+    rows.append(["ks", *[None] * 6, best.statistic, None, None, best.p])
+    return rows
+
+
+def _quantile_cells(quantile: MeasuredQuantile) -> list[Any]:
+    measured = quantile.measured, *quantile.measured_ci95
+    simulated = quantile.simulated, *quantile.simulated_ci95
+    difference = quantile.difference, *quantile.difference_ci95
+    return [quantile.name, *measured, *simulated, *difference, None]
 
 
 @dataclass
@@ -138,7 +134,8 @@ class FitReport(Report):
     fits: Sequence[Fit]
 
     def document(self, width: int | None = None) -> Document:
-        return Document([*(x for fit in self.fits for x in _sections(fit, width)), self.repeat()])
+        sections = [section for fit in self.fits for section in _sections(fit, width)]
+        return Document([*sections, self.repeat()])
 
     def json(self) -> object:
         read = {reading.file: [reading.json()] for reading in readings()}
@@ -155,12 +152,12 @@ class FitReport(Report):
 
         # Files that describe different experiments each have their own simulations.
         is_shared = all(fit.overrides == self.fits[0].overrides for fit in self.fits)
-        sides = {
-            name if is_shared or name == fit.path else f"{name} for {fit.path}": times
-            for fit in self.fits
-            for name, times in fit.times.items()
-        }
-        sizes = (f"{name}: {counted(x.sample.size, 'value')}" for name, x in sides.items())
+        sides = {}
+        for fit in self.fits:
+            for name, times in fit.times.items():
+                label = name if is_shared or name == fit.path else f"{name} for {fit.path}"
+                sides[label] = times
+        sizes = (f"{name}: {counted(side.sample.size, 'value')}" for name, side in sides.items())
         items = [item for section in self.document().sections for item in section]
         first, *others = (item for item in items if isinstance(item, Strong))
         title = "Measured and simulated elections" if others else first
@@ -172,25 +169,30 @@ class ChangesReport(FitReport):
 
     @property
     def shares(self) -> list[tuple[str, str, Difference]]:
-        return [(fit.path, name, x) for fit in self.fits for name, _, x in fit.shares]
+        return [(fit.path, name, share) for fit in self.fits for name, _, share in fit.shares]
 
     def document(self, width: int | None = None) -> Document:
-        findings = [
-            Strong(
-                f"The fault cost the leadership in {100 * (x.value or 0):.0f} % of the rows of "
-                f"{path}, and in {100 * (x.reference or 0):.0f} % of the trials of {name}. The "
-                f"shares {'differ' if x.p < SIGNIFICANT else 'do not differ'} clearly."
+        sections: list[Sequence[Item]] = []
+        for path, name, share in self.shares:
+            measured = 100 * (share.value or 0)
+            simulated = 100 * (share.reference or 0)
+            verb = "differ" if share.p < SIGNIFICANT else "do not differ"
+            finding = Strong(
+                f"The fault cost the leadership in {measured:.0f} % of the rows of "
+                f"{path}, and in {simulated:.0f} % of the trials of {name}. The "
+                f"shares {verb} clearly."
             )
-            for path, name, x in self.shares
-        ]
-        return Document([*([finding] for finding in findings), self.repeat()])
+            sections.append([finding])
+        return Document([*sections, self.repeat()])
 
     def json(self) -> object:
         header, rows = self.csv()
         return [dict(zip(header, row, strict=True)) for row in rows]
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        rows = [[path, name, x.value, x.reference, x.p] for path, name, x in self.shares]
+        rows = [
+            [path, name, share.value, share.reference, share.p] for path, name, share in self.shares
+        ]
         return ("measured_file", "scenario", "measured", "simulated", "p"), rows
 
 
@@ -212,7 +214,8 @@ def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> 
             f"no {goal}, against {fit.simulated_without_leader:,} of {fit.simulated:,} in the "
             "simulation"
         )
-    median, is_alike = fit.quantiles[1], fit.p >= SIGNIFICANT
+    median = fit.quantiles[1]
+    is_alike = fit.p >= SIGNIFICANT
     needed = [median] if is_alike else fit.quantiles[:3]
     low, high = median.difference_ci95
     if any(row.simulated is None for row in needed):
@@ -232,16 +235,20 @@ def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> 
             text += f"; the medians probably differ by at most {number(max(-low, high))} ms"
         yield text
     else:
-        clear = [x for x in _estimable(fit) if x.difference and excludes_zero(x.difference_ci95)]
+        clear = [
+            row for row in _estimable(fit) if row.difference and excludes_zero(row.difference_ci95)
+        ]
         text = "the measured times differ from the simulation"
         if clear:
-            text += f": {joined([*map(_moved, clear)])}"
+            text += f": {joined([_moved(row) for row in clear])}"
         yield text
 
 
 def _moved(row: MeasuredQuantile) -> str:
-    name, by_ms = "the median" if row.name == "p50" else row.name, row.difference or 0.0
-    return f"{name} is {number(abs(by_ms))} ms {'later' if by_ms > 0 else 'earlier'}"
+    name = "the median" if row.name == "p50" else row.name
+    by_ms = row.difference or 0.0
+    way = "later" if by_ms > 0 else "earlier"
+    return f"{name} is {number(abs(by_ms))} ms {way}"
 
 
 def _explained(change: Explanation) -> str:

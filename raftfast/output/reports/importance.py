@@ -42,19 +42,21 @@ class ImportanceReport(Report):
         return asdict(self.ranking)
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
-        return (*_FIELDS, *_RELATIVE_FIELDS, "negligible"), [
-            [
-                " ".join(effect.keys),
-                effect.difference,
-                *effect.ci95,
-                _values(effect.best),
-                _values(effect.worst),
-                effect.problem,
-                *_ratio_cells(effect.relative),
-                as_text(effect.negligible),
-            ]
-            for effect in self.ranking.effects
-        ]
+        header = (*_FIELDS, *_RELATIVE_FIELDS, "negligible")
+        return header, [_csv_row(effect) for effect in self.ranking.effects]
+
+
+def _csv_row(effect: Effect) -> list[Any]:
+    return [
+        " ".join(effect.keys),
+        effect.difference,
+        *effect.ci95,
+        _values(effect.best),
+        _values(effect.worst),
+        effect.problem,
+        *_ratio_cells(effect.relative),
+        as_text(effect.negligible),
+    ]
 
 
 def _ratio_cells(relative: Ratio | None) -> list[float | None]:
@@ -67,10 +69,11 @@ def sections(ranking: Importance) -> list[Sequence[Item]]:
         why = "no point has a value" if ranking.limited else "no finished point is in a grid"
         return [[f"Nothing can be said about {ranking.by}: {why}."]]
     first, *notes = sentences(ranking)
-    header, *rows = (_relative_rows if _is_relative(ranking) else _rows)(ranking)
+    header, *rows = _relative_rows(ranking) if _is_relative(ranking) else _rows(ranking)
     last = len(header) - 1
     width = sum(max(map(len, column)) for column in zip(header, *rows, strict=True))
-    table = Table(header, rows, (0, last - 1, last), gap=2 if width + 2 * last <= WIDTH else 1)
+    gap = 2 if width + 2 * last <= WIDTH else 1
+    table = Table(header, rows, (0, last - 1, last), gap=gap)
     return [[Strong(first)], [table], notes]
 
 
@@ -81,14 +84,16 @@ def has_intervals(ranking: Importance) -> bool:
 def _top(ranking: Importance) -> Effect | None:
     """Return the largest effect that is clearly more than chance."""
     known = [effect for effect in ranking.effects if effect.difference is not None]
-    comparable = (x for x in known if x.ci95[0] is not None or not has_intervals(ranking))
-    top = next((effect for effect in comparable if not _may_be_chance(effect)), None)
+    if has_intervals(ranking):
+        known = [effect for effect in known if effect.ci95[0] is not None]
+    top = next((effect for effect in known if not _may_be_chance(effect)), None)
     return top if top and top.difference else None
 
 
 def largest_effect(ranking: Importance) -> str:
     """Return a sentence that names the most important key."""
-    if (top := _top(ranking)) is None:
+    top = _top(ranking)
+    if top is None:
         return f"No key has an effect on {ranking.by} that is clearly more than chance."
     first = next(effect for effect in ranking.effects if effect.difference is not None)
     how = "has the largest effect" if top is first else "has a clear effect"
@@ -103,7 +108,8 @@ def sentences(ranking: Importance) -> list[str]:
     known = [effect for effect in ranking.effects if effect.difference is not None]
     notes = [largest_effect(ranking)]
     top = _top(ranking)
-    if top and (little := [_names(x.best) for x in known if x.negligible and x is not top]):
+    little = [_names(effect.best) for effect in known if effect.negligible and effect is not top]
+    if top and little:
         notes.append(f"For {ranking.by}, you can ignore {joined(little)}.")
     interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
     if interactions and not ranking.limited:  # The time limit itself looks like an interaction.
@@ -112,7 +118,9 @@ def sentences(ranking: Importance) -> list[str]:
         notes.append(
             f"{_UNSURE} marks averages that may be due to chance, or hide opposite effects."
         )
-    notes += [f"{_names(x.best)} {x.problem}." for x in ranking.effects if x.problem]
+    notes += [
+        f"{_names(effect.best)} {effect.problem}." for effect in ranking.effects if effect.problem
+    ]
     if known and not has_intervals(ranking):
         why = "some trials reached their limit" if ranking.limited else "there are too few trials"
         notes.append(f"Intervals are missing because {why}, so the order may be due to chance.")
@@ -137,8 +145,10 @@ def _may_be_chance(effect: Effect) -> bool:
 
 def _order(effect: Effect) -> list[str]:
     """Return the best and the worst value of a key, if the sweep shows one order throughout."""
-    if effect.best_varies or not effect.difference or _may_be_chance(effect):
-        return ["varies" if effect.best_varies else "", ""]
+    if effect.best_varies:
+        return ["varies", ""]
+    if not effect.difference or _may_be_chance(effect):
+        return ["", ""]
     shown = effect.relative or effect
     return [_values(shown.best), _values(shown.worst)]
 
@@ -156,24 +166,28 @@ def _relative_rows(ranking: Importance) -> list[list[str]]:
     rows = [["", "average", "95 % interval", "best", "worst"]]
     for effect in ranking.effects:
         cells = ["?", "", "", ""]
-        if (relative := effect.relative) is not None:
-            is_double = relative.ratio >= _DOUBLE
-            ends = [end and (end if is_double else 100 * (end - 1)) for end in relative.ci95]
-            interval = between(ends, 1, "" if is_double else " %")
-            cells = [
-                _ratio(relative.ratio),
-                "" if relative.ci95 == (None, None) else interval,
-                *_order(effect),
-            ]
+        relative = effect.relative
+        if relative is not None:
+            cells = [_ratio(relative.ratio), _ratio_interval(relative), *_order(effect)]
         rows.append([_marked_name(effect), *cells])
     return rows
+
+
+def _ratio_interval(relative: Ratio) -> str:
+    if relative.ci95 == (None, None):
+        return ""
+    if relative.ratio >= _DOUBLE:
+        return between(relative.ci95, 1, "")
+    percentages = [end and 100 * (end - 1) for end in relative.ci95]
+    return between(percentages, 1, " %")
 
 
 def _interaction(ranking: Importance, interaction: Interaction) -> str:
     """Return a sentence on how the effect of one key depends on another key."""
     size = _factor if _is_relative(ranking) else partial(_number, ranking.by)
     least, most = size(interaction.least), size(interaction.most)
-    what, other = _names(interaction.best), _names(interaction.at_most)
+    what = _names(interaction.best)
+    other = _names(interaction.at_most)
     return (
         f"The effect of {what} is {most} when {other} is {_values(interaction.at_most)}, "
         f"but {least} when it is {_values(interaction.at_least)}."
@@ -183,21 +197,19 @@ def _interaction(ranking: Importance, interaction: Interaction) -> str:
 def _rows(ranking: Importance) -> list[list[str]]:
     """Return the header and rows of a table that shows effects as differences."""
     factor, unit = (100, " points") if is_rate(ranking.by) else (1, "")
-    ends = [
-        [None if end is None else factor * end for end in effect.ci95] for effect in ranking.effects
-    ]
-    places = decimals(ends, least=0)
+    intervals = []
+    for effect in ranking.effects:
+        intervals.append([None if end is None else factor * end for end in effect.ci95])
+    places = decimals(intervals, least=0)
     unit_of_all = "in ms" if Metric.of(ranking.by).is_time else ""
-    rows = [
-        [
-            _marked_name(effect),
-            "?" if effect.difference is None else f"{factor * effect.difference:.{places}f}{unit}",
-            "" if effect.ci95 == (None, None) else between(interval, places, unit),
-            *_order(effect),
-        ]
-        for effect, interval in zip(ranking.effects, ends, strict=True)
-    ]
-    return [[unit_of_all, "average", "95 % interval", "best", "worst"], *rows]
+    rows = [[unit_of_all, "average", "95 % interval", "best", "worst"]]
+    for effect, ends in zip(ranking.effects, intervals, strict=True):
+        average = "?"
+        if effect.difference is not None:
+            average = f"{factor * effect.difference:.{places}f}{unit}"
+        interval = "" if effect.ci95 == (None, None) else between(ends, places, unit)
+        rows.append([_marked_name(effect), average, interval, *_order(effect)])
+    return rows
 
 
 def _marked_name(effect: Effect) -> str:

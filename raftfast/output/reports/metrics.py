@@ -18,7 +18,8 @@ from .document import Aside, CodeText, Item, Strong, Table
 from .table_width import visible_cells
 
 _LEADING_MAX = 3
-BEST, MAYBE = "*", "~"
+BEST = "*"
+MAYBE = "~"
 CORRECTED = "The verdicts allow for the number of tests, but the intervals do not."
 _CELL = 7
 _WIDE = 90
@@ -26,7 +27,8 @@ _WIDE = 90
 _SMALL = 0.1
 _PLACES_MAX = 8
 
-_THERE_IS, _THERE_ARE = "there is", "there are"
+_THERE_IS = "there is"
+_THERE_ARE = "there are"
 _SUBJECTS = {"election_ms": "elections are", "committed_ms": "the first commit is"}
 _MEANS = {"mean": "{} on average", "restricted_mean": "{} on average (up to the time limit)"}
 _CLAUSES = {
@@ -66,8 +68,11 @@ def value(metric: str, number: float | None, least: float | None = None) -> str:
     if is_rate(metric):
         # For an availability such as 99.995 %, count the significant digits in the missing 0.005 %.
         rest = 100 * (1 - number if metric == "rate.availability" else number)
-        places = 2 if rest == 0 else min(max(2, 1 - math.floor(math.log10(abs(rest)))), _PLACES_MAX)
-        return f"{100 * number:.{places if rest < _SMALL else 2}f}"
+        places = 2
+        if rest != 0 and rest < _SMALL:
+            places_needed = 1 - math.floor(math.log10(abs(rest)))
+            places = min(max(2, places_needed), _PLACES_MAX)
+        return f"{100 * number:.{places}f}"
     return f"{number:.1f}" if Metric.of(metric).is_time else f"{number:.2f}"
 
 
@@ -86,7 +91,10 @@ def p_value(row: Comparison) -> str:
     p = row.p_corrected
     if p < 0.001:
         return "<.001"
-    return "1" if p > 0.995 else f"{p:.2f}"[1:] if p >= 0.1 else f"{p:.3f}"[1:]
+    if p > 0.995:
+        return "1"
+    places = 2 if p >= 0.1 else 3
+    return f"{p:.{places}f}"[1:]
 
 
 def need_correction_note(rows: Iterable[Comparison]) -> bool:
@@ -113,17 +121,20 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
             value(row.metric, row.reference, row.reference_at_least),
             value(row.metric, row.value, row.value_at_least),
         ]
-        cells.append([CodeText(name), *both, difference(row), *[p_value(row)] * has_p, words])
-    header = ["", *names, "difference (95 %)", *["p"] * has_p, "" if width else "verdict"]
+        p_cell = [p_value(row)] if has_p else []
+        cells.append([CodeText(name), *both, difference(row), *p_cell, words])
+    header = ["", *names, "difference (95 %)"]
+    if has_p:
+        header.append("p")
+    header.append("" if width else "verdict")
     return Table(header, cells, (0, -1), 1, is_prose=True, vital=(1, 2))
 
 
 def verdicts(rows: Sequence[Comparison], band: float, main_time: str = "election_ms") -> list[str]:
     """Return the clauses on the main time, whatever its verdict is, and then the other clauses."""
     first = [row for row in rows if Metric.of(row.metric).column == main_time]
-    if len({row.verdict for row in rows}) > 1 and all(
-        x.verdict in ("same", "undecided") for x in first
-    ):
+    verdicts_differ = len({row.verdict for row in rows}) > 1
+    if verdicts_differ and all(row.verdict in ("same", "undecided") for row in first):
         others = [row for row in rows if row not in first]
         return _clauses(first, band, main_time) + _clauses(others, band, main_time)
     return _clauses(rows, band, main_time)
@@ -140,13 +151,16 @@ def _clauses(rows: Sequence[Comparison], band: float, main_time: str) -> list[st
             phrases.setdefault(start, []).append(phrase)
     clauses = [f"{start} {joined(parts)}" for start, parts in phrases.items()]
     same = [metric for metric, row in main.items() if row.verdict == "same"]
-    if zero := [metric for metric in same if main[metric].reference == 0]:
+    zero = [metric for metric in same if main[metric].reference == 0]
+    close = [metric for metric in same if metric not in zero]
+    undecided = [metric for metric, row in main.items() if row.verdict == "undecided"]
+    if zero:
         clauses.append(f"both sides have 0 for {listed(zero, in_prose=True)}")
-    if same := [metric for metric in same if metric not in zero]:
-        names = listed(same, "or", in_prose=True)
+    if close:
+        names = listed(close, "or", in_prose=True)
         clauses.append(f"any difference in {names} is below {percent(band)}")
-    if open_ := [metric for metric, row in main.items() if row.verdict == "undecided"]:
-        clauses.append(f"the result is undecided for {listed(open_, in_prose=True)}")
+    if undecided:
+        clauses.append(f"the result is undecided for {listed(undecided, in_prose=True)}")
     return clauses
 
 
@@ -167,7 +181,8 @@ def listed(metrics: Iterable[str], conjunction: str = "and", *, in_prose: bool =
     statistics: dict[str, list[str]] = {}
     for metric in metrics:
         named = Metric.of(metric)
-        column, statistic = named.column, named.statistic
+        column = named.column
+        statistic = named.statistic
         if named.over_ms is not None:
             what = "elections" if column == "election_ms" else f"trials with {column}"
             statistics[f"{what} over {deadline(named.over_ms)}"] = []
@@ -218,33 +233,38 @@ class SideTable:
         usual = {metric: place for place, metric in enumerate(metric_names())}
         self.metrics.sort(key=lambda metric: usual.get(metric, len(usual)))
         self.metrics.sort(key=lambda metric: Metric.of(metric).column != main_time)
+        self.metrics.sort(key=lambda metric: metric == "rate.censored")
         # If only some scenarios have censored trials, their restricted means come last.
-        self.metrics.sort(key=lambda x: (x != plain(x) and plain(x) in rows, x == "rate.censored"))
+        self.metrics.sort(key=lambda metric: metric != plain(metric) and plain(metric) in rows)
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]
         self.columns: list[list[str]] = []
         self.marked: set[str] = set()
         self.best: dict[str, list[str]] = {}
         self.leading: list[str] = []  # The sides that tie in the first metric, ahead of others.
-        self.order = [*range(len(self.names))]
+        self.order = list(range(len(self.names)))
         for metric in self.metrics:
             column = rows[metric]
             known = next(row for row in column if row is not None)
             values = [known.reference, *(row.value if row else None for row in column)]
             costs = costs_of(pairs, metric)
-            marks = _marks(costs, _may_be_best(column, costs, ties[metric] if ties else None))
+            direct_ties = ties[metric] if ties else None
+            marks = _marks(costs, _may_be_best(column, costs, direct_ties))
             if Metric.of(metric).winner is not None or Metric.of(metric).statistic == "max":
                 marks = [""] * len(marks)  # No server is the right one, and a maximum is chance.
             if is_ranking and not self.columns:
                 self.order.sort(key=costs.__getitem__)
             is_unclear = MAYBE in marks
-            marks = [mark * (x is not None) for mark, x in zip(marks, values, strict=True)]
+            marks = [
+                "" if number is None else mark for mark, number in zip(marks, values, strict=True)
+            ]
             self.marked.update(marks)
             if is_unclear:
                 if not self.columns and not all(marks):
-                    self.leading = [*compress(self.names, marks)]
+                    self.leading = list(compress(self.names, marks))
             elif BEST in marks:
                 self.best.setdefault(self.names[marks.index(BEST)], []).append(metric)
-            bounds = [known.reference_at_least, *(x.value_at_least if x else None for x in column)]
+            bounds = [known.reference_at_least]
+            bounds += [row.value_at_least if row else None for row in column]
             cells = zip(marks, values, bounds, strict=True)
             self.columns.append(
                 [mark + value(metric, number, least) for mark, number, least in cells]
@@ -264,15 +284,18 @@ class SideTable:
         heads: Iterable[str] = self.metrics
         if width is not None:
             heads = (name.replace("rate.", "") + (".%" if is_rate(name) else "") for name in heads)
-        rows = [*zip(self.names, *self.columns, strict=True)]
+        rows = list(zip(self.names, *self.columns, strict=True))
         header = ["", *map(CodeText, heads)]
-        spare = [i for i, x in enumerate(self.metrics, 1) if x.startswith("unavailable_ms.p")]
-        spare += (i for i, x in enumerate(self.metrics, 1) if Metric.of(x).statistic == "p99.9")
-        spare += (i for i, x in enumerate(self.metrics, 1) if x.startswith("messages") and i > 1)
+        numbered = list(enumerate(self.metrics, 1))
+        spare = [i for i, metric in numbered if metric.startswith("unavailable_ms.p")]
+        spare += [i for i, metric in numbered if Metric.of(metric).statistic == "p99.9"]
+        spare += [i for i, metric in numbered[1:] if metric.startswith("messages")]
         table = Table(header, [rows[i] for i in self.order], spare=spare, vital=[1])
         marks = self.marked & {cell[:1] for cell in visible_cells(table, width)}
+        if BEST not in marks:
+            return [table]
         maybe = f", {MAYBE} may be as good" if MAYBE in marks else ""
-        return [table, Aside(f"{BEST} best{maybe}")] if BEST in marks else [table]
+        return [table, Aside(f"{BEST} best{maybe}")]
 
 
 def _superlatives(metrics: Sequence[str]) -> str:
@@ -283,8 +306,10 @@ def _superlatives(metrics: Sequence[str]) -> str:
         by_column.setdefault(column, []).append(metric)
     phrases = []
     for column, group in by_column.items():
-        most = "shortest" if Metric.of(group[0]).is_time else "fewest"
-        most = "highest" if column == "rate.availability" else most
+        if column == "rate.availability":
+            most = "highest"
+        else:
+            most = "shortest" if Metric.of(group[0]).is_time else "fewest"
         phrases.append(f"the {most} {listed(group)}")
     return joined(phrases)
 
@@ -292,10 +317,13 @@ def _superlatives(metrics: Sequence[str]) -> str:
 def _marks(costs: Sequence[float], ties: Sequence[bool]) -> list[str]:
     """Return the mark (BEST, MAYBE or "") of the reference and of each other scenario."""
     ties = [tie and cost < math.inf for tie, cost in zip(ties, costs, strict=True)]
-    if not any(ties) or 1 < sum(ties) == sum(cost < math.inf for cost in costs):
+    known = sum(cost < math.inf for cost in costs)
+    all_tie = known > 1 and sum(ties) == known
+    if all_tie or not any(ties):
         return [""] * len(costs)
-    best = costs.index(min(costs))
-    return [BEST if i == best else MAYBE if tie else "" for i, tie in enumerate(ties)]
+    marks = [MAYBE if tie else "" for tie in ties]
+    marks[costs.index(min(costs))] = BEST
+    return marks
 
 
 def _may_be_best(
@@ -305,12 +333,20 @@ def _may_be_best(
 
     A side is never beaten if the table shows no difference between it and the best side.
     """
-    best, sides = costs.index(min(costs)), range(len(costs))
-    is_open = [True, *(row.verdict in ("same", "undecided") if row else not ties for row in rows)]
-    ties = ties or [i == best or 0 not in (i, best) for i in sides]
-    doubted = [costs[i] for i in sides if not ties[i] and 0 in (i, best) and is_open[max(i, best)]]
+    best = costs.index(min(costs))
+    sides = range(len(costs))
+    # Side 0 is the reference, and the table compares every other side only with the reference.
+    is_compared = [0 in (side, best) for side in sides]
+    is_open = [True]
+    for row in rows:
+        is_open.append(row.verdict in ("same", "undecided") if row else not ties)
+    if not ties:
+        ties = [side == best or not is_compared[side] for side in sides]
+    beaten = [side for side in sides if is_compared[side] and not ties[side]]
+    doubted = [costs[side] for side in beaten if is_open[max(side, best)]]
     if doubted and any(row and Metric.of(row.metric).quantile for row in rows):
         # A thin tail limits the p-value however large the gap is, so no side can be singled out.
         return [True] * len(costs)
-    tied = {*compress(costs, ties)}
-    return [cost in tied or cost <= max(doubted, default=-math.inf) for cost in costs]
+    tied = set(compress(costs, ties))
+    highest_doubted = max(doubted, default=-math.inf)
+    return [cost in tied or cost <= highest_doubted for cost in costs]

@@ -25,14 +25,16 @@ def text(value: Any, column: str = "") -> str:
         return f"{metric_value(column, value)} %"
     if isinstance(value, Span):
         return " to ".join(map(text, value))
-    value = value if column else typed(value)
+    if not column:
+        value = typed(value)
     return number(value, 5) if isinstance(value, float) else str(as_text(value))
 
 
 def cells_of(values: Sequence[Any], column: str = "") -> list[str]:
     """Format values like `text`, but give all numbers the same decimals."""
-    is_number = [isinstance(x, int | float) and not isinstance(x, bool) for x in values]
-    places = max((_decimals(x, column) for x in values if isinstance(x, float)), default=0)
+    is_number = [isinstance(value, int | float) and not isinstance(value, bool) for value in values]
+    floats = (value for value in values if isinstance(value, float))
+    places = max((_decimals(value, column) for value in floats), default=0)
     factor, unit = (100, " %") if is_rate(column) else (1, "")
     return [
         f"{Decimal(factor * value):.{places}f}{unit}" if is_aligned else text(value, column)
@@ -64,7 +66,7 @@ def column_width(name: str, cells: Iterable[str]) -> int:
 
 
 def key_names(keys: Iterable[str]) -> str:
-    return joined([*map(short_name, keys)])
+    return joined([short_name(key) for key in keys])
 
 
 def as_option(keys: Iterable[str]) -> str:

@@ -20,8 +20,10 @@ _SHARE_SHOWN = 0.01
 
 def often(per_month: float, noun: str = "") -> str:
     """Format a rate with the unit that gives a convenient number, such as "3 a day"."""
-    unit = next((x for x in ("hour", "day") if per_month * DAYS[x] >= 2 * MONTH_DAYS), "month")
-    return _rate(per_month, noun, unit, "hardly any")
+    for unit in ("hour", "day"):
+        if per_month * DAYS[unit] >= 2 * MONTH_DAYS:
+            return _rate(per_month, noun, unit, "hardly any")
+    return _rate(per_month, noun, "month", "hardly any")
 
 
 def yearly(per_month: float, noun: str = "") -> str:
@@ -33,10 +35,17 @@ def _rate(per_month: float, noun: str, unit: str, rare: str) -> str:
     count = per_month * DAYS[unit] / MONTH_DAYS
     if count < RARE:
         return f"hardly any {plural(noun)}" if noun else rare
-    count = 1 if abs(count - 1) < 0.005 else count
-    places = 2 if count < 0.995 else 1 if count < 9.95 and count != 1 else 0
+    if abs(count - 1) < 0.005:
+        count = 1
+    if count < 0.995:
+        places = 2
+    elif count < 9.95 and count != 1:
+        places = 1
+    else:
+        places = 0
     what = f" {plural(noun, count)}" if noun else ""
-    return f"{count:,.{places}f}{what} {'an' if unit == 'hour' else 'a'} {unit}"
+    article = "an" if unit == "hour" else "a"
+    return f"{count:,.{places}f}{what} {article} {unit}"
 
 
 def without_leader(ms_per_month: float) -> str:
@@ -63,4 +72,6 @@ def crashes_text(per_month: float) -> str:
     if per_month == 0:
         return "the leader hardly ever crashes"
     times = often(per_month, "time")
-    return f"the leader crashes {'once a month' if times == '1 time a month' else times}"
+    if times == "1 time a month":
+        times = "once a month"
+    return f"the leader crashes {times}"

@@ -5,8 +5,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping, Sequence
-from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..._util.wording import (
     amount,
@@ -32,7 +31,8 @@ from ...statistics.summary import rate
 from .document import Aside, Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
 from .words import WIDTH, assumptions, describe, fault_lines, few_trials
 
-_BARS, _SERVERS_MAX = 8, 9
+_BARS = 8
+_SERVERS_MAX = 9
 _BEYOND_MIN = 10
 """The number of trials beyond a percentile that the table of the tail needs."""
 _LOSSES_MIN = 20
@@ -102,17 +102,23 @@ class RunReport(Report):
         self.has_pre_votes = bool(result.histograms().total("pre_campaigns"))
 
     def document(self, width: int | None = None) -> Document:
-        result, scenario = self.result, self.result.scenario
-        about, began = [*self._facts(), assumptions(scenario)], time.perf_counter()
-        leases, histogram = self._leases(), self._histogram()
+        result = self.result
+        scenario = result.scenario
+        facts = self._facts()
+        assumed = assumptions(scenario)
+        began = time.perf_counter()
+        leases = self._leases()
+        histogram = self._histogram()
         elapsed_s = self.summary["elapsed_s"] + time.perf_counter() - began
         effort = (
             f"{counted(result.trials, 'trial')} in {duration(elapsed_s)}, "
             f"{amount(result.trials / elapsed_s)}/s ({result.backend}); "
             f"digest {result.digest[:_DIGEST_SHOWN]}"
         )
+        headline = Strong(self._partly() + self._headline())
+        remarks = [self._remark(), scenario.strategy_note, scenario.note]
         sections: list[list[Item]] = [
-            [Strong(self._partly() + self._headline()), *self._lost_quorum(), *self._short_limit()],
+            [headline, *self._lost_quorum(), *self._short_limit()],
             [*self._worst(), *leases],
             [Topic("Requested metrics"), *self._estimates(self.named)],
             [Topic("Times in ms"), *self._quantiles(width)],
@@ -120,11 +126,12 @@ class RunReport(Report):
             [Topic("Rates and counts"), self._shares()],
             [Topic("Who wins"), *self._winners()],
             histogram,
-            [*filter(None, [self._remark(), scenario.strategy_note, scenario.note])],
+            [remark for remark in remarks if remark],
             [*few_trials(result.trials), *self._long_run(), effort, *self.repeat()],
         ]
-        about = about if width else [", ".join(about[:-1]), about[-1]]
-        return Document(sections, [*about, *fault_lines([scenario])])
+        if not width:
+            facts = [", ".join(facts)]
+        return Document(sections, [*facts, assumed, *fault_lines([scenario])])
 
     def json(self) -> object:
         partly = {} if self.wanted is None else {"interrupted": True, "trials_wanted": self.wanted}
@@ -148,7 +155,7 @@ class RunReport(Report):
         result = self.result
         trials = f"{counted(result.trials, 'trial')}, seed {result.seed}"
         what = f"{', '.join(describe(result.scenario))}; {trials}"
-        return [*filter(None, [result.scenario.name]), what]
+        return [result.scenario.name, what] if result.scenario.name else [what]
 
     def _partly(self) -> str:
         """Return the sentence that opens the headline if the run was interrupted."""
@@ -164,12 +171,15 @@ class RunReport(Report):
         return self._availability() + first
 
     def _median(self, column: str) -> str:
-        result, entry, stop = self.result, self.metrics[column], self.result.scenario.stop
+        result = self.result
+        entry = self.metrics[column]
+        stop = result.scenario.stop
         election = _ELECTIONS.get(stop.on, "election")
         limit = duration(stop.horizon_ms / 1000)
         had = percent(rate(entry["count"], result.trials))[0]
         if entry["p50"] is None:
-            leader, trials = _LEADERS.get(stop.on, "a leader"), counted(result.trials, "trial")
+            leader = _LEADERS.get(stop.on, "a leader")
+            trials = counted(result.trials, "trial")
             share = f"Only {had}" if entry["count"] else "Not one"
             if 2 * result.censored >= result.trials:
                 return f"{share} of {trials} had {leader} within {limit}."
@@ -201,20 +211,28 @@ class RunReport(Report):
         return f"{text} No new leader was elected in {counted(self.result.trials, 'trial')}."
 
     def _lost_quorum(self) -> list[Item]:
-        result, cluster = self.result, self.result.scenario.cluster
-        start, running = result.scenario.scenario, len({*cluster.voters} & {*cluster.running})
+        result = self.result
+        cluster = result.scenario.cluster
+        start = result.scenario.scenario
+        running = len(set(cluster.voters) & set(cluster.running))
         crashed = start.kind == "leader-crash" and not start.event  # An event may restart it.
-        if (left := running - crashed) < cluster.votes_needed:
+        left = running - 1 if crashed else running
+        if left < cluster.votes_needed:
+            when = " after the crash" if crashed else ""
             return [
                 f"There is no quorum: a leader needs {counted(cluster.votes_needed, 'vote')}, but "
-                f"the cluster has {counted(left, 'running voter')}"
-                f"{' after the crash' if crashed else ''}."
+                f"the cluster has {counted(left, 'running voter')}{when}."
             ]
-        if result.scenario.stop.on != "stable" or not (count := without_quorum(result)):
+        if result.scenario.stop.on != "stable":
+            return []
+        count = without_quorum(result)
+        if not count:
             return []
         which = f"at least {count:,} of {result.trials:,} trials"
+        if count == result.trials:
+            which = "every trial"
         return [
-            f"However, in {'every trial' if count == result.trials else which} the stable leader "
+            f"However, in {which} the stable leader "
             "had no quorum for some time, and could not commit. unavailable_ms includes that time."
         ]
 
@@ -223,7 +241,7 @@ class RunReport(Report):
         return [note] if note else []
 
     def _estimates(self, names: Sequence[str]) -> list[Item]:
-        rows = [[CodeText(x), *_cells(x, self.result.estimate(x))] for x in names]
+        rows = [[CodeText(name), *_cells(name, self.result.estimate(name))] for name in names]
         items: list[Item] = [Table(["", "", "95 % interval"], rows)] if rows else []
         if self.result.censored and any(row[1][0] in "?>" for row in rows):
             items.append(Aside("Some values are unknown, because trials ended at stop.limit_ms."))
@@ -235,21 +253,26 @@ class RunReport(Report):
         column = self.main_time
         count = self.metrics[column]["count"]
         nines = [n for n in range(2, 10) if count >= _BEYOND_MIN * 10 ** (n + 2)]
+        if not nines:
+            return []
         names = [f"{column}.p99.{'9' * n}" for n in nines] + [f"{column}.max"]
-        found = {x: self.result.estimate(x) for x in names if nines and x not in self.named}
-        return self._estimates([name for name, x in found.items() if x.value or x.at_least])
+        found = {name: self.result.estimate(name) for name in names if name not in self.named}
+        known = [name for name, estimate in found.items() if estimate.value or estimate.at_least]
+        return self._estimates(known)
 
     def _winners(self) -> list[Item]:
         """Return the share of the trials that each server won, if the servers differ."""
-        shares = [(Metric.of(x).winner, self.rates[Metric.of(x).statistic]) for x in self.wins]
-        largest = sorted(shares, key=lambda pair: -pair[1]["ci95"][1])[:_SERVERS_MAX]
-        rows = [[f"server {i}", *percent(x)] for i, x in shares if (i, x) in largest]
+        wins = [Metric.of(name) for name in self.wins]
+        shares = {win.winner: self.rates[win.statistic] for win in wins}
+        largest = sorted(shares, key=lambda server: -shares[server]["ci95"][1])[:_SERVERS_MAX]
+        shown = [server for server in shares if server in largest]
+        rows = [[f"server {server}", *percent(shares[server])] for server in shown]
         return [Table(["won by", "", "95 % interval"], rows)] if rows else []
 
     def _long_run(self) -> list[Item]:
         if self.result.has_samples:
             return []
-        slowest = joined([*map(str, self.result.slowest_trials)])
+        slowest = joined([str(trial) for trial in self.result.slowest_trials])
         return [
             "These trials do not fit into memory, so only histograms were kept, and percentiles "
             f"are within 0.05 %. The slowest trials are {slowest}; to replay one, use `raftfast "
@@ -260,47 +283,36 @@ class RunReport(Report):
         """Return sentences on the longest outage, and on delays that outages do not include."""
         outage = self.metrics["longest_outage_ms"]
         texts: list[Item] = []
-        if self.is_lasting and outage["max"]:
+        if not self.is_lasting:
+            return texts
+        if outage["max"]:
             usual, most = (duration(outage[key] / 1000) for key in ("p50", "max"))
             texts.append(
                 f"Across {counted(self.result.trials, 'trial')}, the longest outage per trial has "
                 f"a median of {usual} and a maximum of {most}."
             )
         scenario = self.result.scenario
-        events, end_ms = scenario.scenario.event, scenario.stop.horizon_ms
+        end_ms = scenario.stop.horizon_ms
+        events = scenario.scenario.event
         faults = {event.do for event in events if not begins_too_late(event, end_ms)}
-        return texts + [text for do, text in _WAITS.items() if do in faults and self.is_lasting]
+        return texts + [text for fault, text in _WAITS.items() if fault in faults]
 
     def _leases(self) -> list[Item]:
         """Return sentences on the leases that clients lose in outages."""
-        result, scenario = self.result, self.result.scenario
+        result = self.result
+        scenario = result.scenario
         name = scenario.clients.lease
         if name == "none":
             return []
-        lease, lost = LEASES[name], result.histograms().total("lost_leases")
-        text = f"No {lease.system} client lost its lease."
+        lease = LEASES[name]
+        lost = result.histograms().total("lost_leases")
         if lost:
-            counts, gaps = (result.histograms().both(x) for x in ("lost_leases", "leaseless_ms"))
-            losing = sum(int(x.counts[x.bins > 1].sum()) for x in counts)
-            away = [x.ordered().value_counts() for x in gaps if x.size]
-            away_ms = sum(float(values @ times) for values, times in away)
-            # A rate would be meaningless for an event that happens once a trial, like an upgrade.
-            each = "crashes" if scenario.scenario.kind == "leader-crash" else "trials"
-            often = f"in {percent(rate(losing, result.trials))[0]} of {each}"
-            if losing == result.trials:
-                often = f"in every {'crash' if each == 'crashes' else 'trial'}"
-            worst = f" In the worst trial, the gap was {time_text(max(x[-1] for x, _ in away))}."
-            lasting_ms = scenario.stop.lasting_ms
-            if lasting_ms and any(event.every_ms for event in scenario.scenario.event):
-                often, worst = f"every {duration(lasting_ms / 1000 * result.trials / lost)}", ""
-                if lost < _LOSSES_MIN:
-                    often = f"{counted(lost, 'time')} in {counted(result.trials, 'trial')}"
-            text = (
-                f"{lease.system} loses its lease {often}, and then nobody holds it for "
-                f"{time_text(away_ms / lost)} on average.{worst}"
-            )
-        events = scenario.scenario.event if self.is_steady else ()
-        if any(x.every_ms for x in events) and all(x.do != "crash" for x in events):
+            text = self._lost_leases(lease.system, lost)
+        else:
+            text = f"No {lease.system} client lost its lease."
+        events = scenario.scenario.event
+        has_repeated_faults = self.is_steady and any(event.every_ms for event in events)
+        if has_repeated_faults and all(event.do != "crash" for event in events):
             # Say that crashes are excluded, or the reader would assume that these are all losses.
             text += " This excludes crashes; to simulate them, use --scenario leader-crash."
         if result.censored:
@@ -309,6 +321,35 @@ class RunReport(Report):
             text += f" To simulate the elections of that system too, use --preset {name}."
         return [text]
 
+    def _lost_leases(self, system: str, lost: float) -> str:
+        """Return sentences on how often a lease is lost, and on how long nobody holds it."""
+        result = self.result
+        scenario = result.scenario
+        counts = result.histograms().both("lost_leases")
+        losing = sum(int(part.counts[part.bins > 1].sum()) for part in counts)
+        gaps = result.histograms().both("leaseless_ms")
+        away = [part.ordered().value_counts() for part in gaps if part.size]
+        away_ms = sum(float(values @ times) for values, times in away)
+        longest_ms = max(values[-1] for values, _ in away)
+        # A rate would be meaningless for an event that happens once a trial, like an upgrade.
+        is_crash = scenario.scenario.kind == "leader-crash"
+        if losing == result.trials:
+            often = f"in every {'crash' if is_crash else 'trial'}"
+        else:
+            each = "crashes" if is_crash else "trials"
+            often = f"in {percent(rate(losing, result.trials))[0]} of {each}"
+        worst = f" In the worst trial, the gap was {time_text(longest_ms)}."
+        lasting_ms = scenario.stop.lasting_ms
+        if lasting_ms and any(event.every_ms for event in scenario.scenario.event):
+            often = f"every {duration(lasting_ms / 1000 * result.trials / lost)}"
+            worst = ""
+            if lost < _LOSSES_MIN:
+                often = f"{counted(lost, 'time')} in {counted(result.trials, 'trial')}"
+        return (
+            f"{system} loses its lease {often}, and then nobody holds it for "
+            f"{time_text(away_ms / lost)} on average.{worst}"
+        )
+
     def _quantiles(self, width: int | None) -> list[Item]:
         """Return a table of quantiles, leaving out times that are always 0 or that repeat another
         row."""
@@ -316,12 +357,9 @@ class RunReport(Report):
         for name in dict.fromkeys((self.main_time, *_TIMES)):
             entry = self.metrics[name]
             is_meaningless = name == "detect_ms" and self.is_steady  # No failure begins at time 0.
-            if (
-                entry["count"]
-                and entry["max"] != 0
-                and not any(all(entry[x] == y[x] for x in _COMPARED) for y in shown.values())
-                and not is_meaningless
-            ):
+            if is_meaningless or not entry["count"] or entry["max"] == 0:
+                continue
+            if not any(_are_alike(entry, other) for other in shown.values()):
                 shown[name] = entry
         return quantile_table(shown, width, _STATISTICS)
 
@@ -340,12 +378,9 @@ class RunReport(Report):
         outage = self.metrics["unavailable_ms"]
         if self.is_steady and not outage["max"]:
             rows.append(["unavailable_ms", "0.0", between(outage["ci95"]["mean"], 1)])
-        rows += [
-            [label, *percent(self.rates[name])]
-            for name, label in _RATES.items()
-            if name != "censored" or self.result.censored
-            if not self.is_steady or (name not in _NOT_STEADY and self.metrics["terms"]["max"])
-        ]
+        for name, label in _RATES.items():
+            if self._shows_rate(name):
+                rows.append([label, *percent(self.rates[name])])
         labels = dict(_COUNTS)
         if self.has_pre_votes:
             labels["needless_campaigns"] = "needless campaigns or pre-votes"
@@ -361,6 +396,13 @@ class RunReport(Report):
         if self.result.violations:
             rows.append(["safety violations in total", f"{self.result.violations:,}", ""])
         return Table([each, "", "95 % interval"], rows)
+
+    def _shows_rate(self, name: str) -> bool:
+        if name == "censored" and not self.result.censored:
+            return False
+        if not self.is_steady:
+            return True
+        return name not in _NOT_STEADY and bool(self.metrics["terms"]["max"])
 
     def _remark(self) -> str:
         """Return a note on censored trials, or on the lack of faults in a scenario."""
@@ -381,23 +423,32 @@ class RunReport(Report):
         return [Chart(title, edges.tolist(), [counts.tolist()])]
 
 
+def _are_alike(entry: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
+    return all(entry[statistic] == other[statistic] for statistic in _COMPARED)
+
+
 def _rivals(scenario: Scenario) -> list[int]:
     """Return the servers that may win, if they differ in priority, place, log or timeouts."""
-    cluster, timeouts, network = scenario.cluster, scenario.timeouts, scenario.network
+    cluster = scenario.cluster
+    timeouts = scenario.timeouts
     is_own = timeouts.server or {"server", "priority"} & names_in(timeouts.formula or "0")
-    has_logs = isinstance(cluster.log, tuple) and len({*cluster.log}) > 1
-    is_placed = network.matrix or network.link
-    if scenario.scenario.kind == "steady" or not (
-        is_own or has_logs or is_placed or scenario.protocol.priorities
-    ):
+    has_logs = isinstance(cluster.log, tuple) and len(set(cluster.log)) > 1
+    is_placed = scenario.network.matrix or scenario.network.link
+    servers_differ = is_own or has_logs or is_placed or scenario.protocol.priorities
+    if scenario.scenario.kind == "steady" or not servers_differ:
         return []
-    return sorted({*range(cluster.nodes)} - {*cluster.learners, *cluster.witnesses, *cluster.down})
+    cannot_win = {*cluster.learners, *cluster.witnesses, *cluster.down}
+    return [server for server in range(cluster.nodes) if server not in cannot_win]
 
 
 def _cells(name: str, estimate: Estimate) -> list[str]:
     metric = Metric.of(name)
-    factor, unit = (100, " %") if metric.is_share else (1, " ms" if metric.is_time else "")
-    value, *ends = (None if x is None else factor * x for x in estimate)
+    if metric.is_share:
+        factor, unit = 100, " %"
+    else:
+        factor = 1
+        unit = " ms" if metric.is_time else ""
+    value, *ends = (None if figure is None else factor * figure for figure in estimate)
     places = decimals([ends], most=12)
     interval = "" if ends == [None, None] else between(ends, places, unit)
     if estimate.at_least is not None:
@@ -414,29 +465,49 @@ def quantile_table(
     On a terminal, the intervals have their own rows. In HTML, they follow the values.
     """
     rows: list[list[str]] = []
-    size = len(statistics)
     for name, entry in entries.items():
         intervals = [entry["ci95"].get(key) for key in statistics]
-        ends = zip(*(interval or (None, None) for interval in intervals), strict=True)
-        every = [*(entry[key] for key in statistics), *chain(*ends)]
-        cells = numbers(every, decimals(intervals), _CELL)
-        for i, least in enumerate(map(entry.get("at_least", {}).get, statistics)):
-            if least is not None:
-                places = 0 if least % 1 == 0 else decimals(intervals)
-                cells[i] = at_least(*numbers([least], places, _CELL - len("> ")))
-        parts = cells[:size], cells[size:-size], cells[-size:]
+        values, lows, highs = _quantile_cells(entry, statistics)
         if width is None:
-            texts = zip(*parts, intervals, strict=True)
-            row = (f"{x} ({low} to {high})" if ends else x for x, low, high, ends in texts)
-            rows.append([CodeText(name), *(text.replace("-", "?") for text in row)])
+            row: list[str] = [CodeText(name)]
+            for value, low, high, ends in zip(values, lows, highs, intervals, strict=True):
+                text = f"{value} ({low} to {high})" if ends else value
+                row.append(text.replace("-", "?"))
+            rows.append(row)
             continue
-        rows.append([name, *parts[0]])
-        for label, part in zip(("  95 % low", "  95 % high"), parts[1:], strict=True):
-            row = (x if ends else "" for x, ends in zip(part, intervals, strict=True))
-            rows += [[label, *row]] if any(intervals) and name != "detect_ms" else []
+        rows.append([name, *values])
+        if any(intervals) and name != "detect_ms":
+            for label, part in ("  95 % low", lows), ("  95 % high", highs):
+                cells = (cell if ends else "" for cell, ends in zip(part, intervals, strict=True))
+                rows.append([label, *cells])
+    if not rows:
+        return []
     header = [" " * _LABEL, *(f"{name:>{_CELL}}" for name in statistics)]
-    spare = [1 + statistics.index(x) for x in ("p10", "p95", "p90", "p99.9") if x in statistics]
-    return [Table(header, rows, gap=1, spare=spare)] if rows else []
+    least_needed = ("p10", "p95", "p90", "p99.9")
+    spare = [1 + statistics.index(name) for name in least_needed if name in statistics]
+    return [Table(header, rows, gap=1, spare=spare)]
+
+
+class _QuantileCells(NamedTuple):
+    values: list[str]
+    lows: list[str]
+    highs: list[str]
+
+
+def _quantile_cells(entry: Mapping[str, Any], statistics: Sequence[str]) -> _QuantileCells:
+    """Format the statistics of an entry and the ends of their intervals with the same decimals."""
+    values = [entry[key] for key in statistics]
+    intervals = [entry["ci95"].get(key) for key in statistics]
+    lows, highs = zip(*(interval or (None, None) for interval in intervals), strict=True)
+    cells = numbers([*values, *lows, *highs], decimals(intervals), _CELL)
+    bounds = entry.get("at_least", {})
+    for i, key in enumerate(statistics):
+        least = bounds.get(key)
+        if least is not None:
+            places = 0 if least % 1 == 0 else decimals(intervals)
+            cells[i] = at_least(*numbers([least], places, _CELL - len("> ")))
+    size = len(statistics)
+    return _QuantileCells(cells[:size], cells[size:-size], cells[-size:])
 
 
 def statistic_rows(

@@ -34,7 +34,8 @@ if TYPE_CHECKING:
     from ...sweeps.results import SweepResult
     from ..plots.heat_map import Layout
 
-_BEST, _ENVIRONMENTS_MAX = 3, 12
+_BEST = 3
+_ENVIRONMENTS_MAX = 12
 _LISTED_MAX = 40
 """The size of the largest sweep whose points are all printed."""
 _ON_PAGE = 100
@@ -63,12 +64,9 @@ class SweepReport(BestPointsReport):
     def document(self, width: int | None = None) -> Document:
         if width is None:
             return self._page()
-        status = self.result.status()
-        done = f"{status['done']:,} of {status['points']:,} points"
-        done += "".join(f", {status[x]:,} {x}" for x in ("left", "failed") if status[x])
-        done += f"; {status['trials']:,} trials"
-        done += f", {amount(status['trials_per_s'])}/s" if status["trials_per_s"] else ""
-        ranking, size = self.ranking, self.result.spec.size
+        ranking = self.ranking
+        size = self.result.spec.size
+        done = self._progress()
         parts = self._per_environment(width)
         if size <= _LISTED_MAX and ranking.rows:
             notes = [] if self._varied and not self.result.table.added else doubts(ranking)
@@ -78,30 +76,40 @@ class SweepReport(BestPointsReport):
             said = [item for item in chain(*parts) if isinstance(item, str)]
             parts.append([item for item in points if item not in said])
         elif not parts:
-            groups = [replace(x, rows=x.rows[:_BEST]) for x in ranking.groups]
+            groups = [replace(group, rows=group.rows[:_BEST]) for group in ranking.groups]
             parts = sections(replace(ranking, groups=groups), width)
         # Without intervals, no interaction is found, so opposite effects would cancel unnoticed.
         has_effects = size > _LISTED_MAX or importance.has_intervals(self.importance)
         # The effects would call a timeout the best without regard to its needless elections.
         if has_effects and len(self.importance.effects) > 1 and not self.result.table.added:
-            parts.append([*chain(*importance.sections(self.importance))])
+            parts.append(list(chain(*importance.sections(self.importance))))
         about = [f"{self.path}: {done}" if self.path else done, *faults(self.result.spec)]
         # The Markdown format of a sweep is an export, which lacks these tables.
-        remedy = "widen the terminal"
-        parts = [
-            [x._replace(remedy=remedy) if isinstance(x, Table) else x for x in part]
-            for part in parts
-        ]
+        parts = [[_with_remedy(item, "widen the terminal") for item in part] for part in parts]
         return Document([*parts, self.limits_of_model(), self._next()], about)
+
+    def _progress(self) -> str:
+        status = self.result.status()
+        done = f"{status['done']:,} of {status['points']:,} points"
+        for state in ("left", "failed"):
+            if status[state]:
+                done += f", {status[state]:,} {state}"
+        done += f"; {status['trials']:,} trials"
+        if status["trials_per_s"]:
+            done += f", {amount(status['trials_per_s'])}/s"
+        return done
 
     def _best_rows(self) -> Sequence[PointRow]:
         """Return the best point, and the best point of each environment."""
-        return [*self.ranking.rows[:1], *(self._environments.rows if self._environments else ())]
+        rows = list(self.ranking.rows[:1])
+        if self._environments:
+            rows += self._environments.rows
+        return rows
 
     @cached_property
     def _varied(self) -> list[str]:
         """The keys of the environment that vary, the most important first."""
-        axes = (x for x in self.result.spec.parts.axes if len(x) > 1)
+        axes = (axis for axis in self.result.spec.parts.axes if len(axis) > 1)
         varied = [key for axis in axes for key in axis.keys if key.startswith(ENVIRONMENT)]
         keys = (key for effect in self.importance.effects for key in effect.keys)
         return [key for key in dict.fromkeys((*keys, *varied)) if key in varied]
@@ -117,18 +125,18 @@ class SweepReport(BestPointsReport):
 
     def _ranked_environments(self, most: int | None) -> BestPoints | None:
         """Return the best setting for each environment, if both vary independently."""
-        axes = [x for x in self.result.spec.parts.axes if len(x) > 1]
-        has_sample = any(is_sampled(values) for axis in axes for values in axis.columns)
-        free = (x for x in axes if has_sample or {*x.keys}.isdisjoint(self._varied))
-        if not self._varied or all(key in self._varied for x in free for key in x.keys):
+        if not self._varied:
             return None
+        axes = [axis for axis in self.result.spec.parts.axes if len(axis) > 1]
+        has_sample = any(is_sampled(values) for axis in axes for values in axis.columns)
+        free = (axis for axis in axes if has_sample or set(axis.keys).isdisjoint(self._varied))
+        if all(key in self._varied for axis in free for key in axis.keys):
+            return None
+        per = self._varied[:1] if has_sample else list(self._varied)
+        default_metrics = None if self.result.table.added else ()
+        more = self.metrics or default_metrics
         with suppress(InputError):  # There are too many environments.
-            ranking = best_points(
-                self.result,
-                per=self._varied[: 1 if has_sample else None],
-                groups_max=most,
-                more=self.metrics or (None if self.result.table.added else ()),
-            )
+            ranking = best_points(self.result, per=per, groups_max=most, more=more)
             return ranking if ranking.total else None
         return None
 
@@ -138,14 +146,21 @@ class SweepReport(BestPointsReport):
             return []
         if ranking.regions:
             return regions(ranking)
-        groups, most = ranking.groups, _ON_PAGE if math.isinf(width) else _ENVIRONMENTS_MAX
-        items = [*chain(*sections(replace(ranking, groups=spread(groups, most)), width))]
-        note = f"These are {most} of {len(groups):,} environments; `raftfast top --per` shows all."
-        return [items if len(groups) <= most else [*items, note]]
+        groups = ranking.groups
+        most = _ON_PAGE if math.isinf(width) else _ENVIRONMENTS_MAX
+        shown = replace(ranking, groups=spread(groups, most))
+        items = list(chain(*sections(shown, width)))
+        if len(groups) > most:
+            items.append(
+                f"These are {most} of {len(groups):,} environments; `raftfast top --per` shows all."
+            )
+        return [items]
 
     def answer(self) -> list[Item]:
-        table = [*chain(*self._per_environment(math.inf))]
-        return table if table and not self.result.table.added else [*super().answer(), *table]
+        table = list(chain(*self._per_environment(math.inf)))
+        if table and not self.result.table.added:
+            return table
+        return [*super().answer(), *table]
 
     @property
     def plotted(self) -> tuple[str, bool]:
@@ -153,14 +168,15 @@ class SweepReport(BestPointsReport):
         return column, Metric.of(column).is_better_if_larger
 
     def json(self) -> object:
-        rows = {"rows": [*self.result.rows(self.columns)]} if self.metrics else {}
+        rows = {"rows": list(self.result.rows(self.columns))} if self.metrics else {}
         return {**self.result.status(), **rows}
 
     @property
     def columns(self) -> list[str]:
         """The columns to export if metrics were named, and otherwise an empty list."""
-        names = ["point", *self.result.table.named, *self.result.keys_swept, *self.metrics]
-        return names if self.metrics else []
+        if not self.metrics:
+            return []
+        return ["point", *self.result.table.named, *self.result.keys_swept, *self.metrics]
 
     def _next(self) -> list[Item]:
         """Return suggestions for the commands to run next."""
@@ -170,10 +186,17 @@ class SweepReport(BestPointsReport):
         together = {key for axis in axes if len(axis.keys) > 1 for key in axis.keys}
         keys = [key for effect in self.importance.effects for key in effect.keys]
         # Points can be compared only if they differ in a single key.
-        alone = (key for key in keys or self.result.keys_swept if key not in together)
+        alone = [key for key in keys or self.result.keys_swept if key not in together]
         path = shlex.quote(as_argument(self.path))
         lines = [f"raftfast top {path}"]
         if self._environments:
             lines[0] += f" --per {as_option(self._environments.per)}"
-        lines += [f"raftfast compare {path} --by {as_option([key])}" for key in [*alone][:1]]
+        if alone:
+            lines.append(f"raftfast compare {path} --by {as_option(alone[:1])}")
         return ["Next:", Lines(lines)]
+
+
+def _with_remedy(item: Item, remedy: str) -> Item:
+    if isinstance(item, Table):
+        return item._replace(remedy=remedy)
+    return item

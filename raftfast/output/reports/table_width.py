@@ -9,7 +9,8 @@ from ..._util.printable import in_line
 from ..._util.wording import shorten_all
 from .document import CodeText, Table
 
-PROSE_MIN, _NAME_MIN = 15, 12
+PROSE_MIN = 15
+_NAME_MIN = 12
 
 
 def visible_cells(table: Table, width: float | None) -> list[str]:
@@ -21,13 +22,18 @@ def visible_cells(table: Table, width: float | None) -> list[str]:
 
 def columns_of(table: Table) -> tuple[list[list[str]], int]:
     """Return the columns with their headings, and the number of lines that the headings take."""
-    heads = [
-        ("", *head.split(".", 1))[-2:] if type(head) is CodeText else ("", head)
-        for head in table.header
-    ]
+    heads = [_heading_lines(heading) for heading in table.header]
     top = [row for row in zip(*heads, strict=True) if any(row)]
     columns = zip(*top, *table.rows, strict=True)
     return [[type(cell)(in_line(cell)) for cell in column] for column in columns], len(top)
+
+
+def _heading_lines(heading: str) -> tuple[str, str]:
+    """Break the name of a metric at its first dot. Other headings take only the lower line."""
+    if type(heading) is CodeText:
+        upper, dot, lower = heading.partition(".")
+        return (upper, lower) if dot else ("", str(heading))
+    return "", heading
 
 
 def fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
@@ -36,14 +42,16 @@ def fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
     dropped: list[int] = []
 
     def excess() -> int:
-        sizes = [max(map(len, x)) for k, x in enumerate(columns) if k not in dropped]
+        sizes = [max(map(len, column)) for k, column in enumerate(columns) if k not in dropped]
         if table.is_prose:
             sizes[-1] = min(sizes[-1], PROSE_MIN) + 1
         return sum(sizes) + table.gap * (len(sizes) - 1) - width
 
     def shorten_texts(least: int) -> None:
-        texts = {k % len(columns) for k in table.left} - ({last} if table.is_prose else set())
-        for k in sorted(texts - {*dropped}, reverse=True):
+        texts = {k % len(columns) for k in table.left}
+        if table.is_prose:
+            texts.discard(last)
+        for k in sorted(texts - set(dropped), reverse=True):
             longest = max(map(len, columns[k]))
             # A user may have to type the name of a key or a metric.
             if not any(isinstance(cell, CodeText) for cell in columns[k]):
@@ -58,7 +66,7 @@ def fit(table: Table, columns: list[list[str]], width: int) -> list[int]:
 
     drop(table.spare)
     # Very short names are worth their price only if they save all the other columns.
-    whole = [*columns]
+    whole = list(columns)
     shorten_texts(_NAME_MIN)
     if excess() > 0:
         columns[:] = whole

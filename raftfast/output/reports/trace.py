@@ -28,24 +28,28 @@ class TraceReport(Report):
             lines = trace.summary_lines() if self.has_terms else trace.lines()
             return Document([[Lines(lines, indent=0)]])
         if self.has_terms:
-            rows = [[str(x.number), f"{x.at_ms:.1f}", x.words()] for x in trace.summary()]
+            rows = [
+                [str(term.number), f"{term.at_ms:.1f}", term.words()] for term in trace.summary()
+            ]
             table = Table(["term", "ms", "what happened"], rows, (-1,))
         else:
-            rows = [[f"{x.at_ms:.6f}", x.place(), x.words()] for x in trace.events]
+            rows = [[f"{event.at_ms:.6f}", event.place(), event.words()] for event in trace.events]
             table = Table(["ms", "server", "event"], rows, (1, 2))
         finding = Strong(timeline(trace).finding)
         return Document([[finding], [table] if rows else [], self.repeat()], [trace.heading])
 
     def json(self) -> object:
         terms = {"summary": [term.to_dict() for term in self.transcript.summary()]}
-        return {**self.transcript.to_dict(), **(terms if self.has_terms else {})}
+        if self.has_terms:
+            return {**self.transcript.to_dict(), **terms}
+        return self.transcript.to_dict()
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         if self.has_terms:
             terms = (term.to_dict() for term in self.transcript.summary())
             return _TERM, [[term[name] for name in _TERM] for term in terms]
         names = [field.name for field in fields(TraceEvent)]
-        return names, [[*map(_cell, astuple(event))] for event in self.transcript.events]
+        return names, [list(map(_cell, astuple(event))) for event in self.transcript.events]
 
     def figure(self) -> Figure:
         from ..plots.timeline import draw_timeline

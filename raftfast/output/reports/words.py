@@ -67,7 +67,8 @@ def describe(scenario: Scenario) -> list[str]:
     if scenario.stop.lasting_ms is not None:
         situation += f" for {duration(scenario.stop.lasting_ms / 1000)}"
     facts = [f"{scenario.cluster.nodes} {plural('server', scenario.cluster.nodes)}", situation]
-    events, end_ms = scenario.scenario.event, scenario.stop.horizon_ms
+    events = scenario.scenario.event
+    end_ms = scenario.stop.horizon_ms
     faults: list[str] = [event.do for event in events if not begins_too_late(event, end_ms)]
     if scenario.network.loss or any(link.loss for link in scenario.network.link):
         faults.append("lost messages")
@@ -79,8 +80,9 @@ def describe(scenario: Scenario) -> list[str]:
     ends = dict.fromkeys(f"{end:g}" for end in range_ms)
     facts.append(f"election timeout {' to '.join(ends)} ms")
     if scenario.strategy is not None:
-        values = [f"{name} = {parameter(x)}" for name, x in scenario.parameters.items()]
-        facts.append(f"strategy {scenario.strategy}{f' with {joined(values)}' if values else ''}")
+        values = [f"{name} = {parameter(value)}" for name, value in scenario.parameters.items()]
+        with_values = f" with {joined(values)}" if values else ""
+        facts.append(f"strategy {scenario.strategy}{with_values}")
     if is_scaled:
         facts.append(f"timeouts multiplied by {timeouts.scale:g}")
     return facts
@@ -111,9 +113,10 @@ def fault_lines(scenarios: Iterable[Scenario]) -> list[str]:
             line += (
                 f" The faults differ, as some times are {others[-1] / least_ms:.3g} times these."
             )
-        if changed := dict.fromkeys(key for _, fault in sides for key in fault.overridden):
-            line += f" This is the fault before the change of {joined([*changed])}."
-        if name == "rejoin" and any(_may_last_server_lead(x.cluster) for x, _ in sides):
+        changed = dict.fromkeys(key for _, fault in sides for key in fault.overridden)
+        if changed:
+            line += f" This is the fault before the change of {joined(list(changed))}."
+        if name == "rejoin" and any(_may_last_server_lead(side.cluster) for side, _ in sides):
             line += " That server may be the leader; to isolate a follower, set leader=0."
         lines.append(line)
     return lines
@@ -145,7 +148,7 @@ def assumptions(scenario: Scenario) -> str:
 
 
 def _times(times: Distribution) -> str:
-    numbers = [*map(parameter, times.parameters)]
+    numbers = [parameter(value) for value in times.parameters]
     if times.kind in ("constant", "uniform"):
         text = f"{' to '.join(numbers)} ms"
     elif times.kind == "samples":
@@ -179,7 +182,9 @@ def differing_keys(scenario: Scenario, known: dict[str, Any]) -> list[str]:
     """Return a -p option for each key of a scenario that differs from the `known` tables."""
     words = []
     for table, values in scenario.to_dict().items():
-        for key, value in values.items() if isinstance(values, dict) else ():
+        if not isinstance(values, dict):
+            continue
+        for key, value in values.items():
             if known.get(table, {}).get(key) != value:
                 words += ["-p", f"{table}.{key}={inline(value).replace(' = ', '=')}"]
     return words

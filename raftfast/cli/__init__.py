@@ -34,7 +34,9 @@ _GROUPS = {
 results.py."""
 _COMMANDS = [name for names in _GROUPS.values() for name in names]
 
-_FAILED, _INTERRUPTED, _PIPE_CLOSED = 1, 130, 141
+_FAILED = 1
+_INTERRUPTED = 130
+_PIPE_CLOSED = 141
 
 
 class _Group(click.Group):
@@ -44,20 +46,23 @@ class _Group(click.Group):
         return list(_COMMANDS)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        width = max(map(len, _COMMANDS))
+        width = max(len(name) for name in _COMMANDS)
         for heading, names in _GROUPS.items():
-            commands = {name.ljust(width): self.get_command(ctx, name) for name in names}
+            rows = []
+            for name in names:
+                if command := self.get_command(ctx, name):
+                    rows.append((name.ljust(width), command.get_short_help_str(80)))
             with formatter.section(heading):
-                formatter.write_dl(
-                    [(x, c.get_short_help_str(80)) for x, c in commands.items() if c]
-                )
+                formatter.write_dl(rows)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in _COMMANDS:
             return None
-        in_results = cmd_name in ("status", "top", "export", "merge")
-        module = importlib.import_module(f".{'results' if in_results else cmd_name}", __name__)
-        return accept_quiet(getattr(module, cmd_name if in_results else "command"))
+        if cmd_name in ("status", "top", "export", "merge"):
+            command = getattr(importlib.import_module(".results", __name__), cmd_name)
+        else:
+            command = importlib.import_module(f".{cmd_name}", __name__).command
+        return accept_quiet(command)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         if not args and not ctx.resilient_parsing:
@@ -78,8 +83,9 @@ class _Group(click.Group):
         ctx.meta[TYPED] = args[1:]
         name, command, words = super().resolve_command(ctx, args)
         if command and not ctx.resilient_parsing:
+            is_quiet = "-q" in words or "--quiet" in words
             for warning in repetitions.warnings(command, words):
-                if {"-q", "--quiet"}.isdisjoint(words):
+                if not is_quiet:
                     advise(f"warning: {warning}")
         return name, command, words
 
@@ -180,11 +186,13 @@ def _exit_codes() -> Iterator[None]:
         return
     except RaftfastError as error:
         code = _fail(str(error), error.exit_code)
-        for line in "\n".join(getattr(error, "__notes__", ())).splitlines():
+        notes = "\n".join(getattr(error, "__notes__", ()))
+        for line in notes.splitlines():
             _write_error(without_commands(in_line(line)), code)
     except KeyboardInterrupt as interrupt:
         # If a sweep was interrupted, the exception's message says what was saved.
-        code = _fail("; ".join(["interrupted", *map(str, interrupt.args)]), _INTERRUPTED)
+        details = [str(detail) for detail in interrupt.args]
+        code = _fail("; ".join(["interrupted", *details]), _INTERRUPTED)
     except MemoryError:
         code = _fail("out of memory; use fewer --trials", _FAILED)
     except BrokenPipeError:

@@ -13,8 +13,12 @@ from .invocation import TYPED
 
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
-SCENARIO, STALLS, FILES = "Scenario", "Stalls and crashes", "Measured files"
-STATISTICS, TRIALS, OUTPUT_SECTION = "Statistics", "Trials", "Output"
+SCENARIO = "Scenario"
+STALLS = "Stalls and crashes"
+FILES = "Measured files"
+STATISTICS = "Statistics"
+TRIALS = "Trials"
+OUTPUT_SECTION = "Output"
 _SHARED = (SCENARIO, STALLS, FILES, STATISTICS, TRIALS, OUTPUT_SECTION)
 """These sections follow those that only one command has, in this order."""
 _EXAMPLES_MAX = 3
@@ -49,8 +53,9 @@ def heading(text: str) -> Decorator:
 
 
 def _declared(command: Any) -> list[click.Parameter]:
-    is_finished = isinstance(command, click.Command)
-    return list(command.params if is_finished else getattr(command, "__click_params__", ()))
+    if isinstance(command, click.Command):
+        return list(command.params)
+    return list(getattr(command, "__click_params__", ()))
 
 
 class LongCommand(click.Command):
@@ -71,7 +76,8 @@ class LongCommand(click.Command):
         sections: dict[str, list[tuple[str, str]]] = {}
         for parameter in self.get_params(ctx):
             if record := parameter.get_help_record(ctx):
-                sections.setdefault(_headings.get(parameter, OUTPUT_SECTION), []).append(record)
+                name = _headings.get(parameter, OUTPUT_SECTION)
+                sections.setdefault(name, []).append(record)
         own = [name for name in sections if name not in _SHARED]
         for name in [*own, *_SHARED]:
             if name in sections:
@@ -81,8 +87,9 @@ class LongCommand(click.Command):
     def _format_brief_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.format_usage(ctx, formatter)
         formatter.write_paragraph()
+        first_paragraph = (self.help or "").partition("\n\n")[0]
         with formatter.indentation():
-            formatter.write_text((self.help or "").partition("\n\n")[0])
+            formatter.write_text(first_paragraph)
         options = {name: parameter for parameter in self.params for name in parameter.opts}
         with formatter.section("Common options"):
             records = [_brief_record(name, options[name], ctx) for name in self.brief]

@@ -60,4 +60,5 @@ def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> 
     from ..output.reports.history import HistoryReport
 
     names = [name.strip() for name in (metrics or "").split(",") if name.strip()]
-    show(HistoryReport(history(*paths, metrics=names, checks=checks, **column_arguments())))
+    result = history(*paths, metrics=names, checks=checks, **column_arguments())
+    show(HistoryReport(result))

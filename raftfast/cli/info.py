@@ -12,7 +12,7 @@ import click
 
 from .._util import cores
 from ..output import formats
-from ..output.reports.document import Listing, Table
+from ..output.reports.document import Item, Listing, Table
 from ..version import VERSION
 from .options import format_option
 from .output import show
@@ -31,12 +31,12 @@ def command() -> None:
     """
     facts = _facts()
     rows = [[name, "unknown" if value is None else str(value)] for name, value in facts.items()]
-    report = Listing(
-        lambda width: [Table([] if width else ["", "raftfast"], rows, (0, 1))],
-        facts,
-        (["name", "value"], rows),
-    )
-    show(report)
+
+    def items(width: int | None) -> list[Item]:
+        header = [] if width else ["", "raftfast"]
+        return [Table(header, rows, (0, 1))]
+
+    show(Listing(items, facts, (["name", "value"], rows)))
 
 
 def _facts() -> dict[str, Any]:

@@ -20,8 +20,11 @@ from .messages import advise
 from .option_types import OUTPUT
 from .scenario_options import ScenarioSource, keys_option
 
-_SWEEP, _CHECK, _WORKFLOW = "sweep.toml", "raftfast.toml", ".github/workflows/raftfast.yml"
-_SYSTEM, _CLUSTER = "system.toml", "cluster.toml"
+_SWEEP = "sweep.toml"
+_CHECK = "raftfast.toml"
+_WORKFLOW = ".github/workflows/raftfast.yml"
+_SYSTEM = "system.toml"
+_CLUSTER = "cluster.toml"
 _USUAL_KEYS = (
     "cluster.nodes",
     "network.latency_ms",
@@ -74,22 +77,21 @@ def command(
     from ..checks import checklist, git
     from ..sweeps.specs import spec
 
-    kinds = {"--check": check, "--workflow": workflow, "--measure": measure}
-    if sum(kinds.values()) > 1:
-        raise InputError("cannot be combined", key=", ".join(x for x in kinds if kinds[x]))
-    if overrides and (workflow or measure):
-        raise InputError("applies only to a scenario file or a check file", key="-p")
+    _refuse_conflicts(check, workflow, measure, has_keys=bool(overrides))
     start = ScenarioSource(overrides=overrides) if overrides else None
-    if not (workflow or measure) and _is_start(path, bool(out or overrides), check and not force):
-        start, path = ScenarioSource(path, overrides=overrides), None
+    takes_scenario = not (workflow or measure)
+    has_options = bool(out or overrides)
+    if takes_scenario and _is_start(path, has_options, is_check=check and not force):
+        start = ScenarioSource(path, overrides=overrides)
+        path = None
     path = _file_name(path, out, is_check=check)
     folder = git.subfolder() if workflow else ""
-    if path is None:
-        plain = _CLUSTER if start else _SWEEP
-        path = _CHECK if check else _WORKFLOW if workflow else _SYSTEM if measure else plain
-        if workflow:  # GitHub looks only in the root of the repository.
-            path = "../" * folder.count("/") + path
-            os.makedirs(os.path.dirname(path), exist_ok=True)
+    if path is None and workflow:
+        # GitHub looks only in the root of the repository.
+        path = "../" * folder.count("/") + _WORKFLOW
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+    elif path is None:
+        path = _default_name(check, measure, start)
     if os.path.exists(path) and not force:
         remedy = "use --force to overwrite it with the example, or give a new name"
         if start:  # With --force alone, `init --check FILE` would overwrite the scenario file.
@@ -109,7 +111,8 @@ def command(
     elif check:
         text = _check_file(start, path) if start else checklist.template()
         named = "" if path == _CHECK else f" {quoted}"
-        lines += [f"  raftfast check{named} {x} baseline.json" for x in ("--save", "--against")]
+        for option in ("--save", "--against"):
+            lines.append(f"  raftfast check{named} {option} baseline.json")
     elif measure:
         from ..harness import system
 
@@ -126,12 +129,33 @@ def command(
     formats.say([Lines(lines, indent=0)])
 
 
+def _refuse_conflicts(check: bool, workflow: bool, measure: bool, *, has_keys: bool) -> None:
+    kinds = {"--check": check, "--workflow": workflow, "--measure": measure}
+    chosen = [option for option, is_chosen in kinds.items() if is_chosen]
+    if len(chosen) > 1:
+        raise InputError("cannot be combined", key=", ".join(chosen))
+    if has_keys and (workflow or measure):
+        raise InputError("applies only to a scenario file or a check file", key="-p")
+
+
+def _default_name(check: bool, measure: bool, start: ScenarioSource | None) -> str:
+    if check:
+        return _CHECK
+    if measure:
+        return _SYSTEM
+    return _CLUSTER if start else _SWEEP
+
+
 def _is_start(word: str | None, has_options: bool, is_check: bool) -> bool:
     """Return whether the argument is a scenario to start from, rather than the file to write."""
-    if word is not None and os.path.isfile(word) and is_check and not has_options:
+    if word is None:
+        return False
+    if has_options:
+        return is_preset_name(word) or os.path.isfile(word)
+    if is_check and os.path.isfile(word):
         with suppress(InputError):
             return bool(ScenarioSource(word).load(warns=False))
-    return has_options and word is not None and (is_preset_name(word) or os.path.isfile(word))
+    return False
 
 
 def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | None:
@@ -158,7 +182,8 @@ def _scenario_file(start: ScenarioSource, path: str) -> str:
 def _check_file(start: ScenarioSource, path: str) -> str:
     start.load()
     name = preset.label(start.path or "default")
-    return file_text([[_THRESHOLDS], ["[[scenario]]", *pairs({"name": name}), *_keys(start, path)]])
+    scenario_table = ["[[scenario]]", *pairs({"name": name}), *_keys(start, path)]
+    return file_text([[_THRESHOLDS], scenario_table])
 
 
 def _keys(start: ScenarioSource, path: str) -> list[str]:
@@ -170,8 +195,10 @@ def _keys(start: ScenarioSource, path: str) -> list[str]:
     if is_preset_name(start.path):
         keys["preset"] = preset.full_name(str(start.path))
     elif start.path is not None:
-        keys["file"] = os.path.relpath(start.path, os.path.dirname(os.path.abspath(path)))
+        folder = os.path.dirname(os.path.abspath(path))
+        keys["file"] = os.path.relpath(start.path, folder)
     for layer in from_overrides(start.overrides):
-        keys |= {key: with_absolute_paths(key, x, layer.folder) for key, x in layer.values.items()}
+        for key, value in layer.values.items():
+            keys[key] = with_absolute_paths(key, value, layer.folder)
     keys = with_relative_paths(keys, os.path.dirname(path))
     return [f"{key} = {inline(value)}" for key, value in keys.items()]

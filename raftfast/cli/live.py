@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import click
 
 from .._util.wording import joined
@@ -18,10 +16,6 @@ from .scenario_options import (
     preset_option,
     strategy_option,
 )
-
-if TYPE_CHECKING:
-    pass
-
 
 PRESETS = ("availsim", "default", "gist-2015", "paper")
 """The presets that can run in real time. They are listed here because loading all presets would
@@ -80,7 +74,8 @@ def command(
     scenario = source.load(_DEFAULTS if is_default else None)
     from ..runs.live.cluster import live
 
-    seed = scenario.seed if seed is None else seed
+    if seed is None:
+        seed = scenario.seed
     outcome = live(scenario, duration_s, kill_leader_every_s, click.echo, seed)
     if outcome["violations"]:
         raise RunError(f"safety violated; violations: {outcome['violations']:,}")

@@ -38,17 +38,21 @@ _FAULTS = (
 
 
 def _duration_ms(text: str) -> float | tuple[float, float]:
-    if (length_ms := quantity(text.rpartition("..")[2], TIMES_MS, bare=None)) and length_ms > 0:
-        return lengths_ms(text) if ".." in text else length_ms
+    longest_ms = quantity(text.rpartition("..")[2], TIMES_MS, bare=None)
+    if longest_ms and longest_ms > 0:
+        return lengths_ms(text) if ".." in text else longest_ms
     raise click.BadParameter(f"{text!r} must be a time with a unit, such as 8s, 500ms or 5s..15s")
 
 
 def _latency_ms(text: str) -> float | tuple[float, float]:
-    return 0.0 if quantity(text, TIMES_MS) == 0 else lengths_ms(text)
+    if quantity(text, TIMES_MS) == 0:
+        return 0.0
+    return lengths_ms(text)
 
 
 def _loss(text: str) -> float:
-    if (share := quantity(text, SHARES)) is None:
+    share = quantity(text, SHARES)
+    if share is None:
         raise click.BadParameter(f"{text!r} must be a share, such as 0.01 or 1%")
     return share
 
@@ -250,22 +254,32 @@ def command(
             f"needs --check and two variants; otherwise, {MEASURE_THEN_CHECK}",
             key="--strict" if strict else "--threshold",
         )
-    if (options["output"] or "").lower().endswith((".json", ".md", ".db")):
-        advise(f"{options['output']} will be a CSV file; --format sets the format of the summary")
+    output = options["output"] or ""
+    if output.lower().endswith((".json", ".md", ".db")):
+        advise(f"{output} will be a CSV file; --format sets the format of the summary")
     lists = {name: values.split(",") for name, values in _pairs(vary, "-L").items()}
-    options |= {"variables": _pairs(variables, "-p"), "vary": lists, "band": band / 100}
-    options |= {"check": is_gate, "thresholds": limits, "strict": strict and options["suite"]}
+    options |= {
+        "variables": _pairs(variables, "-p"),
+        "vary": lists,
+        "band": band / 100,
+        "check": is_gate,
+        "thresholds": limits,
+        "strict": strict and options["suite"],
+    }
     is_partial = False
     with reporting(0, "stalls" if options["stall_ms"] else "faults") as progress:
         try:
             measured = measure(*systems, trials=failovers, progress=progress, **options)
         except MeasurementInterrupted as interrupt:
-            measured, is_partial = interrupt.measured, True
+            measured = interrupt.measured
+            is_partial = True
     if isinstance(measured, SuiteResult):
         _show_suite(measured, is_gate)
     else:
         variants = measured if isinstance(measured, tuple) else (measured,)
-        rules = {"thresholds": limits, "strict": strict} if is_gate and not is_partial else None
+        rules = None
+        if is_gate and not is_partial:
+            rules = {"thresholds": limits, "strict": strict}
         _show_fault(variants, band / 100, is_partial, rules)
     if is_partial:
         raise KeyboardInterrupt
@@ -279,8 +293,10 @@ def _show_suite(result: SuiteResult, is_gate: bool) -> None:
         return
     if is_gate:
         _end_gate(result.exit_code, result.breached)
-    elif errors := [fault.error for fault in result.faults.values() if fault.error]:
-        raise errors[0]
+        return
+    for fault in result.faults.values():
+        if fault.error:
+            raise fault.error
 
 
 def _show_fault(
@@ -293,8 +309,11 @@ def _show_fault(
     if len(variants) == 1:
         show(FailoversReport(variants[0], is_partial))
         return
-    verdict = check(measured=variants[1:], against=variants[0], **rules) if rules else None
-    show(VariantsReport(compare(*variants, band=band), variants, is_partial, verdict))
+    verdict = None
+    if rules:
+        verdict = check(measured=variants[1:], against=variants[0], **rules)
+    compared = compare(*variants, band=band)
+    show(VariantsReport(compared, variants, is_partial, verdict))
     if verdict is not None:
         _end_gate(verdict.exit_code, [result.metric for result in verdict.breaches])
 

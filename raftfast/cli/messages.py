@@ -10,12 +10,12 @@ from .._util.printable import in_line, without_commands
 from ..readers.reading import in_brief, readings
 from .invocation import asked
 
-_READINGS_TOLD = "raftfast.readings_told"
+_READINGS_REPORTED = "raftfast.readings_reported"
 
 
 def tell(first: str, *others: str) -> None:
     """Write a message to stderr, with control characters escaped."""
-    lines = map(in_line, (f"raftfast: {first}", *others))
+    lines = [in_line(line) for line in (f"raftfast: {first}", *others)]
     click.echo(without_commands("\n".join(lines)), err=True)
 
 
@@ -31,12 +31,18 @@ def advise_readings() -> None:
     The report is delayed until the work starts, so that a rejected file produces only an error
     message.
     """
-    if context := click.get_current_context(silent=True):
-        read = readings()
-        new = read[context.meta.get(_READINGS_TOLD, 0) :]
+    context = click.get_current_context(silent=True)
+    if context is None:
+        return
+    all_readings = readings()
+    already_reported = context.meta.get(_READINGS_REPORTED, 0)
+    new = all_readings[already_reported:]
+    if context.command.name == "tune":
         # A cluster has many files, in which no column or unit must be guessed.
-        advise_once(in_brief(new) if context.command.name == "tune" else map(str, new))
-        context.meta[_READINGS_TOLD] = len(read)
+        advise_once(in_brief(new))
+    else:
+        advise_once(str(reading) for reading in new)
+    context.meta[_READINGS_REPORTED] = len(all_readings)
 
 
 def advise_once(texts: Iterable[str | None]) -> None:

@@ -80,7 +80,8 @@ def whole(low: int, high: int) -> Callable[[str], int]:
 
 def seconds(text: str) -> float:
     """Parse a duration such as 500ms, 30s, 2m or 1h into seconds. A bare number means seconds."""
-    value = (quantity(text, TIMES_MS, bare=1000.0) or 0.0) / 1000
+    value_ms = quantity(text, TIMES_MS, bare=1000.0) or 0.0
+    value = value_ms / 1000
     if not 0 < value <= _DURATION_S_MAX:
         wanted = "above 0 and at most 1e9 seconds, such as 500ms, 30s, 2m or 30"
         raise click.BadParameter(f"{text!r} must be {wanted}")
@@ -110,8 +111,13 @@ def lengths_ms(text: str) -> tuple[float, float]:
     """Parse a range of times such as 200..2000 or 0.2s..2s, and return both ends in
     milliseconds."""
     match = _RANGE.fullmatch(text.strip())
-    ends = with_common_unit(*(match.groups() if match else (text, text)))
-    for number, _ in filter(None, map(split, ends)):
+    typed_ends = match.groups() if match else (text, text)
+    ends = with_common_unit(*typed_ends)
+    for end in ends:
+        number_and_unit = split(end)
+        if number_and_unit is None:
+            continue
+        number, _ = number_and_unit
         if problem := ambiguous(number):
             raise click.BadParameter(f"{text!r}: {number} {problem}")
     low, high = (quantity(end, TIMES_MS) for end in ends)

@@ -175,19 +175,26 @@ def command(
     divert_prints()
     formulas = formulas_of(strategy, overrides, [word])
     bounds, stepped = _bounds(ranges, formulas)
-    common = ScenarioSource(None, preset, (*with_parameters(overrides, formulas),))
+    common = ScenarioSource(None, preset, tuple(with_parameters(overrides, formulas)))
     axes = parse_axes(stepped, lists, preset or word, formulas)
     base, environments = _environments(word, common, axes)
-    options |= {"stalls": "own" if stalls == "own" else (stalls or 1.0, stall_ms), "bounds": bounds}
-    options |= {"needless_per_month": per_month(needless), "crashes_per_month": per_month(crashes)}
-    options |= {"band": band / 100, "verify": not no_verify}
-    options |= {"trials": settings.trials} if settings.trials else {}
+    if stalls == "own":
+        options["stalls"] = "own"
+    else:
+        options["stalls"] = (stalls or 1.0, stall_ms)
+    if settings.trials:
+        options["trials"] = settings.trials
     try:
         with reporting(0, "fits") as progress:
             board = rank(
                 base,
                 strategy,
                 environments=environments,
+                bounds=bounds,
+                needless_per_month=per_month(needless),
+                crashes_per_month=per_month(crashes),
+                band=band / 100,
+                verify=not no_verify,
                 seed=settings.seed,
                 jobs=settings.jobs,
                 progress=progress,
@@ -195,13 +202,14 @@ def command(
                 **options,
             )
     except RankingInterrupted as interrupt:
-        _write(interrupt.leaderboard, settings, is_whole=False)
+        _write(interrupt.leaderboard, settings, is_complete=False)
         raise KeyboardInterrupt from None
     except InputError as error:
-        if error.source is None and (option := _OPTIONS.get(error.key or "")):
+        option = _OPTIONS.get(error.key or "")
+        if error.source is None and option:
             raise InputError(error.problem, key=option) from None
         raise
-    _write(board, settings, is_whole=True, save=save)
+    _write(board, settings, is_complete=True, save=save)
 
 
 def _announce(seconds: float) -> None:
@@ -215,10 +223,16 @@ def _bounds(
     from ..ranking.entrants import searched_key
     from ..sweeps.specs.axes import parse_ends
 
-    plain = [text for text in ranges if ":" not in text.partition("=")[2]]
-    parts = (text.partition("=") for text in plain)
-    bounds = dict(parse_ends(f"{searched_key(key, strategies)}={ends}") for key, _, ends in parts)
-    return bounds, [text for text in ranges if text not in plain]
+    bounds = {}
+    stepped = []
+    for text in ranges:
+        name, _, ends = text.partition("=")
+        if ":" in ends:
+            stepped.append(text)
+        else:
+            key, low_and_high = parse_ends(f"{searched_key(name, strategies)}={ends}")
+            bounds[key] = low_and_high
+    return bounds, stepped
 
 
 def _environments(
@@ -230,23 +244,26 @@ def _environments(
 
     words = [word] if word else []
     for axis in axes:
-        if axis.keys[0].removeprefix("timeouts.") in ("strategy", "formula", "scale"):
+        key = axis.keys[0]
+        if key.removeprefix("timeouts.") in ("strategy", "formula", "scale"):
             problem = "is what rank chooses, so it cannot be an environment; use --strategy"
-            raise InputError(problem, key=axis.keys[0], source=axis.source)
-        if is_parameter(axis.keys[0]):
+            raise InputError(problem, key=key, source=axis.source)
+        if is_parameter(key):
             advise(
-                f"warning: each value of {axis.keys[0]} is an environment, and the ranking "
-                f"averages over them; to find the best value, use -P {axis.keys[0]}=LOW..HIGH"
+                f"warning: each value of {key} is an environment, and the ranking "
+                f"averages over them; to find the best value, use -P {key}=LOW..HIGH"
             )
     sides = variants(words, common, axes)
-    labels = [side.label for side in sides]
-    names = labels if len({*labels}) == len(sides) else [side.name for side in sides]
+    names = [side.label for side in sides]
+    if len(set(names)) < len(sides):
+        names = [side.name for side in sides]
     scenarios = [side.scenario for side in sides]
-    return scenarios[0], dict(zip(names, scenarios, strict=True)) if axes else {}
+    environments = dict(zip(names, scenarios, strict=True)) if axes else {}
+    return scenarios[0], environments
 
 
 def _write(
-    board: Leaderboard, settings: RunOptions, is_whole: bool, save: str | None = None
+    board: Leaderboard, settings: RunOptions, is_complete: bool, save: str | None = None
 ) -> None:
     """Print the ranking, and write its files. After Ctrl-C, a plot has only one point per curve."""
     from ..ranking.report import LeaderboardReport
@@ -254,11 +271,12 @@ def _write(
     from .progress import reporting
 
     limit = board.needless_per_month
-    report = LeaderboardReport(
-        board, {x.strategy: [(limit, x.figure(board.by))] for x in board.standings}
-    )
+    points = {
+        standing.strategy: [(limit, standing.figure(board.by))] for standing in board.standings
+    }
+    report = LeaderboardReport(board, points)
     try:
-        if is_whole and (asked("plot") or asked("report")):
+        if is_complete and (asked("plot") or asked("report")):
             with reporting(0, "fits for the plot") as progress:
                 report.curves = curves(board, settings.jobs, progress)
     finally:
@@ -266,7 +284,7 @@ def _write(
     if save is not None:
         if not board.standings[0].place:
             problem = "no strategy is ranked, so there is no winner to save"
-            if any(x.verdict == "failed" for x in board.standings):
+            if any(standing.verdict == "failed" for standing in board.standings):
                 problem += "; to save a strategy that fails the checks, add --no-verify"
             raise InputError(problem, key="--save")
         with whole_file(save, "--save") as file:

@@ -19,19 +19,25 @@ def warnings(command: click.Command, words: Sequence[str]) -> Iterator[str]:
     """Yield a warning for each option, and each key of -p, of which only the last value counts."""
     values = values_of(command, words)
     is_gate = command.name == "check" or "--check" in words
-    for param in (x for x in command.params if len(values.get(x.name or "", ())) > 1):
+    for param in command.params:
+        given = values.get(param.name or "", [])
+        if len(given) < 2:
+            continue
         option = param.opts[0]
         if is_gate and param.name in _SUBJECTS:
             raise InputError("is given twice; run the command once for each value", key=option)
+        takes_every_value = param.multiple or (is_gate and param.name in CHECKED_EACH)
         if param.name == "overrides":
-            yield from (f"only the last -p {key} counts" for key in _repeated(values[param.name]))
-        elif not param.multiple and not (is_gate and param.name in CHECKED_EACH):
+            for key in _repeated(given):
+                yield f"only the last -p {key} counts"
+        elif not takes_every_value:
             form = _LIST_FORMS.get(option)
             if command.name == "sweep" and param.name in ("strategy", "preset", "builtin"):
                 form = f"-L {option[2:]}=A,B"
-            yield f"only the last {option} counts" + (
-                f"; for several, write {form}" if form else ""
-            )
+            warning = f"only the last {option} counts"
+            if form:
+                warning += f"; for several, write {form}"
+            yield warning
 
 
 def _repeated(overrides: Sequence[str]) -> list[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import chain, groupby
+from itertools import groupby
 from typing import TYPE_CHECKING
 
 import click
@@ -45,8 +45,12 @@ def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
     from ..scenarios.named_strategies import named
     from ..scenarios.strategy_catalog import entries
 
-    words = (*named(), *(word for entry in entries() for word in (entry.key, entry.value)))
-    return [x for x in dict.fromkeys(map(str, words)) if x in words and x.startswith(incomplete)]
+    words = list(named())
+    for entry in entries():
+        words.append(entry.key)
+        if isinstance(entry.value, str):
+            words.append(entry.value)
+    return [word for word in dict.fromkeys(words) if word.startswith(incomplete)]
 
 
 @click.command(
@@ -76,26 +80,33 @@ def command(name: str | None, verbose: bool) -> None:
     named, entries = strategy_catalog.find_all(name)
 
     def items(width: int | None) -> list[Item]:
-        if name is not None and width:
-            return [_toml(named, entries)]
         if name is not None:
-            return [*chain(*map(_named_page, named.items())), *chain(*map(_page, entries))]
+            return [_toml(named, entries)] if width else _pages(named, entries)
         if width:
             return _list(named, entries if verbose else ())
         return [_named_table(named), _table(entries), *_best()]
 
-    described = [{"name": name, **asdict(strategy)} for name, strategy in named.items()]
-    rows = [["strategy", name, x.what, x.source, "", _selection(name)] for name, x in named.items()]
-    report = Listing(
-        items,
-        {"named": described, "strategies": [entry._asdict() for entry in entries]},
-        (_FIELDS, [*([entry.key, entry.label, *entry[2:]] for entry in entries), *rows]),
-    )
-    show(report)
+    json = {
+        "named": [{"name": name, **asdict(strategy)} for name, strategy in named.items()],
+        "strategies": [entry._asdict() for entry in entries],
+    }
+    show(Listing(items, json, (_FIELDS, _csv_rows(named, entries))))
+
+
+def _csv_rows(named: Named, entries: Sequence[CatalogEntry]) -> list[list[str]]:
+    rows = []
+    for entry in entries:
+        rows.append([entry.key, entry.label, entry.what, entry.who, entry.hurts, entry.toml])
+    for name, strategy in named.items():
+        rows.append(["strategy", name, strategy.what, strategy.source, "", _selection(name)])
+    return rows
 
 
 def _named_table(named: Named) -> Table:
-    rows = [[CodeText(name), _plain(x.what), _definition(x), x.source] for name, x in named.items()]
+    rows = [
+        [CodeText(name), _plain(strategy.what), _definition(strategy), strategy.source]
+        for name, strategy in named.items()
+    ]
     return Table(["named strategy", "what it does", "definition", "source"], rows, range(4))
 
 
@@ -106,10 +117,14 @@ def _plain(text: str) -> str:
 def _definition(strategy: NamedStrategy) -> str:
     """Return the formula and the keys of a named strategy in one line."""
     parts = [strategy.formula, *pairs(strategy.parameters)]
-    parts += (f"{key} = {inline(value)}" for key, value in strategy.keys.items())
-    parts += (f"{key} = {x:g} times the width of the range" for key, x in strategy.widths.items())
-    parts += (f"rank searches {k} from {a:g} to {b:g}" for k, (a, b) in strategy.bounds.items())
-    parts.append(f"timer {joined([*map(inline, strategy.timers)], 'or')}")
+    for key, value in strategy.keys.items():
+        parts.append(f"{key} = {inline(value)}")
+    for key, factor in strategy.widths.items():
+        parts.append(f"{key} = {factor:g} times the width of the range")
+    for key, (low, high) in strategy.bounds.items():
+        parts.append(f"rank searches {key} from {low:g} to {high:g}")
+    timers = [inline(timer) for timer in strategy.timers]
+    parts.append(f"timer {joined(timers, 'or')}")
     return "; ".join(filter(None, parts))
 
 
@@ -121,16 +136,29 @@ def _named_details(strategy: NamedStrategy) -> list[tuple[str, str]]:
     return [("Definition", f"{_definition(strategy)}."), ("Source", f"{strategy.source}.")]
 
 
-def _named_page(item: tuple[str, NamedStrategy]) -> list[Item]:
-    name, strategy = item
-    details = (x for title, text in _named_details(strategy) for x in (Heading(title, 3), text))
-    toml = Lines([_selection(name).strip()], "toml")
-    return [Heading(CodeText(f"--strategy {name}")), _plain(strategy.what), *details, toml]
+def _pages(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
+    """Return a section for each named strategy and each rule."""
+    items: list[Item] = []
+    for name, strategy in named.items():
+        details = _named_details(strategy)
+        items += _page(f"--strategy {name}", _plain(strategy.what), details, _selection(name))
+    for entry in entries:
+        items += _page(entry.name, entry.what, _details(entry), entry.toml)
+    return items
+
+
+def _page(name: str, what: str, details: Sequence[tuple[str, str]], toml: str) -> list[Item]:
+    items: list[Item] = [Heading(CodeText(name)), what]
+    for title, text in details:
+        items += [Heading(title, 3), text]
+    items.append(Lines(toml.strip().splitlines(), "toml"))
+    return items
 
 
 def _table(entries: Sequence[CatalogEntry]) -> Table:
     header = ["strategy", "what it does", "who uses it", "when it hurts"]
-    return Table(header, [[CodeText(x.name), x.what, x.who, x.hurts] for x in entries], range(4))
+    rows = [[CodeText(entry.name), entry.what, entry.who, entry.hurts] for entry in entries]
+    return Table(header, rows, range(4))
 
 
 def _list(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
@@ -141,10 +169,14 @@ def _list(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
         return Table([], cells, (0, 1), 1, is_prose=True)
 
     items: list[Item] = [Strong("Named strategies, for --strategy NAME")]
-    items += [table((name, x.what) for name, x in named.items()), _BLANK, _OWN, _BLANK]
+    items.append(table((name, strategy.what) for name, strategy in named.items()))
+    items += [_BLANK, _OWN, _BLANK]
     for key, group in groupby(entries, key=lambda entry: entry.key):
         items += [Strong(key), table((entry.label, entry.what) for entry in group)]
-    items += [_BLANK, *_best()] if entries else [Aside(_MORE)]
+    if entries:
+        items += [_BLANK, *_best()]
+    else:
+        items.append(Aside(_MORE))
     return [*items, Aside("For the details of a strategy, run: raftfast strategies NAME")]
 
 
@@ -154,18 +186,21 @@ def _best() -> list[Item]:
     from ..scenarios.strategy_catalog import costs
 
     known = costs()
-    beaten = {
-        name
-        for there in known.values()
-        for name, cost in there.items()
-        if any(beats(other, cost) for other in there.values())
-    }
-    rows = [
-        [name.rpartition(".")[2], *(_cost(known[place][name]) for place in known)]
-        for name in next(iter(known.values()))
-        if name not in {*beaten, "default"}
-    ]
-    rows.append(["default, for comparison", *(_cost(known[place]["default"]) for place in known)])
+    beaten = set()
+    for network in known.values():
+        for name, cost in network.items():
+            if any(beats(other, cost) for other in network.values()):
+                beaten.add(name)
+
+    def cells(name: str) -> list[str]:
+        return [_cost(network[name]) for network in known.values()]
+
+    rows = []
+    first_network = next(iter(known.values()))
+    for name in first_network:
+        if name not in beaten and name != "default":
+            rows.append([name.rpartition(".")[2], *cells(name)])
+    rows.append(["default, for comparison", *cells("default")])
     return [
         Strong("Rules that no other rule beats in both failover time and needless elections"),
         Table(["", *known], rows),
@@ -190,27 +225,29 @@ def _costs(entry: CatalogEntry) -> str:
 
 
 def _toml(named: Named, entries: Sequence[CatalogEntry]) -> Lines:
+    """Return each strategy and each rule as lines of a scenario file, described in comments."""
+    sections = []
+    for name, strategy in named.items():
+        title = f"--strategy {name}: {_plain(strategy.what)}"
+        sections.append((title, _named_details(strategy), _selection(name)))
+    for entry in entries:
+        sections.append((f"{entry.name}: {entry.what}", _details(entry), entry.toml))
+
     lines: list[str] = []
-    parts = [
-        (f"--strategy {name}: {_plain(x.what)}", _named_details(x), _selection(name))
-        for name, x in named.items()
-    ]
-    parts += ((f"{entry.name}: {entry.what}", _details(entry), entry.toml) for entry in entries)
-    for title, details, toml in parts:
-        texts = [title, *map(": ".join, details)]
-        lines += [""] if lines else []
-        lines += (f"# {line}" for text in texts for line in textwrap.wrap(text, WIDTH - 2))
+    for title, details, toml in sections:
+        if lines:
+            lines.append("")
+        paragraphs = [f"{heading}: {text}" for heading, text in details]
+        for paragraph in [title, *paragraphs]:
+            lines += [f"# {line}" for line in textwrap.wrap(paragraph, WIDTH - 2)]
         lines += toml.strip().splitlines()
     return Lines(lines, indent=0)
 
 
 def _details(entry: CatalogEntry) -> list[tuple[str, str]]:
     """Return the paragraphs that follow the description of a strategy, each with its title."""
-    titles = "Who uses it", "When it hurts", "What it costs"
-    return [*zip(titles, (f"{entry.who}.", entry.hurts, _costs(entry)), strict=True)]
-
-
-def _page(entry: CatalogEntry) -> list[Item]:
-    details = (part for title, text in _details(entry) for part in (Heading(title, 3), text))
-    toml = Lines(entry.toml.strip().splitlines(), "toml")
-    return [Heading(CodeText(entry.name)), entry.what, *details, toml]
+    return [
+        ("Who uses it", f"{entry.who}."),
+        ("When it hurts", entry.hurts),
+        ("What it costs", _costs(entry)),
+    ]

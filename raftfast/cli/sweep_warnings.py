@@ -18,8 +18,11 @@ def warn(spec: Spec) -> None:
     advise_once(spec.scenario(point).strategy_note for point in spec.strategy_points())
     _warn_equal_timeouts(spec)
     _warn_late_events(spec)
-    caveats = (text for point in _telling(spec) for text in spec.scenario(point).caveats)
-    advise_once([*rounding_notes(spec), *caveats])
+    caveat_points = _caveat_points(spec)
+    notes = list(rounding_notes(spec))
+    for point in caveat_points:
+        notes += spec.scenario(point).caveats
+    advise_once(notes)
 
 
 def _warn_equal_timeouts(spec: Spec) -> None:
@@ -39,15 +42,19 @@ def _warn_late_events(spec: Spec) -> None:
             return
 
 
-def _telling(spec: Spec) -> list[int]:
+def _caveat_points(spec: Spec) -> list[int]:
     """Return the points to check for caveats: the first, the last, and a few with different
     clusters or events."""
-    others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in ("cluster", "scenario"))
-    return sorted({0, spec.size - 1}.union(*others))
+    points = {0, spec.size - 1}
+    for table in ("cluster", "scenario"):
+        points.update(spec.distinct_points(table)[:_CAVEAT_POINTS])
+    return sorted(points)
 
 
 def varied(spec: Spec) -> Iterator[Scenario]:
     """Yield the scenarios of a few points that differ in the tables on which shortcuts depend."""
-    tables = ("timeouts", "protocol", "network", "node")
-    others = (spec.distinct_points(table)[:_CAVEAT_POINTS] for table in tables)
-    yield from map(spec.scenario, sorted({*_telling(spec)}.union(*others)))
+    points = set(_caveat_points(spec))
+    for table in ("timeouts", "protocol", "network", "node"):
+        points.update(spec.distinct_points(table)[:_CAVEAT_POINTS])
+    for point in sorted(points):
+        yield spec.scenario(point)

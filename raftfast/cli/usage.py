@@ -59,7 +59,10 @@ def line(error: click.UsageError, words: Sequence[str]) -> str:
     # Click sets no context if an option lacks its value.
     command = error.ctx.command_path if error.ctx else " ".join([_NAME, *words[:1]])
     problem = " ".join(_problem(error).split())
-    return f"{command}: {problem}" + ("" if problem.endswith("?") else f"; see {command} --help")
+    message = f"{command}: {problem}"
+    if not problem.endswith("?"):
+        message += f"; see {command} --help"
+    return message
 
 
 def unknown_command(name: str, known: Sequence[str]) -> str:
@@ -77,22 +80,23 @@ def long_dash(words: Sequence[str]) -> str | None:
     for word in words:
         if re.match("[\u2012-\u2015\u2212][a-z]", word):
             name = word.partition("=")[0][1:]
-            return f"{word}: begins with a long dash; write {'-' if len(name) == 1 else '--'}{name}"
+            dashes = "-" if len(name) == 1 else "--"
+            return f"{word}: begins with a long dash; write {dashes}{name}"
     return None
 
 
 def _problem(error: click.UsageError) -> str:
     if isinstance(error, click.NoSuchOption):
-        return f"{error.option_name}: unknown option{_meant(error)}"
+        return f"{error.option_name}: unknown option{_suggestion(error)}"
     if isinstance(error, click.MissingParameter) and error.param is not None:
-        return f"{_called(error.param)}: missing"
+        return f"{_display_name(error.param)}: missing"
     if isinstance(error, click.BadParameter) and (error.param or error.param_hint):
-        called = _called(error.param) if error.param else str(error.param_hint).strip("'")
-        is_junit = (
-            error.message.startswith("'junit'") and error.ctx and error.ctx.info_name == "check"
-        )
-        meant = "; did you mean --junit FILE?" if is_junit else ""
-        return f"{called}: {error.message.rstrip('.')}{meant}"
+        name = _display_name(error.param) if error.param else str(error.param_hint).strip("'")
+        message = f"{name}: {error.message.rstrip('.')}"
+        is_check = error.ctx is not None and error.ctx.info_name == "check"
+        if is_check and error.message.startswith("'junit'"):
+            message += "; did you mean --junit FILE?"
+        return message
     message = error.format_message().rstrip(".")
     if "extra argument" in message and error.ctx:
         if "=" in message:
@@ -102,38 +106,43 @@ def _problem(error: click.UsageError) -> str:
     return message[:1].lower() + message[1:]
 
 
-def _called(param: click.Parameter) -> str:
+def _display_name(param: click.Parameter) -> str:
     """Return the long name of an option, or the name of an argument as shown in the usage line."""
     if isinstance(param, click.Option):
-        return next((name for name in param.opts if name.startswith("--")), param.opts[0])
+        long_names = [name for name in param.opts if name.startswith("--")]
+        return long_names[0] if long_names else param.opts[0]
     return (param.metavar or param.human_readable_name).strip("[].")
 
 
-def _meant(error: click.NoSuchOption) -> str:
+def _suggestion(error: click.NoSuchOption) -> str:
     """Suggest the scenario key or the option that the user probably meant by an unknown option."""
     params = error.ctx.command.params if error.ctx else []
-    known = [name for param in params for name in param.opts if isinstance(param, click.Option)]
+    options = [param for param in params if isinstance(param, click.Option)]
+    known = [name for option in options for name in option.opts]
     typed = "-o" if error.option_name in ("--out", "--output") else error.option_name
-    if error.ctx and (remedy := _NO_OPTIONS.get((error.ctx.command.name or "", typed))):
+    command = error.ctx.command.name if error.ctx else None
+    if remedy := _NO_OPTIONS.get((command or "", typed)):
         return f"; {remedy}"
-    if "-p" in known and (key := _key_called(error.option_name)):
+    if "-p" in known and (key := _key_for_option(error.option_name)):
         return f"; did you mean -p {key}=VALUE?"
     names = [name[2:] for name in known if name.startswith("--")]
     if near := close_name(error.option_name.lstrip("-"), names):
         return f"; did you mean --{near}?"
-    for option, guesses in _OTHER_WORDS.items():
-        if error.option_name in guesses and option in known:
-            return f"; did you mean {option}?"
-    options = [_called(param) for param in params if isinstance(param, click.Option)]
-    return f"; the options are {', '.join(options)}" if options else ""
+    for name, synonyms in _OTHER_WORDS.items():
+        if error.option_name in synonyms and name in known:
+            return f"; did you mean {name}?"
+    listed = ", ".join(_display_name(option) for option in options)
+    return f"; the options are {listed}" if options else ""
 
 
-def _key_called(option: str) -> str | None:
+def _key_for_option(option: str) -> str | None:
     """Return the setting or the scenario key for which an option's name is short."""
     from ..scenarios.schema import KEYS
     from ..scenarios.settings import known
     from ..scenarios.short_keys import key_among
 
-    if (name := option.lstrip("-")) in known():
+    name = option.lstrip("-")
+    if name in known():
         return name
-    return key_among("lease" if name == "clients" else name.replace("-", "_"), KEYS)
+    short_key = "lease" if name == "clients" else name.replace("-", "_")
+    return key_among(short_key, KEYS)

@@ -109,17 +109,10 @@ def tune(
         else Objective(goal, needless_per_month, crashes_per_month, limit)
     )
     stalls = _stalls(stalls_per_day, stall_ms)
-    if not since_days > 0:
-        raise Origin("since_days").wrong(since_days, "must be above 0")
-    if place not in (None, *places.PLACES):
-        raise Origin("place").wrong(place, f"must be one of {', '.join(places.PLACES)}")
-    if isinstance(overrides, str):
-        raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
+    _check_arguments(since_days, place, overrides)
     preset = preset and full_name(preset)
-    given = [
-        *([f"clients.lease={clients}"] if clients else []),
-        *with_parameters(overrides, [strategy]),
-    ]
+    given = [f"clients.lease={clients}"] if clients else []
+    given += with_parameters(overrides, [strategy])
     refuse_given("does not apply, because tune chooses its own", trials=keys.get("trials"))
     is_unused = not prometheus and since_days != SINCE_DAYS and not is_command()
     warn_unused("applies only to prometheus", since_days=since_days if is_unused else None)
@@ -137,33 +130,55 @@ def tune(
         paths = [path for some in (files, *more_files) for path in _paths(some)]
         first = str(paths[0]) if paths else ""
         if preset is None and full_name(first) in names() and not os.path.exists(first):
-            preset, paths = full_name(first), paths[1:]
+            preset = full_name(first)
+            paths = paths[1:]
         if demo and paths:
             raise InputError("cannot be combined with files", key="demo")
-        if not (paths or demo or prometheus or (stalls and (preset or place))):
+        has_data = paths or demo or prometheus
+        has_model = stalls and (preset or place)
+        if not (has_data or has_model):
             problem = "no input; give the logs and metrics of a cluster, a scenario, or a preset"
             raise InputError(f"{problem} with stalls_per_day and stall_ms")
-        paths = [*sorted(_SAMPLE.iterdir())] if demo else paths
+        if demo:
+            paths.extend(sorted(_SAMPLE.iterdir()))
         with declared_output("save", save), blaming(strategy):
             cluster = read(paths, preset, overrides, stalls, place, prometheus, since_days)
     if overrides != given and cluster.scenario.clients.lease != "pd":
         raise InputError("is a setting of PD; add --preset pd", key="lease")
     cluster = _adjusted(cluster, seed, codes, needs_lease=lost_leases_per_month is not None)
-    crashes = next((x.evidence for x in cluster.findings if x.kind == "crashes"), None)
-    if crashes and crashes_per_month is None:
-        observed = crashes["count"] / crashes["days"] * MONTH_DAYS
-        objective = replace(objective, crashes_per_month=observed, crashes_source="observed")
+    if crashes_per_month is None:
+        objective = _with_observed_crashes(objective, cluster)
     if save is not None:
         with whole_file(os.fspath(save), "save") as file:
             file.write(cluster.scenario._short_toml(os.fspath(save)).encode())
     return recommend(cluster, objective, progress, jobs)
 
 
+def _check_arguments(since_days: float, place: str | None, overrides: Sequence[str]) -> None:
+    if not since_days > 0:
+        raise Origin("since_days").wrong(since_days, "must be above 0")
+    if place not in (None, *places.PLACES):
+        raise Origin("place").wrong(place, f"must be one of {', '.join(places.PLACES)}")
+    if isinstance(overrides, str):
+        raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
+
+
+def _with_observed_crashes(objective: Objective, cluster: TunedCluster) -> Objective:
+    """Replace the assumed rate of crashes if the findings include an observed rate."""
+    found = (finding.evidence for finding in cluster.findings if finding.kind == "crashes")
+    crashes = next(found, None)
+    if not crashes:
+        return objective
+    observed = crashes["count"] / crashes["days"] * MONTH_DAYS
+    return replace(objective, crashes_per_month=observed, crashes_source="observed")
+
+
 def _paths(files: FilePath | Iterable[FilePath]) -> list[FilePath]:
     """Return a list of paths. A single string is expanded as a shell would expand it."""
     if isinstance(files, str) and not os.path.exists(files):
-        return [*sorted(glob.glob(files))] or [files]
-    return [files] if isinstance(files, str | os.PathLike) else [*files]
+        matches: Sequence[FilePath] = sorted(glob.glob(files))
+        return list(matches) or [files]
+    return [files] if isinstance(files, str | os.PathLike) else list(files)
 
 
 def _adjusted(

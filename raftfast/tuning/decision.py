@@ -119,10 +119,12 @@ second time, even if no election has happened since the first change."""
 _CHANCE = 0.03
 """A significance level. Changing the timeout a second time is justified if, at the accepted rate,
 the probability of seeing so many elections since the first change is below this level."""
-_MORE, _MORE_CHANCE = 2.5, 0.001
-"""There are too many elections for the simulation if their number is this unlikely even at this
-multiple of the simulated rate. The margin is wide, because many stalls leave no line in a log."""
-_FEWER, _FEWER_CHANCE = 0.8, 0.01
+_MORE = 2.5
+_MORE_CHANCE = 0.001
+"""There are too many elections for the simulation if their number is this unlikely even at `_MORE`
+times the simulated rate. The margin is wide, because many stalls leave no line in a log."""
+_FEWER = 0.8
+_FEWER_CHANCE = 0.01
 """The same for too few elections."""
 SURVIVED_MIN = 3
 """A leader can survive a few long stalls, because its followers may have stalled with it."""
@@ -198,7 +200,8 @@ class Evidence:
         """Return whether the observed elections rule out a simulated rate of needless ones."""
         if not 0 < self.months < math.inf:
             return False
-        expected, observed = simulated_per_month * self.months, self.elections
+        expected = simulated_per_month * self.months
+        observed = self.elections
         if poisson_tail(observed, _MORE * expected + 1) < _MORE_CHANCE:
             return True
         if self.survived >= SURVIVED_MIN and not observed:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-HEARTBEAT, TIMEOUT = "heartbeat-interval", "election-timeout"
-"""The names of etcd's settings."""
+# The names of etcd's settings.
+HEARTBEAT = "heartbeat-interval"
+TIMEOUT = "election-timeout"
 
 PLACES = ("flags", "environment", "file", "kubeadm", "k3s", "rke2", "talos", "openshift")
 KUBERNETES = ("kubeadm", "k3s", "rke2", "talos", "openshift")
@@ -60,5 +61,7 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
 
 def profile_of(settings: Mapping[str, float]) -> str:
     """Return the fastest OpenShift profile that is as slow as the settings, or else the slowest."""
-    fits = (x for x, own in PROFILES.items() if all(own[key] >= settings[key] for key in own))
-    return next(fits, [*PROFILES][-1])
+    for name, profile in PROFILES.items():
+        if all(profile[key] >= settings[key] for key in profile):
+            return name
+    return list(PROFILES)[-1]

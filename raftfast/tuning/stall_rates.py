@@ -40,7 +40,8 @@ def of_cluster(data: ClusterData) -> StallRate:
     Raises InputError if there is no log from a leader, so nothing is known about stalls.
     """
     seen, days = _observed(data)
-    explained, unexplained = data.needless[0], changes(data.elections)["unknown"]
+    explained = data.needless[0]
+    unexplained = changes(data.elections)["unknown"]
     hidden: list[float] = []
     doubtful: list[float] = []
     if known := min(explained, unexplained, seen.size):
@@ -52,7 +53,8 @@ def of_cluster(data: ClusterData) -> StallRate:
     longest = [ms for ms in lengths[-_TAIL:] if ms >= max(least_ms, lengths[-1] / NEAR)]
     start = longest[0] if longest else least_ms
     # The average follows from a Gamma(1, 1) prior on the Pareto exponent.
-    count, logarithms = max(1, len(longest)), 1 + float(np.log(np.divide(longest, start)).sum())
+    count = max(1, len(longest))
+    logarithms = 1 + float(np.log(np.divide(longest, start)).sum())
     all_lengths = np.sort([*lengths, *doubtful])
     return StallRate("pause", partial(_per_day, all_lengths, days, start, count, logarithms))
 

@@ -64,7 +64,9 @@ def days(advice: Recommendation) -> str:
 def recorded(advice: Recommendation) -> str:
     """Return how much data there is about stalls, such as "14 days of logs"."""
     data = advice.data
-    is_part = data is not None and (data.leader_days or 0.0) < _NEARLY_ALL * (data.days or 0.0)
+    is_part = False
+    if data is not None:
+        is_part = (data.leader_days or 0.0) < _NEARLY_ALL * (data.days or 0.0)
     return f"{days(advice)} of {_source(advice)}{' from a leader' if is_part else ''}"
 
 
@@ -105,7 +107,8 @@ def _bound(bound: Bound, *, is_upper: bool) -> str:
 
 def _lowest(advice: Recommendation) -> str:
     """Return sentences on the lower bound of the search, and on the setting behind that bound."""
-    bound, setting = advice.lowest, advice.limited_by
+    bound = advice.lowest
+    setting = advice.limited_by
     other = "other " if advice.current.timeout_ms < bound.timeout_ms else ""
     text = f"No {other}timeout was tried below {_bound(bound, is_upper=False)}"
     if setting is None:
@@ -117,14 +120,16 @@ def _lowest(advice: Recommendation) -> str:
 
 def _trouble(advice: Recommendation) -> str:
     """Return a sentence on the elections that stalls cause with the current settings."""
-    data, now = advice.cluster.logs, advice.current
+    data = advice.cluster.logs
+    now = advice.current
     stalls = "stalls" if data else "these stalls"
     cost = f"With {named(advice, now)}, {stalls} would cause {_rate(now)}."
     explained = 0 if data is None or data.timeout_changed else data.needless[0]
     if data is None or not explained or not data.stalls:
         return cost
     longest_ms = sorted(stall.length_ms for stall in data.stalls)[-explained:]
-    stalls, lengths = "A stall" if explained == 1 else "Stalls", (longest_ms[0], longest_ms[-1])
+    stalls = "A stall" if explained == 1 else "Stalls"
+    lengths = (longest_ms[0], longest_ms[-1])
     elections = counted(explained, "election")
     if data.stalls_from == "metrics":
         return f"{stalls} of an estimated {time_range(*lengths)} coincided with {elections}."
@@ -133,14 +138,16 @@ def _trouble(advice: Recommendation) -> str:
 
 def _longest(advice: Recommendation) -> str:
     """Return a sentence on what even the longest timeout considered would achieve."""
-    bound, longest = _bound(advice.highest, is_upper=True), advice.options[-1]
+    bound = _bound(advice.highest, is_upper=True)
+    longest = advice.options[-1]
     if advice.best.timeout_ms >= advice.highest.timeout_ms:
         return f"No timeout was tried above {bound}."
     return f"Even a timeout of {bound}, would leave {_rate(longest, '')}."
 
 
 def _longer(advice: Recommendation) -> str:
-    best, until = advice.best, "Until the cause is fixed, use" if advice.findings else "Use"
+    best = advice.best
+    until = "Until the cause is fixed, use" if advice.findings else "Use"
     text = f"{_trouble(advice)} {until} {named(advice, best)}, and expect {_rate(best)}."
     if advice.reached or advice.decision.shortfall is None:
         return text
@@ -213,7 +220,9 @@ def _profiles(advice: Recommendation) -> str:
 
 
 def _leases(advice: Recommendation) -> str:
-    best, wanted, limit = advice.best, advice.wanted, advice.objective.lost_leases_per_month
+    best = advice.best
+    wanted = advice.wanted
+    limit = advice.objective.lost_leases_per_month
     if limit < math.inf or wanted is None:
         end = "longest" if advice.reason == "leases" else "shortest"
         return (
@@ -360,11 +369,15 @@ def _hidden(advice: Recommendation) -> str:
 
 
 def _misfit(advice: Recommendation) -> str:
-    evidence, now, data = advice.cluster.evidence, advice.current, advice.data
-    simulated, observed = _rate(now), often(evidence.per_month(evidence.elections), "")
+    evidence = advice.cluster.evidence
+    now = advice.current
+    data = advice.data
+    simulated = _rate(now)
+    observed = often(evidence.per_month(evidence.elections), "")
     advised = " Check that it is the timeout of all members, and that the files are complete."
     if data and advice.cluster.loses_more_leases(now.expectation.lost_leases_per_month):
-        simulated, advised = yearly(now.expectation.lost_leases_per_month or 0.0, "lost lease"), ""
+        simulated = yearly(now.expectation.lost_leases_per_month or 0.0, "lost lease")
+        advised = ""
         observed = yearly((data.expired_leases + data.lost_leases) * MONTH_DAYS / (data.days or 1))
     return (
         f"{_keep(advice)} for now: the simulation does not explain this cluster. It gives "
@@ -414,7 +427,8 @@ def _uncertainty(advice: Recommendation) -> str:
 
 def _refusal(advice: Recommendation) -> str:
     """Return a sentence on the setting whose default rules out the current timeout, if any."""
-    setting, now_ms = advice.limited_by, advice.current.timeout_ms
+    setting = advice.limited_by
+    now_ms = advice.current.timeout_ms
     if setting is None or advice.lowest.rule != "system" or now_ms >= advice.lowest.timeout_ms:
         return ""
     default_ms = advice.cluster.scenario.declared_settings[advice.varied[-1]].advised_min_ms

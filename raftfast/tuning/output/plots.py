@@ -38,7 +38,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         what = option.expectation
         return (what.failover_ms if is_failover else what.outage_ms_per_month) / 1000
 
-    y = [*map(gain_s, options)]
+    y = [gain_s(option) for option in options]
     known = sum(option.timeout_ms <= advice.longest_stall_ms for option in options)
     if known < len(options):
         facts += "; dashed: extrapolated to longer stalls than in the logs"
@@ -46,7 +46,8 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         facts += "; the rates leave out elections that followed no logged stall"
     if advice.counted_per_month:
         facts += "; thin line: 95 % interval"
-    lowest = min([*x, *(advice.counted_per_month or ())])
+    interval = advice.counted_per_month or ()
+    lowest = min([*x, *interval])
     figure = new_figure(title, facts + (LEAST_NOTE if lowest <= LEAST else ""))
     axes = new_panels(figure)
     plain_log_axis(axes)
@@ -69,10 +70,7 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         axes.hlines(gain_s(advice.best), low, high, COLOURS[1], linewidth=1)
     for option, needless, gain in zip(options, x, y, strict=True):
         is_best = option.settings == advice.best.settings
-        is_present = option.settings == advice.current.settings
-        marks = (["assumed" if advice.present is None else "now"] if is_present else []) + (
-            ["use" if advice.is_new else "keep"] if is_best else []
-        )
+        marks = _marks(advice, option)
         label = ", ".join(str(option.settings[name]) for name in advice.varied)
         label += f" ({', '.join(marks)})" if marks else ""
         colour = COLOURS[1] if is_best else COLOURS[0]
@@ -100,6 +98,16 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     return figure
 
 
+def _marks(advice: Recommendation, option: Option) -> list[str]:
+    """Return the words that mark the current option and the recommended option."""
+    marks = []
+    if option.settings == advice.current.settings:
+        marks.append("assumed" if advice.present is None else "now")
+    if option.settings == advice.best.settings:
+        marks.append("use" if advice.is_new else "keep")
+    return marks
+
+
 @style()
 def draw_events(data: ClusterData | None, title: str, facts: str) -> Figure:
     """Draw a row for each kind of dated event. `title` and `facts` are passed to `new_figure`."""
@@ -107,13 +115,18 @@ def draw_events(data: ClusterData | None, title: str, facts: str) -> Figure:
     if data is not None:
         if data.shutdowns:
             rows["members stopped"] = [
-                (x.start_s if x.is_timed else x.end_s, x.end_s) for x in data.shutdowns
+                (shutdown.start_s if shutdown.is_timed else shutdown.end_s, shutdown.end_s)
+                for shutdown in data.shutdowns
             ]
-        rows["no leader"] = [(x.start_s, x.end_s) for x in data.outages if x.start_s < x.end_s]
+        rows["no leader"] = [
+            (outage.start_s, outage.end_s)
+            for outage in data.outages
+            if outage.start_s < outage.end_s
+        ]
         if data.stalls_from == "logs":
-            changes = (x for x in data.elections if x.cause != "first")
-            rows["change of leader"] = [(x.at_s, x.at_s) for x in changes]
-            rows["stall"] = [(x.start_s, x.end_s) for x in data.stalls]
+            changes = (election for election in data.elections if election.cause != "first")
+            rows["change of leader"] = [(change.at_s, change.at_s) for change in changes]
+            rows["stall"] = [(stall.start_s, stall.end_s) for stall in data.stalls]
     figure = new_figure(title, facts, height_in=3.0, made="Read")
     axes = new_panels(figure)
     days = [at_s / DAY_S for spans in rows.values() for span in spans for at_s in span]
@@ -127,7 +140,7 @@ def draw_events(data: ClusterData | None, title: str, facts: str) -> Figure:
         axes.hlines([row] * len(spans), starts, ends, COLOURS[row], linewidth=14)
         axes.plot(starts, [row] * len(spans), "|", color=COLOURS[row], markersize=14)
     margin = max((max(days) - min(days)) / 20, _MARGIN_S / DAY_S)
-    axes.set_yticks(range(len(rows)), [*rows])
+    axes.set_yticks(range(len(rows)), list(rows))
     axes.set(xlim=(min(days) - margin, max(days) + margin), ylim=(len(rows), -1))
     axes.set_xlabel("time (UTC)")
     return figure

@@ -61,7 +61,8 @@ def remarks(advice: Recommendation) -> list[str]:
 
 def _rare_long_failovers(advice: Recommendation) -> str:
     """Explain a mean failover that exceeds its own 99th percentile."""
-    if not any(x.expectation.failover_ms > x.expectation.failover_p99_ms for x in advice.options):
+    expectations = (option.expectation for option in advice.options)
+    if not any(expected.failover_ms > expected.failover_p99_ms for expected in expectations):
         return ""
     return (
         "Where the mean failover exceeds the time for 99 %, it comes from fewer than 1 % of the "
@@ -70,7 +71,9 @@ def _rare_long_failovers(advice: Recommendation) -> str:
 
 
 def current_settings(advice: Recommendation) -> str:
-    cluster, name, now = advice.cluster, advice.varied[-1], advice.current
+    cluster = advice.cluster
+    name = advice.varied[-1]
+    now = advice.current
     setting = "election timeout" if name == ELECTION else name
     value = f"{now.timeout_ms:g} ms" if name == ELECTION else now.settings[name]
     origin = f"the default of {cluster.distribution or 'raftfast'}"
@@ -92,7 +95,9 @@ def current_settings(advice: Recommendation) -> str:
 
 
 def _how_to_apply(advice: Recommendation) -> str:
-    scenario, data, name = advice.cluster.scenario, advice.data, advice.varied[-1]
+    scenario = advice.cluster.scenario
+    data = advice.data
+    name = advice.varied[-1]
     if name == ELECTION:
         is_system = scenario.system in preset.names() and not scenario.declared_settings
         if is_system and preset.describe(scenario.system).group == "systems":
@@ -148,7 +153,8 @@ def _lost_leases(advice: Recommendation) -> str:
 def _price(advice: Recommendation) -> str:
     """Return a sentence on the extra time without a leader that the longer timeout causes, if
     any."""
-    best, now = (x.expectation.outage_ms_per_month for x in (advice.best, advice.current))
+    best = advice.best.expectation.outage_ms_per_month
+    now = advice.current.expectation.outage_ms_per_month
     is_dearer = advice.supports("outage_ms_per_month") and best > _DEARER * now
     if advice.objective.goal == "availability" or not is_dearer:
         return ""
@@ -162,9 +168,13 @@ def check(advice: Recommendation, saved: str | None) -> list[Item]:
     """Return a command that tries the answer. `saved` is the cluster's scenario file."""
     if not advice.has_rates:
         return []
-    best, now = advice.best.settings, advice.current.settings
+    best = advice.best.settings
+    now = advice.current.settings
     names = [name for name in best if best[name] != now[name]] or advice.varied[-1:]
-    keys = [word for x in names for word in ("-p", f"{x}={inline(best[x]).replace(' ', '')}")]
+    keys = []
+    for name in names:
+        value = inline(best[name]).replace(" ", "")
+        keys += ["-p", f"{name}={value}"]
     scenario = advice.cluster.scenario
     if "preset" not in tomllib.loads(scenario.to_short_toml()):
         # Without its preset, the saved scenario does not know the system's settings.

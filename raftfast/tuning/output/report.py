@@ -33,8 +33,9 @@ class TuningReport(Report):
     saved: str | None = None
 
     def document(self, width: int | None = None) -> Document:
-        advice, place = self.advice, self.advice.cluster.place
-        causes: list[Item] = [*map(Strong, _causes(advice))]
+        advice = self.advice
+        place = advice.cluster.place
+        causes: list[Item] = [Strong(cause) for cause in _causes(advice)]
         headline = Strong(answer(advice))
         lines = advice.text.get(place or "", next(iter(advice.text.values()))).splitlines()
         if width and place is None and advice.text.keys() >= {"environment", "flags"}:
@@ -44,45 +45,49 @@ class TuningReport(Report):
         # If no stall explains the elections, or no stalls are known, there is nothing to compare.
         has_table = advice.reason != "unexplained" and (len(advice.options) > 1 or advice.has_rates)
         sections: list[list[Item]] = [causes, [headline], [settings] if advice.is_new else []]
-        sections += [[_table(advice, width)] if has_table else [], [*remarks(advice)]]
+        sections.append([_table(advice, width)] if has_table else [])
+        sections.append(list(remarks(advice)))
         if width is None:
-            return Document([[*chain(*sections), *self.repeat()]])
+            items = list(chain(*sections))
+            items += self.repeat()
+            return Document([items])
         sections[-1] += check(advice, self.saved)
         return Document(sections)
 
     def json(self) -> object:
-        advice, data, objective = self.advice, self.advice.data, self.advice.objective
+        advice = self.advice
+        data = advice.data
+        objective = advice.objective
 
         def entry(option: Option) -> dict[str, Any]:
             return {"settings": dict(option.settings), **advice.expected(option)}
 
-        notes = [] if data is None else [*basis(advice, data), *data.notes, *open_questions(data)]
+        notes: list[str] = []
+        if data is not None:
+            notes += basis(advice, data)
+            notes += data.notes
+            notes += open_questions(data)
+        notes.append(current_settings(advice))
+        leader_changes = None
+        if data and account(data):
+            leader_changes = changes(data.elections)
         return {
             "preset": advice.preset,
             "reached": advice.reached,
             "text": advice.text,
             "recommended": entry(advice.best),
             "present": advice.present and entry(advice.present),
-            "others": [*map(entry, advice.others)],
-            "notes": [*notes, current_settings(advice)],
+            "others": [entry(option) for option in advice.others],
+            "notes": notes,
             "finding": answer(advice),
             "observed": None if data is None else _observed(data),
-            "findings": [
-                {
-                    "kind": finding.kind,
-                    "members": finding.members,
-                    **diagnosis(finding)._asdict(),
-                    "values": finding.evidence,
-                    "error": finding.error or None,
-                }
-                for finding in advice.findings
-            ],
+            "findings": [_finding_entry(finding) for finding in advice.findings],
             "reason": advice.reason,
             "counted_per_month_ci95": advice.counted_per_month if advice.has_rates else None,
             "bounds": {"lowest": advice.lowest._asdict(), "highest": advice.highest._asdict()},
             "limited_by": advice.limited_by,
             "current": {**entry(advice.current), "source": advice.cluster.source},
-            "changes": changes(data.elections) if data and account(data) else None,
+            "changes": leader_changes,
             "crashes": {
                 "per_month": objective.crashes_per_month,
                 "source": objective.crashes_source,
@@ -91,13 +96,17 @@ class TuningReport(Report):
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         rows = self.advice.rows()
-        cells = [[inline(x) if isinstance(x, list) else x for x in row.values()] for row in rows]
-        return [*rows[0]], cells
+        cells = []
+        for row in rows:
+            values = row.values()
+            cells.append([inline(value) if isinstance(value, list) else value for value in values])
+        return list(rows[0]), cells
 
     def figure(self) -> Figure:
         from .plots import draw_events, draw_tuning
 
-        advice, data = self.advice, self.advice.data
+        advice = self.advice
+        data = advice.data
         if not advice.has_rates:
             return draw_events(data, answer(advice), " ".join(_causes(advice)[:1]))
         if data is None or advice.cluster.logs is None:
@@ -115,12 +124,15 @@ def _causes(advice: Recommendation) -> list[str]:
     outages = [finding for finding in advice.findings if finding.kind in ("stopped", "no leader")]
     others = [finding for finding in advice.findings if finding not in outages]
     # Omit an outage that only repeats the shutdown.
-    lengths_ms = [x.evidence.get("longest_ms") for x in outages if x.kind == "stopped"]
-    outages = [x for x in outages if x.evidence.get("total_ms", 0) not in lengths_ms]
-    changed = ""
+    shutdowns = [outage for outage in outages if outage.kind == "stopped"]
+    lengths_ms = [shutdown.evidence.get("longest_ms") for shutdown in shutdowns]
+    outages = [outage for outage in outages if outage.evidence.get("total_ms", 0) not in lengths_ms]
+    paragraphs = _paragraphs(outages)
     if advice.data and not advice.cluster.is_too_small:
         changed = " ".join([account(advice.data), *open_questions(advice.data)])
-    return [*_paragraphs(outages), *filter(None, [changed]), *_paragraphs(others)]
+        if changed:
+            paragraphs.append(changed)
+    return paragraphs + _paragraphs(others)
 
 
 def _paragraphs(findings: Sequence[Finding]) -> list[str]:
@@ -140,18 +152,15 @@ def _table(advice: Recommendation, width: int | None) -> Table:
     is_openshift = advice.cluster.place == "openshift"
     varied = advice.varied[-1:] if is_openshift else advice.varied
     needless = "needless elections" if len("".join(varied)) < _NAME_MAX else "needless"
-    header = [*varied, "failover", "99 % within", *([needless] if advice.has_rates else [])]
-    header += [
-        *(["no leader"] if shows_outage else []),
-        *(["lost leases"] if shows_leases else []),
-        "",
-    ]
-    marks = {
-        "assumed" if advice.present is None else "now": advice.current.settings,
-        "use": advice.best.settings if advice.is_new else None,
-        "keep": advice.best.settings if advice.has_rates and not advice.is_new else None,
-        **(PROFILES if is_openshift else {}),
-    }
+    header = [*varied, "failover", "99 % within"]
+    if advice.has_rates:
+        header.append(needless)
+    if shows_outage:
+        header.append("no leader")
+    if shows_leases:
+        header.append("lost leases")
+    header.append("")
+    marks = _marks(advice)
     rows = []
     for option in advice.options:
         expected = option.expectation
@@ -163,16 +172,41 @@ def _table(advice: Recommendation, width: int | None) -> Table:
         same = (mark for mark, settings in marks.items() if settings == option.settings)
         rows.append([*cells, ", ".join(same)])
 
-    def is_too_wide() -> bool:
-        columns = zip(header, *rows, strict=True)
-        return width is not None and sum(gap + max(map(len, x)) for x in columns) > width + gap
-
     gap = 2 if len(varied) == 1 else 1
     # Shorten the headings if necessary, so that the last column is not moved to a second table.
     shorter = {needless: "needless", "99 % within": "p99", varied[-1]: "timeout"}
     for long, short in shorter.items():
-        header = [short if is_too_wide() and text == long else text for text in header]
+        if width is not None and _width_of(header, rows, gap) > width:
+            header = [short if text == long else text for text in header]
     return Table(header, rows, (-1,), gap)
+
+
+def _marks(advice: Recommendation) -> dict[str, Mapping[str, Any]]:
+    """Return the words of the table's last column, each with the settings that it marks."""
+    current = "assumed" if advice.present is None else "now"
+    marks: dict[str, Mapping[str, Any]] = {current: advice.current.settings}
+    if advice.is_new:
+        marks["use"] = advice.best.settings
+    elif advice.has_rates:
+        marks["keep"] = advice.best.settings
+    if advice.cluster.place == "openshift":
+        marks.update(PROFILES)
+    return marks
+
+
+def _width_of(header: Sequence[str], rows: Sequence[Sequence[str]], gap: int) -> int:
+    widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
+    return sum(widths) + gap * (len(widths) - 1)
+
+
+def _finding_entry(finding: Finding) -> dict[str, Any]:
+    return {
+        "kind": finding.kind,
+        "members": finding.members,
+        **diagnosis(finding)._asdict(),
+        "values": finding.evidence,
+        "error": finding.error or None,
+    }
 
 
 def _observed(data: ClusterData) -> dict[str, Any]:

@@ -78,7 +78,7 @@ def _check_single_files(
     untested = [limit for limit in given if _has_no_test(limit, sides)]
     tested = [limit for limit in for_measured(own, *sides) if limit not in untested]
     defaults = [limit for limit in tested if limit not in given and not is_rate(limit.metric)]
-    is_replaced = any(map(limits_slowdown, untested))
+    is_replaced = any(limits_slowdown(limit) for limit in untested)
     has_single_means = are_single_means(sides)
     has_no_spread = all(has_single_value(side) for side in sides)
     if is_replaced or has_single_means or has_no_spread:
@@ -106,8 +106,9 @@ def _has_no_test(limit: Threshold, sides: Sequence[Elections]) -> bool:
     if any(map(has_single_value, compared)):
         return True
     is_stated = any(side.method.is_summary for side in compared)
+    are_means = all(side.are_means for side in compared)
     # A median of means cannot be compared with a median of single rounds, which may be random.
-    return limit.metric == MEDIAN and (is_stated or all(side.are_means for side in compared))
+    return limit.metric == MEDIAN and (is_stated or are_means)
 
 
 def _of_runs(name: str, limit: Threshold, sides: Sequence[Elections]) -> CheckResult:
@@ -155,7 +156,9 @@ def _of_failures(
     result = replace(result, reference=reference, value=rate)
     low, high = limit.bounds(reference)
     change = rate - (reference or 0.0)
-    if (high is None or change <= high) and (low is None or change >= low):
+    meets_high = high is None or change <= high
+    meets_low = low is None or change >= low
+    if meets_high and meets_low:
         return replace(result, status=OK)
     is_clear = reference is None or fails_more_often(new, old) or fails_more_often(old, new)
     return replace(result, status=BREACHED if is_clear else UNDECIDED)

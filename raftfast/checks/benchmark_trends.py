@@ -80,6 +80,7 @@ def _of_times(trend: Trend, first: Elections, last: Elections, *, by_runs: bool)
     if trend.total is None:
         return UNDECIDED
     if trend.has_changed:
-        return SLOWER if (trend.total.ci95[0] or 0) > 0 else FASTER
+        has_risen = (trend.total.ci95[0] or 0) > 0
+        return SLOWER if has_risen else FASTER
     is_narrow = all(end is not None and abs(end - 1) <= BAND for end in trend.total.ratio_ci95)
     return SAME if is_narrow else UNDECIDED

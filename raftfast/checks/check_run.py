@@ -102,13 +102,14 @@ class CheckRun:
             for breach in part.breaches:
                 if part.version and not part.same:
                     rules += corrected_rules(part.entry.scenario, part.version, breach.metric)
-        return [*dict.fromkeys(rules)]
+        return list(dict.fromkeys(rules))
 
     @property
     def mostly_failed(self) -> list[str]:
         """A clause for each part in which most trials had no leader, or most rounds failed."""
         counts = [
-            (x.name, x.record.censored, x.record.trials, "had no leader") for x in self.checked
+            (part.name, part.record.censored, part.record.trials, "had no leader")
+            for part in self.checked
         ]
         for part in self.measured:
             outcome = "failed" if part.is_benchmark else "had no leader"
@@ -122,8 +123,11 @@ class CheckRun:
     @property
     def untested_limits(self) -> list[str]:
         """The absolute limits that could be missed twofold without the sample showing it."""
-        hidden = (x for x in self.results if x.counted != RUNS and power.hides_twice_the_limit(x))
-        return [*dict.fromkeys(f"{x.label} {x.threshold.text}" for x in hidden if x.threshold)]
+        limits = []
+        for result in self.results:
+            if result.threshold and result.counted != RUNS and power.hides_twice_the_limit(result):
+                limits.append(f"{result.label} {result.threshold.text}")
+        return list(dict.fromkeys(limits))
 
     @property
     def unknown_metrics(self) -> list[str]:
@@ -131,10 +135,15 @@ class CheckRun:
 
         Relative limits on measured elections are left out, as their failures have their own limit.
         """
-        results = [x for part in self.checked for x in part.results if not x.is_stand_in]
-        measured = (x for part in self.measured for x in part.results)
-        results += (x for x in measured if x.threshold and not x.threshold.is_relative)
-        return [*dict.fromkeys(x.label for x in results if power.is_censored(x))]
+        results: list[CheckResult] = []
+        for scenario in self.checked:
+            results += [result for result in scenario.results if not result.is_stand_in]
+        for part in self.measured:
+            for result in part.results:
+                if result.threshold and not result.threshold.is_relative:
+                    results.append(result)
+        labels = [result.label for result in results if power.is_censored(result)]
+        return list(dict.fromkeys(labels))
 
     @property
     def gaps(self) -> list[str]:
@@ -167,21 +176,26 @@ class CheckRun:
 
     def _unchecked(self) -> int:
         """Return the number of unchecked thresholds that could hide a regression."""
+        excused = 0
         if self.baseline is None:
             # A user who sets absolute limits has not asked for the default "*".
-            limited = (x.thresholds for x in self.checklist.entries if x.thresholds[1:])
-            excused = sum(own[-1] is DEFAULTS[0] for own in limited)
+            for entry in self.checklist.entries:
+                if len(entry.thresholds) > 1 and entry.thresholds[-1] is DEFAULTS[0]:
+                    excused += 1
         else:
             # A pull request may add a benchmark.
-            added = (part for part in self.measured if part.are_runs and not part.before)
-            excused = sum(x.words == NO_BASELINE for part in added for x in part.results)
+            for part in self.measured:
+                if part.are_runs and not part.before:
+                    excused += sum(result.words == NO_BASELINE for result in part.results)
         return sum(result.status == UNCHECKED for result in self.results) - excused
 
     @property
     def unlike_iterations(self) -> list[str]:
         """The benchmarks whose verdict depends on the time of the timer itself."""
         return [
-            x.benchmark for x in self.measured if any(y.words == CALIBRATION for y in x.results)
+            part.benchmark
+            for part in self.measured
+            if any(result.words == CALIBRATION for result in part.results)
         ]
 
     @property
@@ -202,7 +216,8 @@ class CheckRun:
         for part in self.measured:
             if part.before and not part.is_benchmark:
                 name = f"elections of {part.benchmark}" if part.benchmark else part.name
-                what, now, then = f"{name} found no leader", part.elections, part.before
+                what = f"{name} found no leader"
+                now, then = part.elections, part.before
                 counts.append((what, now.failures, now.size, then.failures, then.size))
         clauses = [
             f"{failures:,} of {size:,} {what} ({before:,} of {total:,} in the baseline)"
@@ -210,7 +225,8 @@ class CheckRun:
             if failures * total > before * size
         ]
         compared = (part.sides for part in self.benchmarks if part.before and not part.are_runs)
-        if failing := sum(failure_rate(new) > failure_rate(old) for old, new in compared):
+        failing = sum(failure_rate(new) > failure_rate(old) for old, new in compared)
+        if failing:
             clauses.append(
                 f"{counted(failing, 'benchmark')} failed more often than in the baseline"
             )
@@ -228,10 +244,14 @@ class CheckRun:
     @property
     def exit_code(self) -> int:
         """The exit code: 1 for a safety violation, 3 for a breach, 4 for an incomplete check."""
-        if self.violations or self.breaches:
-            return 1 if self.violations else 3
+        if self.violations:
+            return 1
+        if self.breaches:
+            return 3
         lacks_benchmarks = self.missing and not self.may_miss
-        if lacks_benchmarks or self.is_mixed or (self.is_strict and self.gaps):
+        if lacks_benchmarks or self.is_mixed:
+            return BaselineError.exit_code
+        if self.is_strict and self.gaps:
             return BaselineError.exit_code
         return 0
 
@@ -252,6 +272,7 @@ class CheckRun:
         for problem in self.mostly_failed:
             warning = f"warning: {problem}, so this baseline can hardly show a regression"
             warnings.warn(warning, Notice, 2)
-        records = {x.name: x.rerun() if x.rerun else x.record for x in self.checked}
-        save(path, records, self.engine, {x.benchmark: x.elections for x in self.measured})
+        records = {part.name: part.rerun() if part.rerun else part.record for part in self.checked}
+        measured = {part.benchmark: part.elections for part in self.measured}
+        save(path, records, self.engine, measured)
         return True

@@ -15,17 +15,13 @@ from ..errors import InputError, Notice
 from ..readers.reading import announce, collecting, readings
 
 _NO_BLOB = "0" * 40
-_SETTINGS = [
-    word
-    for setting in (
-        "log.diffMerges=first-parent",
-        "log.showRoot=true",
-        "diff.relative=false",
-        "i18n.logOutputEncoding=UTF-8",
-        "color.ui=never",
-    )
-    for word in ("-c", setting)
-]
+_SETTINGS = (
+    "log.diffMerges=first-parent",
+    "log.showRoot=true",
+    "diff.relative=false",
+    "i18n.logOutputEncoding=UTF-8",
+    "color.ui=never",
+)
 """These override the user's settings, which must not change the history."""
 
 
@@ -48,9 +44,13 @@ class Commit(NamedTuple):
 
 def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
     """Run git and return its output. On failure, raise InputError with git's first error line."""
+    command = ["git"]
+    for setting in _SETTINGS:
+        command += ["-c", setting]
+    command += ["--literal-pathspecs", "-C", folder or ".", *words]
     try:
         done = subprocess.run(
-            ["git", *_SETTINGS, "--literal-pathspecs", "-C", folder or ".", *words],
+            command,
             input=stdin,
             capture_output=True,
             check=False,
@@ -69,7 +69,8 @@ def _environment() -> dict[str, str]:
     environment = {**os.environ, "LC_ALL": "C"}
     if store := os.environ.get("GIT_DIR"):
         parent, name = os.path.split(os.path.abspath(store))
-        tree = os.environ.get("GIT_WORK_TREE") or (parent if name == ".git" else ".")
+        default_tree = parent if name == ".git" else "."
+        tree = os.environ.get("GIT_WORK_TREE") or default_tree
         environment |= {"GIT_DIR": os.path.abspath(store), "GIT_WORK_TREE": os.path.abspath(tree)}
     return environment
 
@@ -97,7 +98,10 @@ def resolved(name: str) -> str:
     """
     revision, _, path = name.partition(":")
     here = f"{revision}:./{path}"
-    if path.startswith(("./", "../")) or not (folder := subfolder()) or not _exists(here):
+    if path.startswith(("./", "../")):
+        return name
+    folder = subfolder()
+    if not folder or not _exists(here):
         return name
     if not _exists(name):
         warnings.warn(f"{name} is read as {here}, which is {folder}{path}", Notice, 2)
@@ -170,10 +174,15 @@ def commits(path: str) -> list[Commit]:
     listed = []
     for entry in output.decode(errors="replace").split("\1")[1:]:
         fields = entry.rstrip("\0\n").split("\0")
-        if len(fields) > 4 and not (blob := fields[3].split()[3]).startswith(_NO_BLOB):
-            listed.append(Commit(fields[0], fields[1], fields[2], fields[-1], blob))
-            if fields[3].split()[4].startswith("C"):
-                break  # Any two baselines are similar enough for git to see a copy.
+        if len(fields) <= 4:
+            continue
+        commit_id, date, subject, raw_diff = fields[:4]
+        blob, status = raw_diff.split()[3:5]
+        if blob.startswith(_NO_BLOB):
+            continue
+        listed.append(Commit(commit_id, date, subject, fields[-1], blob))
+        if status.startswith("C"):
+            break  # Any two baselines are similar enough for git to see a copy.
     if not listed:
         remedy = "commit it, or list several files from oldest to newest"
         raise InputError(f"git does not track this file; {remedy}", source=path)
@@ -189,5 +198,9 @@ def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:
         for _ in blobs:
             end = output.index(b"\n", at)
             size = output[at:end].rpartition(b" ")[2]
-            at = end + 1 + (int(size) + 1 if size.isdigit() else 0)  # A blob may be missing.
-            yield output[end + 1 : max(end + 1, at - 1)]
+            at = end + 1
+            if size.isdigit():
+                yield output[at : at + int(size)]
+                at += int(size) + 1
+            else:  # The blob is missing.
+                yield b""

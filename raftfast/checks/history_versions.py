@@ -20,7 +20,9 @@ def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
     baseline.
     """
     commits = git.commits(path)
-    versions, notes, problems = [], [], []
+    versions = []
+    notes = []
+    problems = []
     latest = b""
 
     def parse(commit: git.Commit, content: bytes, *, whole: bool) -> Baseline:
@@ -36,8 +38,10 @@ def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
             problems.append(error)
             continue
         whole = cache(partial(load, commit))
-        about = commit.id[:7], commit.subject, commit.date
-        versions.append(Version(*about, baseline.scenarios, baseline.elections(), whole))
+        measured = baseline.elections()
+        versions.append(
+            Version(commit.id[:7], commit.subject, commit.date, baseline.scenarios, measured, whole)
+        )
     if not versions:
         raise problems[-1]
     if problems:

@@ -19,7 +19,8 @@ from ..statistics.metric import full_metric
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
 
-_SCENARIO, _MEASURED = "scenario", "measured"
+_SCENARIO = "scenario"
+_MEASURED = "measured"
 _SOURCES = ("preset", "under")
 _MIB_MAX = 2
 _PART = re.compile(
@@ -70,7 +71,8 @@ def of_key(source: str, scenario: Scenario, key: str) -> Place:
         places.append((path, None, _read(path)[1]))
     places.append((source, None, own))
     behind = [name for name, setting in scenario.declared_settings.items() if key in setting.sets]
-    for wanted in ((key, *(f"{SETTINGS}.{name}" for name in behind)), _SOURCES, ("name",)):
+    setting_keys = [f"{SETTINGS}.{name}" for name in behind]
+    for wanted in ((key, *setting_keys), _SOURCES, ("name",)):
         for path, inside, statements in places:
             if line := _line(statements, inside, wanted):
                 return Place(path, line)
@@ -85,25 +87,30 @@ def of_error(error: InputError, checklist: str) -> Place | None:
     if error.line is not None:
         return Place(path, error.line)
     tables, statements = _read(path)
-    number, key = _number(tables, path, error.source), error.key or ""
+    number = _number(tables, path, error.source)
+    key = error.key or ""
     if error.source == source_of(path):
         key = f"{_MEASURED}.{key}"
     elif number is None and error.source != path:
         return None
     if match := _NUMBERED.match(key):
-        number, key = int(match[1]), key[match.end() :]
+        number = int(match[1])
+        key = key[match.end() :]
     # Shorten the key step by step, because a.b.uniform[0] may be set on the line for a.b.
     while key:
         if line := _line(statements, number, _meanings(key)):
             return Place(path, line)
-        key = key.rpartition("[" if key.endswith("]") else ".")[0]
+        separator = "[" if key.endswith("]") else "."
+        key = key.rpartition(separator)[0]
     return Place(path, _line(statements, number, ("",)))
 
 
 def _number(tables: Mapping[str, Any], path: str, source: str | None) -> int | None:
     """Return the index of the scenario that errors name as `source`."""
     scenarios = tables.get(_SCENARIO)
-    for i, table in enumerate(scenarios if isinstance(scenarios, list) else ()):
+    if not isinstance(scenarios, list):
+        return None
+    for i, table in enumerate(scenarios):
         if isinstance(table, Mapping) and source_of(path, table.get("name", "")) == source:
             return i
     return None
@@ -126,16 +133,22 @@ def _read(path: str) -> tuple[dict[str, Any], list[_Statement]]:
     try:
         text = read_text(path, "a TOML file", most_mib=_MIB_MAX, pipes=False)
         text = text.replace("\r\n", "\n").replace("\r", "\n")
-        return tomllib.loads(text), [*_statements(text)]
+        return tomllib.loads(text), list(_statements(text))
     except (InputError, ValueError, RecursionError):
         return {}, []
 
 
 def _statements(text: str) -> Iterator[_Statement]:
     header: list[str] = []
-    line, start, depth, scenarios = 1, 0, 0, 0
+    line = 1
+    start = 0
+    depth = 0
+    scenarios = 0
     for part in _PART.finditer(f"{text}\n"):
-        depth += (part[0] in ("[", "{")) - (part[0] in ("]", "}"))
+        if part[0] in ("[", "{"):
+            depth += 1
+        elif part[0] in ("]", "}"):
+            depth -= 1
         if part[0] != "\n" or depth:
             continue
         statement = text[start : part.start()]
@@ -143,13 +156,15 @@ def _statements(text: str) -> Iterator[_Statement]:
         is_header = statement.lstrip().startswith("[")
         if is_header:
             header = _path(tables)
-            scenarios += header == [_SCENARIO] and statement.lstrip().startswith("[[")
+            if header == [_SCENARIO] and statement.lstrip().startswith("[["):
+                scenarios += 1
         inside = scenarios > 0 and header[:1] == [_SCENARIO]
-        table = ".".join(header[inside:])
+        table = ".".join(header[1:] if inside else header)
         keys = [table] if is_header else [key for key, _ in dotted_items(tables, table)]
         if keys:
             number = scenarios - 1 if inside else None
-            yield _Statement(line, frozenset(x for key in keys for x in _meanings(key)), number)
+            full_keys = frozenset(meaning for key in keys for meaning in _meanings(key))
+            yield _Statement(line, full_keys, number)
         line += statement.count("\n") + 1
         start = part.end()
 
@@ -159,7 +174,7 @@ def _meanings(key: str) -> list[str]:
     start, table, metric = key.partition("thresholds.")
     if table:
         main_times = ("election_ms", "unavailable_ms", "committed_ms")
-        return [start + table + full_metric(metric, x) for x in main_times]
+        return [start + table + full_metric(metric, main_time) for main_time in main_times]
     try:
         return [whole_key(key)]
     except InputError:  # The key is ambiguous.
@@ -171,7 +186,8 @@ def _path(tables: Any) -> list[str]:
     names = []
     while tables:
         ((name, tables),) = tables.items()
-        tables = tables[0] if isinstance(tables, list) else tables
+        if isinstance(tables, list):
+            tables = tables[0]
         names.append(name)
     return names
 

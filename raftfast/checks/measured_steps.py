@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 import numpy as np
 
@@ -28,7 +29,8 @@ def steps_of_times(runs: Mapping[int, Elections]) -> tuple[list[int], bool]:
 
     Steps show most clearly in the fastest elections, so those are searched before the whole mean.
     """
-    if not (timed := [i for i, run in runs.items() if run.sample.seen]):
+    timed = [i for i, run in runs.items() if run.sample.seen]
+    if not timed:
         return [], False
     places: list[int] = []
     for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
@@ -43,13 +45,15 @@ def steps_of_metric(metric: str, runs: Mapping[int, Elections], known: list[int]
     if Metric.of(metric).is_time:  # A run without any leader has no time that could step.
         runs = {i: run for i, run in runs.items() if run.sample.seen}
     versions = list(runs)
-    if not any(shares := _telling_shares(metric, list(runs.values()))):
+    shares = _rare_shares(metric, list(runs.values()))
+    if not any(shares):
         return known
     sizes = np.array([run.size for run in runs.values()])
     # The arcsine transform makes the variance of a share independent of the share.
     values = np.arcsin(np.sqrt((sizes * shares + 3 / 8) / (sizes + 3 / 4)))
     variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
-    alpha, places = _level(_ALPHA_OTHERS, len(runs)), [*map(versions.index, known)]
+    alpha = _level(_ALPHA_OTHERS, len(runs))
+    places = [versions.index(version) for version in known]
     return [versions[i] for i in find_steps(values, variances, alpha, degrees, places)]
 
 
@@ -58,7 +62,7 @@ def _level(alpha: float, runs: int) -> float:
     return alpha * min(1.0, max(0.25, runs / 30))
 
 
-def _telling_shares(metric: str, runs: Sequence[Elections]) -> list[float]:
+def _rare_shares(metric: str, runs: Sequence[Elections]) -> list[float]:
     """Return the share of each run that can move a metric while the typical times stay the same."""
     named = Metric.of(metric)
     samples = [run.sample for run in runs]
@@ -73,7 +77,13 @@ def _telling_shares(metric: str, runs: Sequence[Elections]) -> list[float]:
     return [float(np.mean(sample.by_trial > mark_ms)) for sample in samples]
 
 
-def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats, float]:
+class _LogMeans(NamedTuple):
+    values: Floats
+    variances: Floats
+    degrees: float
+
+
+def _log_means(runs: Sequence[Elections], share: float) -> _LogMeans:
     """Return the mean logarithm of each run's times, its variance, and the degrees of freedom.
 
     The times are first capped at the quantile `share` of all runs together. With polled times, a
@@ -84,14 +94,16 @@ def _log_means(runs: Sequence[Elections], share: float) -> tuple[Floats, Floats,
     else:
         times = [run.sample.ascending[: run.sample.seen] for run in runs]
         cap_ms = float(np.quantile(np.concatenate(times), share)) + 1e-9
-        moments = [SampleMoments.of(np.log(np.clip(x, 1e-3 * cap_ms, cap_ms))) for x in times]
+        capped = (np.clip(times_ms, 1e-3 * cap_ms, cap_ms) for times_ms in times)
+        moments = [SampleMoments.of(np.log(times_ms)) for times_ms in capped]
     sizes = np.array([part.size for part in moments])
     squares = np.array([part.squares for part in moments])
     degrees = int(sizes.sum()) - sizes.size
     pooled = squares.sum() / degrees if degrees else 1.0
     # A run that has not seen the rare times would seem more precise than it is.
     variances = np.maximum(squares / np.maximum(sizes - 1, 1), pooled) / sizes
-    return np.array([part.mean for part in moments]), variances, degrees or math.inf
+    means = np.array([part.mean for part in moments])
+    return _LogMeans(means, variances, degrees or math.inf)
 
 
 def _of_logarithms(run: Elections) -> SampleMoments:

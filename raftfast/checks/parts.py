@@ -130,8 +130,12 @@ class CheckedElections(CheckedPart):
         """Whether a side has too few runs for a time that was compared run by run."""
         if self.are_runs and has_few_runs(self.sides):
             return True
-        compared = [x for x in self.results if x.counted == RUNS and x.reference is not None]
-        return any(has_few_runs(self.sides, x.metric) for x in compared if x.metric != CENSORED)
+        for result in self.results:
+            if result.counted != RUNS or result.reference is None:
+                continue
+            if result.metric != CENSORED and has_few_runs(self.sides, result.metric):
+                return True
+        return False
 
     @property
     def absences(self) -> int:
@@ -145,7 +149,9 @@ class CheckedElections(CheckedPart):
     @property
     def other_column(self) -> str:
         """The column from which the baseline was read, if these times come from another one."""
-        earlier = self.before.method.column if self.before and self.sample.seen else ""
+        if not self.before or not self.sample.seen:
+            return ""
+        earlier = self.before.method.column
         return "" if earlier == self.elections.method.column else earlier
 
     @property

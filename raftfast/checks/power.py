@@ -45,9 +45,16 @@ class AlarmBudget(NamedTuple):
 
     @classmethod
     def of(cls, pending: Sequence[CheckResult], speeds: int, looks: int) -> AlarmBudget:
-        covered = sum(not x.has_own_threshold and not x.evidence.exact for x in pending)
-        ranked = {(x.scenario, Metric.of(x.metric).column) for x in pending if x.rank_p is not None}
-        return cls(speeds + sum(map(_is_counted, pending)), covered, len(ranked), looks)
+        named = speeds + sum(_is_counted(result) for result in pending)
+        covered = sum(
+            not result.has_own_threshold and not result.evidence.exact for result in pending
+        )
+        ranked = {
+            (result.scenario, Metric.of(result.metric).column)
+            for result in pending
+            if result.rank_p is not None
+        }
+        return cls(named, covered, len(ranked), looks)
 
     @property
     def of_ranks(self) -> float:
@@ -60,19 +67,26 @@ class AlarmBudget(NamedTuple):
         if result and not _is_counted(result):
             more = 1 if result.has_own_threshold else self.covered
         tests = self.looks * max(1, self.named + more)
-        return interval_factor(tests / 2 if result and _has_both_tails(result) else tests)
+        if result and _has_both_tails(result):
+            return interval_factor(tests / 2)
+        return interval_factor(tests)
 
     def settled(self, pending: Sequence[CheckResult]) -> list[CheckResult]:
         """Give each result of one part its status, and keep the useful fallback limits."""
-        results = [x.settled(self.factor(x), self.of_ranks) for x in pending]
-        breached = limits_by_column(
-            [x for x in results if x.status == BREACHED and not x.is_stand_in]
-        )
-        results = [
-            x for x in results if not (x.is_stand_in and Metric.of(x.metric).column in breached)
+        results = [result.settled(self.factor(result), self.of_ranks) for result in pending]
+        breaches = [
+            result for result in results if result.status == BREACHED and not result.is_stand_in
         ]
-        added = {x.metric for x in results if x.is_stand_in}
-        return [x for x in results if x.threshold or plain(x.metric) not in added]
+        breached_columns = limits_by_column(breaches)
+        kept = []
+        for result in results:
+            is_redundant = (
+                result.is_stand_in and Metric.of(result.metric).column in breached_columns
+            )
+            if not is_redundant:
+                kept.append(result)
+        added = {result.metric for result in kept if result.is_stand_in}
+        return [result for result in kept if result.threshold or plain(result.metric) not in added]
 
 
 def _has_both_tails(result: CheckResult) -> bool:
@@ -103,30 +117,39 @@ def _is_counted(result: CheckResult) -> bool:
 def limits_by_column(results: Sequence[CheckResult]) -> dict[str, list[CheckResult]]:
     """Group the results of the limits on a slowdown by their measurement, such as election_ms."""
     groups: dict[str, list[CheckResult]] = {}
-    for x in results:
-        is_level = x.metric not in (*AGAINST, THROUGHPUT, ALL) and not is_rate(x.metric)
-        if x.threshold and limits_slowdown(x.threshold) and is_level and x.status != UNCHECKED:
-            groups.setdefault(Metric.of(x.metric).column, []).append(x)
+    for result in results:
+        if result.metric in (*AGAINST, THROUGHPUT, ALL) or is_rate(result.metric):
+            continue
+        if result.threshold and limits_slowdown(result.threshold) and result.status != UNCHECKED:
+            column = Metric.of(result.metric).column
+            groups.setdefault(column, []).append(result)
     return {
         column: group
         for column, group in groups.items()
-        if column in ("election_ms", "committed_ms") or any(x.has_own_threshold for x in group)
+        if column in ("election_ms", "committed_ms")
+        or any(result.has_own_threshold for result in group)
     }
 
 
 def is_too_small(results: Sequence[CheckResult], budget: AlarmBudget) -> bool:
     """Return whether some measurement with a relative limit could have doubled unnoticed."""
-    groups = [*limits_by_column(results).values()]
-    groups += ([x] for x in results if x.metric == CHANGES and x.reference is not None)
-    return not all(
-        any(x.could_show_doubling(budget.factor(x), budget.of_ranks) for x in group)
-        for group in groups
-    )
+    groups = list(limits_by_column(results).values())
+    for result in results:
+        if result.metric == CHANGES and result.reference is not None:
+            groups.append([result])
+
+    def can_show_doubling(group: Sequence[CheckResult]) -> bool:
+        return any(
+            result.could_show_doubling(budget.factor(result), budget.of_ranks) for result in group
+        )
+
+    return not all(can_show_doubling(group) for group in groups)
 
 
 def hides_twice_the_limit(result: CheckResult) -> bool:
     """Return whether the sample leaves open that a metric misses its absolute limit twofold."""
-    threshold, (low, high) = result.threshold, result.ends
+    threshold = result.threshold
+    low, high = result.ends
     if result.status != UNDECIDED or threshold is None or threshold.is_relative:
         return False
     if is_censored(result):  # More trials would not help.
@@ -136,7 +159,8 @@ def hides_twice_the_limit(result: CheckResult) -> bool:
     if not threshold.low or (is_rate(result.metric) and threshold.low == 1):
         return False
     # For a share such as the availability, the rest up to 100 % is what doubles.
-    least = max(threshold.low / 2, 2 * threshold.low - 1 if is_rate(result.metric) else 0)
+    least_share = 2 * threshold.low - 1 if is_rate(result.metric) else 0
+    least = max(threshold.low / 2, least_share)
     return low is None or low < least
 
 
@@ -148,7 +172,8 @@ def is_censored(result: CheckResult) -> bool:
 
 def is_insensitive(result: CheckResult) -> bool:
     """Return whether the interval of a change is unknown, or reaches far beyond its limit."""
-    (low, high), most = result.evidence.ends, result.evidence.high
+    low, high = result.evidence.ends
+    most = result.evidence.high
     if low is None or high is None or most is None or result.reference is None:
         return True
     return high > most + _INSENSITIVE * result.reference

@@ -95,25 +95,33 @@ class CheckResult:
         if self.status:
             return self
         status = status_of(self.evidence, factor)
-        if status == UNDECIDED and self.rank_p is not None and (self.is_far or self.rank_p < level):
+        is_rank_breach = self.rank_p is not None and (self.is_far or self.rank_p < level)
+        if status == UNDECIDED and is_rank_breach:
             words = f"p = {self.rank_p:.2g} in an exact rank test"
             return replace(self, status=BREACHED, words=words)
         if status == BREACHED and self.at_least[1] is None:
             is_hidden = self.metric.endswith("mean") and self.evidence.p_of_interval() == 1
             words = "which is clear once the outliers are capped" if is_hidden else ""
             return replace(self, status=status, words=words)
-        if status != UNDECIDED or self.words:
-            return replace(self, status=status, words="" if status == OK else self.words)
+        if status == OK:
+            return replace(self, status=status, words="")
+        if status == BREACHED or self.words:
+            return replace(self, status=status)
+        return self._undecided(factor)
+
+    def _undecided(self, factor: float) -> CheckResult:
+        """Return the result as undecided, and say what would settle it or what it rules out."""
         more = more_trials(self.evidence, self.trials, factor)
         if more is None or more > _TRIALS_MAX:
-            return replace(self, status=status, words=self._sensitivity(factor))
+            return replace(self, status=UNDECIDED, words=self._sensitivity(factor))
         also = ", in the baseline too," if self.reference is not None else ""
         words = f"about {rounded(more):,} more {self.counted}{also} would settle it"
-        return replace(self, status=status, words=words, more_trials=more)
+        return replace(self, status=UNDECIDED, words=words, more_trials=more)
 
     def could_show_doubling(self, factor: float, level: float) -> bool:
         """Return whether a sample of this size and spread would show twice the baseline's value."""
-        estimate, low = self.evidence.estimate, self.evidence.ends[0]
+        estimate = self.evidence.estimate
+        low = self.evidence.ends[0]
         if self.doubled_p < level:
             return True
         if estimate is None or low is None or self.reference is None or self.trials < 2:
@@ -124,24 +132,35 @@ class CheckResult:
         if not self.reference or not self.value:
             return True
         margin = (self.evidence.high or 0.0) / self.reference
-        return 2 * (1 - reach / self.value) > 1 + (margin if margin < 1 else 0)
+        # If the limit allows a doubling, the doubling only needs to show.
+        needed = 1 + margin if margin < 1 else 1
+        return 2 * (1 - reach / self.value) > needed
 
     def _sensitivity(self, factor: float) -> str:
         """Say how large a regression this sample would have found."""
-        estimate, (low, high), evidence = self.evidence.estimate, self.evidence.ends, self.evidence
+        evidence = self.evidence
+        estimate = evidence.estimate
+        low, high = evidence.ends
         if self.reference is None or estimate is None or self.metric in AGAINST:
             return ""
-        way, bound, end = "rise", evidence.high, low
-        if bound is None:
-            way, bound = "fall", -(evidence.low or 0.0)
+        if evidence.high is not None:
+            way = "rise"
+            bound = evidence.high
+            end = low
+        else:
+            way = "fall"
+            bound = -(evidence.low or 0.0)
             end = None if high is None else 2 * estimate - high
-        if (least := detectable(estimate, (end, None), factor)) is None:
-            return f"these {self.counted} are too few to show a {way}" if end is None else ""
+        too_few = f"these {self.counted} are too few to show a {way}"
+        least = detectable(estimate, (end, None), factor)
+        if least is None:
+            return too_few if end is None else ""
         if Metric.of(self.metric).quantile:  # Its interval varies too much to predict from it.
             return ""
         if is_rate(self.metric):
-            if bound + least > (1 - self.reference if way == "rise" else self.reference):
-                return f"these {self.counted} are too few to show a {way}"
+            room = 1 - self.reference if way == "rise" else self.reference
+            if bound + least > room:
+                return too_few
             size = f"{number(100 * (bound + least), 2)} points"
         elif self.reference:
             way = f"uniform {way}"  # A change in only the slowest times can stay hidden.
@@ -182,12 +201,16 @@ class CheckResult:
         Without a baseline, the string shows the new value and its interval. If neither value is
         known, the string is empty.
         """
-        if self.value is self.reference is None and not any(self.at_least):
+        if self.value is None and self.reference is None and not any(self.at_least):
             return ""
         unit, unit_ms = self._unit()
 
         def text(value: float | None, least: float | None = None) -> str:
-            return figure_text(self.metric, value and value / unit_ms, least and least / unit_ms)
+            if value:
+                value = value / unit_ms
+            if least:
+                least = least / unit_ms
+            return figure_text(self.metric, value, least)
 
         now = text(self.value, self.at_least[1])
         if self.reference is not None or self.at_least[0] is not None:
@@ -202,7 +225,7 @@ class CheckResult:
 
     def _unit(self) -> tuple[str, float]:
         """Return the unit of `values` with a leading space, and the factor that it stands for."""
-        figures = [x for x in (self.reference, self.value, *self.at_least) if x]
+        figures = [figure for figure in (self.reference, self.value, *self.at_least) if figure]
         if self.benchmark is None or not figures or not Metric.of(self.metric).is_time:
             return unit_of(self.metric), 1.0
         unit, unit_ms = fitting_unit(min(figures))
@@ -215,8 +238,15 @@ class CheckResult:
         verbs = {OK: "holds", BREACHED: "breaches", UNDECIDED: "may breach"}
         verb = verbs.get(self.status, "was not checked against")
         standing = "has no threshold" if self.threshold is None else f"{verb} {self.threshold.text}"
-        change, why = self.change and f"[{self.change}]", self.words and f"({self.words})"
-        return " ".join(filter(None, [f"{self.label}:", self.values, change, standing, why]))
+        parts = [f"{self.label}:"]
+        if values := self.values:
+            parts.append(values)
+        if change := self.change:
+            parts.append(f"[{change}]")
+        parts.append(standing)
+        if self.words:
+            parts.append(f"({self.words})")
+        return " ".join(parts)
 
 
 def benchmark_title(name: str) -> str:
@@ -233,7 +263,9 @@ def figure_text(metric: str, value: float | None, least: float | None) -> str:
 
 def least_change_text(metric: str, reference: float, least: float) -> str:
     """Format the rise that the lower bound of a value shows, if it shows any."""
-    return f"at least {change_text(metric, reference, least, UNKNOWN)}" if least > reference else ""
+    if least > reference:
+        return f"at least {change_text(metric, reference, least, UNKNOWN)}"
+    return ""
 
 
 def as_changes(reference: float | None, ratio_ends: Ends) -> Ends | None:
@@ -246,16 +278,23 @@ def as_changes(reference: float | None, ratio_ends: Ends) -> Ends | None:
 
 def change_text(metric: str, reference: float, value: float | None, interval: Ends) -> str:
     """Format the change in a metric and its interval, as percentages if possible."""
-    scale, unit = (100 / abs(reference), " %") if reference else (1.0, unit_of(metric))
     if is_rate(metric):  # A percentage of a rare rate would treat the baseline as exact.
-        scale, unit = 100, " points"
+        scale: float = 100
+        unit = " points"
+    elif reference:
+        scale = 100 / abs(reference)
+        unit = " %"
+    else:
+        scale = 1.0
+        unit = unit_of(metric)
     ends = [None if end is None else scale * end for end in interval]
     if reference > 0:  # No metric can fall below 0.
         ends = [None if end is None else max(end, -100.0) for end in ends]
     middle = None if value is None else scale * (value - reference)
     if interval == (0, 0) and middle == 0:
         return "unchanged"
-    places = _change_decimals([x for x in (*ends, middle) if x is not None], ends)
+    figures = [figure for figure in (*ends, middle) if figure is not None]
+    places = _change_decimals(figures, ends)
     low, high = (signed(end, places) for end in ends)
     shown = "?" if middle is None else signed(middle, places) + unit
     return shown if ends == [None, None] else f"{shown} ({low} to {high}{unit})"
@@ -271,8 +310,11 @@ def unit_of(metric: str) -> str:
 def _change_decimals(numbers: list[float], ends: list[float | None]) -> int:
     """Return how many decimals (1 to 6) show the first digit of an interval's width."""
     low, high = ends
-    width = abs(high - low) if low is not None and high is not None else 0.0
-    width = width or max((abs(x) for x in numbers), default=0.0)
+    width = 0.0
+    if low is not None and high is not None:
+        width = abs(high - low)
+    if not width:
+        width = max((abs(figure) for figure in numbers), default=0.0)
     places = 1
     while width and width * 10**places < 2 and places < 6:
         places += 1

@@ -20,7 +20,7 @@ from ..statistics.intervals import Z
 from ..statistics.metric import Metric
 from ..statistics.steps import find_steps
 from .baseline import Record
-from .history import HistoryStep, Trend, Version
+from .history import HistoryPoint, HistoryStep, Trend, Version
 from .thresholds import ALONE
 from .trend_points import points_of, proven_steps, variances_of
 
@@ -42,7 +42,8 @@ def scenario_trends(
         # Restricted means can stand in for the means only if they have the same limit.
         if is_censored and named.statistic == "mean":
             limits_ms = {limit_ms(named.column, whole(i).stop) for i in records}
-            named = Metric.of(f"{named.column}.restricted_mean") if len(limits_ms) == 1 else named
+            if len(limits_ms) == 1:
+                named = Metric.of(f"{named.column}.restricted_mean")
         estimates = {
             i: _estimate(named, record, partial(whole, i)) for i, record in records.items()
         }
@@ -53,23 +54,37 @@ def scenario_trends(
         total: Difference | None = unchanged(estimates[first].value)
         if not records[last].repeats(records[first]):
             total = TwoSides(whole(first).side(), whole(last).side(), paired=False).find(metric)
-        # Skip versions that repeat the previous result, because they add no evidence.
-        new = [points[0], *(b for a, b in pairwise(points) if a[1:] != b[1:])]
-        values = np.array([point.value for point in new])
-        places = find_steps(values, variances_of(new), _ALPHA / len(metrics))
-        jumps = [HistoryStep(b.version, a.value, b.value) for a, b in pairwise(new)]
-        own = [jumps[i - 1] for i in places]
-        # The trend is a drift if the small changes between steps add up to a significant change.
-        rest = values[-1] - values[0] - sum(step.after - step.before for step in own)
-        is_drift = bool(own) and abs(float(rest)) > Z * math.sqrt(2 * variances_of(new).mean())
-        steps = proven_steps(jumps if is_drift else own, points, bounds)
+        steps, is_drift = _steps(points, _ALPHA / len(metrics))
+        steps = proven_steps(steps, points, bounds)
         yield Trend(name, metric, known, total, steps, is_drift and bool(steps), bounds)
+
+
+def _steps(points: Sequence[HistoryPoint], alpha: float) -> tuple[list[HistoryStep], bool]:
+    """Return the steps, and whether the trend is a drift, in which every change is a step."""
+    # Skip versions that repeat the previous result, because they add no evidence.
+    distinct = [points[0]]
+    for before, after in pairwise(points):
+        if (before.value, before.ends) != (after.value, after.ends):
+            distinct.append(after)
+    values = np.array([point.value for point in distinct])
+    variances = variances_of(distinct)
+    changes = [
+        HistoryStep(after.version, before.value, after.value)
+        for before, after in pairwise(distinct)
+    ]
+    steps = [changes[place - 1] for place in find_steps(values, variances, alpha)]
+    # The trend is a drift if the small changes between steps add up to a significant change.
+    rest = values[-1] - values[0] - sum(step.after - step.before for step in steps)
+    if steps and abs(float(rest)) > Z * math.sqrt(2 * variances.mean()):
+        return changes, True
+    return steps, False
 
 
 def _estimate(metric: Metric, record: Record, whole: Callable[[], Record]) -> Estimate:
     """Return a metric from the summary, or from the histograms if the summary has no interval."""
     stored = record.stored(metric)
-    is_whole = stored.value is not None and (stored.ends != UNKNOWN or metric.statistic in ALONE)
+    lacks_interval = stored.ends == UNKNOWN and metric.statistic not in ALONE
+    is_whole = stored.value is not None and not lacks_interval
     is_in_histograms = metric.column in COLUMNS or metric.can_be_open
     if is_whole or metric.name in AGAINST or not is_in_histograms:
         return stored
@@ -81,4 +96,8 @@ def _estimate(metric: Metric, record: Record, whole: Callable[[], Record]) -> Es
         return computed
     # The value in the summary is exact, and the centre of its bin may lie on either side of it.
     low, high = computed.ends
-    return Estimate(stored.value, low and min(low, stored.value), high and max(high, stored.value))
+    if low:
+        low = min(low, stored.value)
+    if high:
+        high = max(high, stored.value)
+    return Estimate(stored.value, low, high)

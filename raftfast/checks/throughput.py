@@ -73,14 +73,17 @@ class Meter:
     def __init__(self, scenario: Scenario, trials: int | None = None) -> None:
         self._worker = Worker(engine_config(scenario), engines.name())
         self._seed = scenario.seed
-        trials_tried, taken_s = 1, self._run(1)
+        trials_tried = 1
+        taken_s = self._run(trials_tried)
         # Try only powers of two, so that similar machines choose the same number of trials.
         while taken_s < TURN_S / 2 and trials_tried < _TRIALS_MAX:
             trials_tried *= 2
             taken_s = self._run(trials_tried)
-        fits = trials is not None and trials * taken_s / trials_tried <= TURN_MAX_S
-        self._trials = trials if trials is not None and fits else trials_tried
-        self._rounds = ROUNDS if self._trials > 1 or taken_s < TURN_MAX_S else _ROUNDS_SLOW
+        self._trials = trials_tried
+        if trials is not None and trials * taken_s / trials_tried <= TURN_MAX_S:
+            self._trials = trials
+        is_fast = self._trials > 1 or taken_s < TURN_MAX_S
+        self._rounds = ROUNDS if is_fast else _ROUNDS_SLOW
         self._reference = _reference_work()
         self._repeats = max(1, round(TURN_S / max(_timed(self._reference), 1e-6)))
         self._shares: list[float] = []
@@ -136,13 +139,16 @@ def throughput_result(
 
     `before` is the throughput in the baseline, or None if there is no baseline.
     """
-    is_relative = before is not None if threshold is None else threshold.is_relative
+    is_relative = threshold.is_relative if threshold else before is not None
     if not is_relative:
-        reference, estimated, ends = None, now.value, (now.low, now.high)
+        reference = None
+        estimated = now.value
+        ends = now.low, now.high
     elif before is None:
         return CheckResult(scenario, THROUGHPUT, threshold, UNCHECKED, words="there is no baseline")
     else:
-        reference, estimated = before.value, now.value - before.value
+        reference = before.value
+        estimated = now.value - before.value
         ends = _throughput_change(before, now)
     result = CheckResult(scenario, THROUGHPUT, threshold, ADVICE, reference, now.value, ends)
     if threshold is None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
+from typing import NamedTuple
 
 import numpy as np
 
@@ -14,15 +15,23 @@ from ..statistics.intervals import Z
 from .history import HistoryPoint, HistoryStep
 
 
-def points_of(
-    estimates: Mapping[int, Estimate],
-) -> tuple[list[HistoryPoint], list[HistoryPoint], list[HistoryPoint]]:
-    """Return all points, then those with a value, and then those with only a lower bound."""
-    known = [HistoryPoint(i, x.value, x.ends) for i, x in estimates.items() if x.value is not None]
-    bounds = [
-        HistoryPoint(i, x.at_least, x.ends) for i, x in estimates.items() if x.at_least is not None
-    ]
-    return sorted(known + bounds), known, bounds
+class TrendPoints(NamedTuple):
+    """All points of a trend, the points with a value, and the points with only a lower bound."""
+
+    every: list[HistoryPoint]
+    known: list[HistoryPoint]
+    bounds: list[HistoryPoint]
+
+
+def points_of(estimates: Mapping[int, Estimate]) -> TrendPoints:
+    known = []
+    bounds = []
+    for version, estimate in estimates.items():
+        if estimate.value is not None:
+            known.append(HistoryPoint(version, estimate.value, estimate.ends))
+        if estimate.at_least is not None:
+            bounds.append(HistoryPoint(version, estimate.at_least, estimate.ends))
+    return TrendPoints(sorted(known + bounds), known, bounds)
 
 
 def proven_steps(
@@ -35,7 +44,7 @@ def proven_steps(
         lower, higher = sorted(around[step.version], key=lambda point: point.value)
         return lower not in bounds or (lower.ends[1] or math.inf) < higher.value
 
-    return [*filter(is_proven, steps)]
+    return [step for step in steps if is_proven(step)]
 
 
 def variances_of(points: Sequence[HistoryPoint]) -> Floats:
@@ -43,9 +52,9 @@ def variances_of(points: Sequence[HistoryPoint]) -> Floats:
 
     A point without an interval gets a huge variance, so that it cannot cause a step.
     """
-    reaches = [
-        max((abs(end - point.value) for end in point.ends if end is not None), default=math.nan)
-        for point in points
-    ]
+    reaches = []
+    for point in points:
+        distances = [abs(end - point.value) for end in point.ends if end is not None]
+        reaches.append(max(distances, default=math.nan))
     unknown = 1e3 * max(abs(point.value) for point in points)
     return (np.nan_to_num(reaches, nan=unknown) / Z) ** 2

@@ -50,11 +50,12 @@ def read_elections(
     if isinstance(contents, Output):
         if per not in (None, POOLED):
             raise contents.file.fail(f"is output of {contents.tool}, which --per cannot group")
-        if {*wanted.failed_if} - {NONE}:
+        if set(wanted.failed_if) - {NONE}:
             problem = f"is output of {contents.tool}, which has no column for a rule"
             raise contents.file.fail(f"{problem}; use --failed-if none")
         return benchmark_times(contents, wanted)
-    method, group = _method(contents[0]), wanted.column or ""
+    method = _method(contents[0])
+    group = wanted.column or ""
     is_group = per not in (None, POOLED) and "=" in group
     if is_group and not _has_headings(contents, group.lower()):
         wanted = wanted._replace(column=None, group=group)
@@ -63,7 +64,8 @@ def read_elections(
     has_later = _has_headings(contents, "election_ms", "failover_ms", "followed_ms", "settled_s")
     is_own = bool(method.fault or has_stalls or has_later)
     rules = (NONE, *wanted.failed_if) if is_own else wanted.failed_if
-    column = STALL_MS if has_stalls else wanted.column or ("election_ms" if has_later else None)
+    default_column = "election_ms" if has_later else None
+    column = STALL_MS if has_stalls else wanted.column or default_column
     samples = samples_in(contents, wanted._replace(column=column, failed_if=rules, per=per))
     if per is None and is_own:
         per = VARIANT if VARIANT in map(str.lower, samples.names) else POOLED
@@ -77,22 +79,23 @@ def read_elections(
         groups = {group: groups[group]}
     notes = [f"{counted(len(groups), 'group')} by {per}"] if per not in (None, POOLED) else []
     notes += pooling_notes(samples) if per is None else []
-    left_out, used_names = {**samples.reading.left_out}, [samples.names[i] for i in columns]
-    left_out["other column"] = [x for x in left_out["other column"] if x not in used_names]
+    left_out = dict(samples.reading.left_out)
+    used_names = [samples.names[i] for i in columns]
+    left_out["other column"] = [name for name in left_out["other column"] if name not in used_names]
     reading = samples.reading._replace(notes=(*samples.reading.notes, *notes), left_out=left_out)
     if method.fault:
         groups = {re.sub(f"(?i)^{VARIANT}=", "", name): rows for name, rows in groups.items()}
         # The rows are in the order of their arrival, so a faster variant may come first.
         comments = "\n".join([*contents[0].left_out["comment"], *contents[0].titles]) + "\n"
-        groups = dict(sorted(groups.items(), key=lambda x: not is_reference(x[0], comments)))
+        groups = dict(sorted(groups.items(), key=lambda item: not is_reference(item[0], comments)))
         facts = f"measured by raftfast, with {method.servers} servers and the fault {method.fault}"
         reading = reading._replace(notes=(facts, *reading.notes), left_out={})
     if has_stalls:
         used = {"stall": len(samples.rows)}
         announce(reading._replace(used=used, column=LEADER_CHANGED, unit=None, left_out={}))
         return {
-            f"{method.stalls_name} {name}".strip(): _stalls(samples, x, method)
-            for name, x in groups.items()
+            f"{method.stalls_name} {name}".strip(): _stalls(samples, rows, method)
+            for name, rows in groups.items()
         }
     announce(reading)
     method = replace(
@@ -103,14 +106,7 @@ def read_elections(
         failed_if=wanted.failed_if,
         stall_ms=None,
     )
-    return {
-        name: ElectionTimes(
-            [samples.times_ms[i] for i in rows],
-            method=method,
-            columns=_columns(samples, rows) if is_own else {},
-        )
-        for name, rows in groups.items()
-    }
+    return {name: _times(samples, rows, method, is_own) for name, rows in groups.items()}
 
 
 def outcome_of_stall(leader_changed: bool, election_ms: float | None) -> float:
@@ -119,7 +115,8 @@ def outcome_of_stall(leader_changed: bool, election_ms: float | None) -> float:
 
 
 def _method(table: TextTable) -> Method:
-    first, *others = methods_in([*table.left_out["comment"], *table.titles]) or [Method()]
+    comments = [*table.left_out["comment"], *table.titles]
+    first, *others = methods_in(comments) or [Method()]
     for other in others:
         if conflict := first.conflict(other):
             raise table.file.fail(
@@ -130,7 +127,8 @@ def _method(table: TextTable) -> Method:
 
 def _has_headings(tables: Sequence[TextTable], *headings: str) -> bool:
     rows = (row for table in tables for row in table.rows[:20])
-    return any({*headings} <= {*map(str.lower, row.cells)} for row in rows)
+    needed = set(headings)
+    return any(needed.issubset(map(str.lower, row.cells)) for row in rows)
 
 
 def _columns(samples: Samples, indices: Sequence[int]) -> dict[str, list[float]]:
@@ -142,15 +140,23 @@ def _columns(samples: Samples, indices: Sequence[int]) -> dict[str, list[float]]
             raise samples.file.fail(f"{samples.names[column]} must be a number", row.line)
         return float(cell.replace(",", "."))
 
-    return {
-        name.lower(): [value(samples.rows[i], column) for i in indices]
-        for column, name in enumerate(samples.names)
-        if name.lower() in (*LATER_TIMES, *INCIDENTS)
-    }
+    columns = {}
+    for column, name in enumerate(samples.names):
+        if name.lower() in (*LATER_TIMES, *INCIDENTS):
+            columns[name.lower()] = [value(samples.rows[i], column) for i in indices]
+    return columns
+
+
+def _times(samples: Samples, indices: Sequence[int], method: Method, is_own: bool) -> ElectionTimes:
+    """Return the times in these rows. Only a file of `raftfast measure` has further columns."""
+    times_ms = [samples.times_ms[i] for i in indices]
+    columns = _columns(samples, indices) if is_own else {}
+    return ElectionTimes(times_ms, method=method, columns=columns)
 
 
 def _stalls(samples: Samples, indices: Sequence[int], method: Method) -> ElectionTimes:
-    outcomes, lengths_ms = [], [samples.times_ms[i] for i in indices]
+    outcomes = []
+    lengths_ms = [samples.times_ms[i] for i in indices]
     for i, length_ms in zip(indices, lengths_ms, strict=True):
         cells = dict(zip(map(str.lower, samples.names), samples.rows[i].cells, strict=False))
         changed = truth_of(cells.get(LEADER_CHANGED, ""))

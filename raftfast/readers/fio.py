@@ -36,7 +36,9 @@ def sync_percentiles(text: str, source: str) -> Percentiles:
     """
     tables = [(_CELL.findall(cells), _UNITS_MS[unit]) for unit, cells in _TABLE.findall(text)]
     tables += [(_JSON_CELL.findall(cells), _UNITS_MS["n"]) for cells in _JSON.findall(text)]
-    tables = [(cells, unit_ms) for cells, unit_ms in tables if any(int(x) for _, x in cells)]
+    tables = [
+        (cells, unit_ms) for cells, unit_ms in tables if any(int(value) for _, value in cells)
+    ]
     if not tables:
         problem = "is output of fio without sync percentiles"
         raise InputError(f"{problem}; run fio 3.5 or later with --fdatasync=1", source=source)
@@ -58,6 +60,7 @@ def as_samples(percentiles: Percentiles) -> tuple[float, ...]:
     samples = []
     for share in ((i + 0.5) / _SAMPLES for i in range(_SAMPLES)):
         at = bisect_left(points, (share, 0.0))
-        (low, low_ms), (high, high_ms) = points[at - 1], points[at]
+        low, low_ms = points[at - 1]
+        high, high_ms = points[at]
         samples.append(low_ms + (high_ms - low_ms) * (share - low) / (high - low))
     return tuple(samples)

@@ -96,7 +96,7 @@ def _settings(samples: Samples, rows: Sequence[int]) -> Iterator[tuple[int, floa
         if i == samples.column or _OF_RESULTS.fullmatch(name):
             continue
         cells = [samples.rows[row].cell(i) for row in rows]
-        count = len({*cells})
+        count = len(set(cells))
         if _is_outcome(cells, times_ms) or not 1 < count <= len(cells) / 3:
             continue
         # A test harness runs its settings either in consecutive blocks or in rotation.
@@ -107,4 +107,4 @@ def _settings(samples: Samples, rows: Sequence[int]) -> Iterator[tuple[int, floa
 
 def _is_outcome(cells: Sequence[str], times_ms: Sequence[float]) -> bool:
     """Return whether a column has one value for all elections with a leader."""
-    return len({x for x, ms in zip(cells, times_ms, strict=True) if math.isfinite(ms)}) < 2
+    return len({cell for cell, ms in zip(cells, times_ms, strict=True) if math.isfinite(ms)}) < 2

@@ -37,7 +37,8 @@ def decode(file: TextFile) -> tuple[Any, list[str]] | None:
         return None
     if re.search(r",\s*+[\]}]", text):
         text = _LAST_COMMA.sub(r"\1", text)
-    decoder, at = json.JSONDecoder(), 0
+    decoder = json.JSONDecoder()
+    at = 0
     values: list[Any] = []
     while (at := _BETWEEN.match(text, at).end()) < len(text):  # type: ignore[union-attr]
         try:
@@ -62,7 +63,7 @@ def json_tables(file: TextFile, document: Any) -> list[TextTable]:
     if the document has no table, or if a table has too many cells.
     """
     file = replace(file, counts="item", lines=())
-    tables = [*_tables(file, document, (), [])]
+    tables = list(_tables(file, document, (), []))
     if not tables and isinstance(document, dict) and document:  # One run wrote one record.
         if any(re.fullmatch(r"p\d+|mean|median", key.partition("_")[0]) for key in document):
             raise file.fail("is JSON without a list of times or records; it is a summary")
@@ -84,11 +85,14 @@ def joined_lists(file: TextFile, document: Any) -> list[TextTable]:
         around = []
         for items, outer in lists:
             unit = {key: outer[key] for key in _UNIT_KEYS if is_unit(outer.get(key, ""))}
-            records += (unit | (x if isinstance(x, dict) else {path[-1]: x}) for x in items)
+            records += (
+                unit | (item if isinstance(item, dict) else {path[-1]: item}) for item in items
+            )
             around += [outer] * len(items)
         if any(records):
             table = _of_records(file, records, path[-1])
-            table.name, table.outer = ".".join(path), around
+            table.name = ".".join(path)
+            table.outer = around
             table.fields += (text for _, outer in lists for text in _described(outer))
             if not all(items for items, _ in lists):
                 table.doubt(f"left out the records in which {path[-1]} is empty")
@@ -103,17 +107,25 @@ def _lists(
     if isinstance(value, list):
         if outer:
             yield path, value, outer
-        for record in (x for x in value if isinstance(x, dict)):
-            yield from _lists(record, path, outer)
+        for record in value:
+            if isinstance(record, dict):
+                yield from _lists(record, path, outer)
     elif isinstance(value, dict) and len(path) < _DEPTH_MAX:
-        parts = [*value.values()]
-        if parts[1:] and all(isinstance(x, dict) and x.keys() == parts[0].keys() for x in parts):
-            yield from _lists([{"name": key, **x} for key, x in value.items()], path, outer)
+        if _are_like_records(list(value.values())):
+            records = [{"name": key, **record} for key, record in value.items()]
+            yield from _lists(records, path, outer)
             return
         fields = islice(_fields(value, "", 0), _FIELDS_MAX)
-        outer = outer | {key: cell_of(x) for key, x in fields if x != LIST}
+        outer = outer | {key: cell_of(field) for key, field in fields if field != LIST}
         for key, part in value.items():
             yield from _lists(part, (*path, key), outer)
+
+
+def _are_like_records(parts: Sequence[Any]) -> bool:
+    """Return whether there are several objects, which all have the same keys."""
+    if len(parts) < 2:
+        return False
+    return all(isinstance(part, dict) and part.keys() == parts[0].keys() for part in parts)
 
 
 def cell_of(value: Any) -> str:
@@ -136,7 +148,7 @@ def _tables(
                 table.left_out["key"] += [other for other in outer if other != key]
                 table.fields += _described(outer, key)
                 units = (outer.get(name) for name in _UNIT_KEYS)
-                table.titles += [x for x in units if isinstance(x, str) and is_unit(x)]
+                table.titles += [unit for unit in units if isinstance(unit, str) and is_unit(unit)]
         yield table
         return
     for name, part in value.items() if isinstance(value, dict) else enumerate(value, 1):
@@ -145,25 +157,30 @@ def _tables(
 
 def _described(record: Mapping[str, Any], without: str = "") -> list[str]:
     """Return "key: value" for the first fields of an object. The value of a list is its length."""
-    fields = islice(((k, x) for k, x in record.items() if k != without), _FIELDS_MAX)
-    return [f"{k}: {len(x) if isinstance(x, list | dict) else str(x)[:40]}" for k, x in fields]
+    fields = ((key, value) for key, value in record.items() if key != without)
+    return [
+        f"{key}: {len(value) if isinstance(value, list | dict) else str(value)[:40]}"
+        for key, value in islice(fields, _FIELDS_MAX)
+    ]
 
 
 def _table(file: TextFile, value: list[Any] | dict[str, Any], name: str) -> TextTable | None:
     """Convert a JSON value to a table, or return None if it is at most a container of tables."""
-    parts = [*value.values()] if isinstance(value, dict) else value
+    parts = list(value.values()) if isinstance(value, dict) else value
     if all(isinstance(part, dict) for part in parts):
         if isinstance(value, dict):
             return _of_named_records(file, value, name)
         # A few records that merely wrap long lists, such as one record per benchmark, are not a
         # table.
-        longest = max((len(x) for part in parts for x in part.values() if _is_times(x)), default=0)
+        lengths = (len(field) for part in parts for field in part.values() if _is_times(field))
+        longest = max(lengths, default=0)
         return None if longest > max(len(parts), 7) else _of_records(file, parts, name)
     if isinstance(value, list):
         return _of_list(file, value, name)
-    if len(parts) < 2 or not all(_is_flat(x) and len(x) == len(parts[0]) for x in parts):
+    are_columns = all(_is_flat(part) and len(part) == len(parts[0]) for part in parts)
+    if len(parts) < 2 or not are_columns:
         return None
-    return _of_rows(file, [[*value], *zip(*parts, strict=True)], 0)
+    return _of_rows(file, [list(value), *zip(*parts, strict=True)], 0)
 
 
 def _of_list(file: TextFile, value: list[Any], name: str) -> TextTable | None:
@@ -171,7 +188,9 @@ def _of_list(file: TextFile, value: list[Any], name: str) -> TextTable | None:
         table = _of_rows(file, value, 1)
         table.titles += [name] if name else []
         return table
-    if not _is_flat(value) or all(isinstance(x, str) and x[:1].isalpha() for x in value):
+    if not _is_flat(value):
+        return None
+    if all(isinstance(part, str) and part[:1].isalpha() for part in value):
         return None
     rows = [[cell_of(part) or "-"] for part in value]
     return _of_rows(file, [[name], *rows], 0) if name else _of_rows(file, rows, 1)
@@ -187,20 +206,21 @@ def _is_times(value: Any) -> bool:
 
 def _of_rows(file: TextFile, rows: Sequence[Sequence[Any]], first: int) -> TextTable:
     file.check_cells(sum(map(len, rows)))
-    return TextTable(file, [Row(i, [*map(cell_of, row)]) for i, row in enumerate(rows, first)])
+    return TextTable(file, [Row(i, list(map(cell_of, row))) for i, row in enumerate(rows, first)])
 
 
 def _of_named_records(file: TextFile, named: Mapping[str, Any], name: str) -> TextTable | None:
     """Convert objects with similar keys, such as a matrix or a pandas export, to a table."""
     first, *others = named.values()
-    if any(isinstance(x, list | dict) for part in named.values() for x in part.values()):
+    if any(isinstance(field, list | dict) for part in named.values() for field in part.values()):
         return None
     if first and all(key.isdecimal() for key in first) and not all(map(str.isdecimal, named)):
         file.check_cells(len(first) * len(named))
         rows = [{column: cells.get(key) for column, cells in named.items()} for key in first]
         return _of_records(file, rows, name)
     is_matrix = any(key in named for key in first)
-    if not is_matrix and not (others and all(first.keys() & other.keys() for other in others)):
+    share_keys = others and all(first.keys() & other.keys() for other in others)
+    if not is_matrix and not share_keys:
         return None
     records = [{"": key, **part} for key, part in named.items()]
     if is_matrix:
@@ -215,10 +235,11 @@ def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) 
     # summary.
     others = {i for i in (0, len(records) - 1) if len(records) > 2 and _is_other(records[i], usual)}
     kept = [(i + 1, record) for i, record in enumerate(records) if i not in others]
-    names = [*dict.fromkeys(key for _, record in kept for key in record)]
+    names = list(dict.fromkeys(key for _, record in kept for key in record))
     file.check_cells(len(names) * len(kept))
     rows = [Row(i, [cell_of(record.get(key)) for key in names]) for i, record in kept]
-    table = TextTable(file, [Row(0, [*map(plain, names)]), *rows], titles=[name] if name else [])
+    heading = Row(0, [plain(key) for key in names])
+    table = TextTable(file, [heading, *rows], titles=[name] if name else [])
     table.left_out["record"] += [", ".join(records[i]) for i in sorted(others)]
     table.fields += (text for i in others for text in _described(records[i]))
     return table
@@ -226,7 +247,8 @@ def _of_records(file: TextFile, nested: Sequence[Mapping[str, Any]], name: str) 
 
 def _is_other(record: Mapping[str, Any], usual: set[str]) -> bool:
     """Return whether a record differs in kind from the usual records and reports no failure."""
-    texts = [*record, *(value for value in record.values() if isinstance(value, str))]
+    texts = list(record)
+    texts += [value for value in record.values() if isinstance(value, str)]
     is_unusual = 2 * len(record.keys() & usual) <= len(record) and not usual <= record.keys()
     has_false = any(value is False for value in record.values()) and bool(record.keys() & usual)
     return is_unusual and not has_false and not any(NEVER.fullmatch(text) for text in texts)

@@ -55,7 +55,7 @@ def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool)
         names = listed(table.name for table, _ in matrices)
         raise tables[0].file.fail(f"has several tables of latencies; keep one of them: {names}")
     table, (latencies, reading) = matrices[0]
-    others = [x.name for x in tables if x is not table and x.file.counts != "item"]
+    others = [other.name for other in tables if other is not table and other.file.counts != "item"]
     announce(reading._replace(left_out={**reading.left_out, "table": others}))
     return latencies
 
@@ -86,13 +86,13 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
     def where(i: int, j: int) -> str:
         return f"row {labels[i]}, column {labels[j]}: "
 
-    given_ms = [
-        [
+    def row_ms(i: int, row: Row) -> list[float | None]:
+        return [
             None if cell.lower() in EMPTY else times.needed(cell, row.line, where(i, j))
             for j, cell in enumerate(row.cells)
         ]
-        for i, row in enumerate(rows)
-    ]
+
+    given_ms = [row_ms(i, row) for i, row in enumerate(rows)]
     _empty_zeros(table, given_ms, round_trip)
     if not are_pairs:
         _check_diagonal(table, given_ms, rows)
@@ -109,9 +109,12 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
             raise file.fail(f"{where(i, j)}{problem}; leave the cell empty", rows[i].line)
         matrix[i][j] = share * time_ms
     times.check_latencies([matrix[i][j] for i, j in permutations(range(width), 2)])
-    within_ms = tuple(share * (given_ms[i][i] or 0.0) or _WITHIN_MS for i in range(width))
+    diagonal_ms = [given_ms[i][i] or 0.0 for i in range(width)]
+    within_ms = tuple(share * time_ms or _WITHIN_MS for time_ms in diagonal_ms)
 
-    notes = [*times.notes, *table.notes, *(["round trips are halved"] if round_trip else [])]
+    notes = [*times.notes, *table.notes]
+    if round_trip:
+        notes.append("round trips are halved")
     if mirrored := sum(given_ms[i][j] is None for i, j in permutations(range(width), 2)):
         notes.append(f"{counted(mirrored, 'missing cell')} taken from the opposite direction")
     used = {"place": width, "value": sum(ms is not None for row in given_ms for ms in row)}
@@ -136,9 +139,10 @@ def _empty_zeros(table: TextTable, times_ms: list[list[float | None]], round_tri
 
     Raises InputError instead if the matrix contains one-way latencies.
     """
-    upper = [*combinations(range(len(times_ms)), 2)]
+    upper = list(combinations(range(len(times_ms)), 2))
     for half in (upper, [(j, i) for i, j in upper]):
-        if half and all(times_ms[i][j] == 0 and times_ms[j][i] for i, j in half):
+        is_zero = all(times_ms[i][j] == 0 and times_ms[j][i] for i, j in half)
+        if half and is_zero:
             if not round_trip:
                 problem = "half of the table is 0, as if messages took no time in one direction"
                 raise table.file.fail(f"{problem}; fill in both halves")
@@ -176,7 +180,7 @@ def _arrange_pairs(table: TextTable) -> bool:
         cell = latencies[between] = "" if index in failed else texts[index]
         if cell.lower() not in EMPTY and not is_number(cell):
             raise table.file.fail(f"value {show(cell, 40)}: must be a latency", row.line)
-    names = [*dict.fromkeys(name for between in latencies for name in between)]
+    names = list(dict.fromkeys(name for between in latencies for name in between))
     if len(names) ** 2 > CELLS_MAX:
         raise table.file.fail(f"has {len(names):,} places; at most 2,000 are allowed")
     table.rows = [Row(first.line, [heading[column] if heading else "", *names])]
@@ -188,40 +192,50 @@ def _arrange_pairs(table: TextTable) -> bool:
 
 def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None:
     """Return the "from" and "to" columns, or None if the table is not a list of pairs."""
-    starts, ends = ([i for i, x in enumerate(heading) if y.fullmatch(x)] for y in (_FROM, _TO))
+    starts = [i for i, name in enumerate(heading) if _FROM.fullmatch(name)]
+    ends = [i for i, name in enumerate(heading) if _TO.fullmatch(name)]
     if len(starts) == len(ends) == 1:
         return starts[0], ends[0]
     # Numbered servers look like latencies, but the headings show that they are none.
     timed = [
         i
-        for i, x in enumerate(heading)
-        if _LATENCY.search(x) or unit_words(x) or _TYPICAL.fullmatch(x)
+        for i, name in enumerate(heading)
+        if _LATENCY.search(name) or unit_words(name) or _TYPICAL.fullmatch(name)
     ]
-    if timed and timed[0] == 2 and all(x.isdecimal() for row in rows for x in row.cells[:2]):
+    if timed and timed[0] == 2 and all(cell.isdecimal() for row in rows for cell in row.cells[:2]):
         return 0, 1
     width = len(heading or rows[0].cells)
-    named = [i for i in range(width) if all(row.cell(i) and _is_name(row.cell(i)) for row in rows)]
+    named = []
+    for i in range(width):
+        if all(row.cell(i) and _is_name(row.cell(i)) for row in rows):
+            named.append(i)
     if len(named) < 2 or width < 3:
         return None
     first, second = ({row.cell(i) for row in rows} for i in named[:2])
     # The second column of words could be remarks beside a matrix. Remarks never repeat the names of
     # the rows.
-    is_matrix = first <= {*heading} and not first & second
-    return (named[0], named[1]) if (first & second or width == 3) and not is_matrix else None
+    is_matrix = first <= set(heading) and not first & second
+    if is_matrix:
+        return None
+    if first & second or width == 3:
+        return named[0], named[1]
+    return None
 
 
 def _latency_column(
     table: TextTable, heading: Sequence[str], columns: list[int], rows: Sequence[Row]
 ) -> int:
     """Return the latency column of a list of pairs, and report the other columns as left out."""
-    numeric = [i for i in columns if any(is_number(row.cell(i)) for row in rows)] or columns
+    with_numbers = [i for i in columns if any(is_number(row.cell(i)) for row in rows)]
+    numeric = with_numbers or columns
     if not numeric:
         raise table.file.fail("has pairs of places, but no column with their latencies")
     if len(numeric) > 1 and heading:
         timed = [i for i in numeric if _LATENCY.search(heading[i]) or unit_words(heading[i])]
         numeric = [i for i in timed if not _NO_LATENCY.search(heading[i])] or numeric
     typical = [i for i in numeric if heading and _TYPICAL.search(heading[i])]
-    if typical and all(i in typical or _STATISTICS.search(heading[i]) for i in numeric):
+    untypical = [i for i in numeric if i not in typical]
+    if typical and all(_STATISTICS.search(heading[i]) for i in untypical):
         numeric = [i for i in typical if re.search("median|p50", heading[i], re.I)] or typical
     if len(numeric) > 1:
         some = joined([heading[i] if heading else f"column {i + 1}" for i in numeric], "or")
@@ -238,7 +252,7 @@ def _move_names(rows: Sequence[Row]) -> None:
     if not others or any(len(row.cells) != len(heading.cells) for row in others):
         return
     for i in range(1, len(heading.cells)):
-        if {row.cells[i] for row in others} == {*heading.cells} - {heading.cells[i]}:
+        if {row.cells[i] for row in others} == set(heading.cells) - {heading.cells[i]}:
             for row in rows if heading.is_text else ():
                 row.cells.insert(0, row.cells.pop(i))
             return
@@ -247,7 +261,7 @@ def _move_names(rows: Sequence[Row]) -> None:
 def _fill_triangle(rows: list[Row]) -> None:
     """Pad the rows of a triangular matrix with empty cells."""
     lengths = [len(row.cells) for row in rows[1:]]
-    if len(lengths) > 1 and lengths == [*range(lengths[0], lengths[0] + len(lengths))]:
+    if len(lengths) > 1 and lengths == list(range(lengths[0], lengths[0] + len(lengths))):
         for row in rows[1:] if _has_names(rows[0].cells) else ():
             row.cells += [""] * (max(len(rows[0].cells), lengths[-1]) - len(row.cells))
 
@@ -265,7 +279,8 @@ def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
     rows = table.rows
     heading: list[str] = []
     if _has_names(rows[0].cells) or _has_numbered_names(rows):
-        heading, rows = rows[0].cells, rows[1:]
+        heading = rows[0].cells
+        rows = rows[1:]
     if not rows:
         raise table.file.fail("has a heading but no rows")
     has_row_names = all(len(row.cells) > 1 and _is_name(row.cells[0]) for row in rows)
@@ -284,8 +299,10 @@ def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
     corner = heading[0] if len(heading) > len(rows[0].cells) else ""
     # If every column name ends with the same unit, use that unit for the whole table.
     parts = [name.removesuffix(")").rpartition(" (") for name in heading[-len(rows[0].cells) :]]
-    if len({unit for *_, unit in parts}) == 1 and parts[0][0] and is_unit(parts[0][2]):
-        corner, heading = f"{corner} ({parts[0][2]})", [name for name, *_ in parts]
+    units = {unit for _, _, unit in parts}
+    if len(units) == 1 and parts[0][0] and is_unit(parts[0][2]):
+        corner = f"{corner} ({parts[0][2]})"
+        heading = [name for name, _, _ in parts]
     return corner, *_in_order(table, heading[-len(rows[0].cells) :], names, rows)
 
 
@@ -293,7 +310,8 @@ def _in_order(
     table: TextTable, columns: list[str], names: list[str], rows: list[Row]
 ) -> tuple[list[str], list[Row]]:
     """Return the names and the rows in column order, without summary rows or columns."""
-    of_column, of_row = [*map(folded, columns)], [*map(folded, names)]
+    of_column = [folded(name) for name in columns]
+    of_row = [folded(name) for name in names]
 
     def is_summary(name: str) -> bool:
         if STATISTIC_OR_NAME.fullmatch(name) and name in of_column and name in of_row:
@@ -308,15 +326,16 @@ def _in_order(
 
     if of_column == of_row and not any(map(is_summary, of_row)):
         return columns, rows  # This also allows duplicate names.
-    kept = [
-        i
-        for i, name in enumerate(of_column)
-        if not is_summary(name) and (name in of_row or not _is_remark(rows, i))
-    ]
+    kept = []
+    for i, name in enumerate(of_column):
+        if is_summary(name):
+            continue
+        if name in of_row or not _is_remark(rows, i):
+            kept.append(i)
     lines = {name: row for name, row in zip(of_row, rows, strict=True) if not is_summary(name)}
     if len(lines) < sum(not is_summary(name) for name in of_row):
         raise table.file.fail("has several rows with the same name")
-    table.left_out["other column"] += [x for i, x in enumerate(columns) if i not in kept]
+    table.left_out["other column"] += [name for i, name in enumerate(columns) if i not in kept]
     table.left_out["row"] += [name for name in names if folded(name) not in lines]
     if len(kept) == len(lines) and {of_column[i] for i in kept} != lines.keys():
         shown = f"columns are {listed(columns)}, rows {listed(names)}"
@@ -346,7 +365,8 @@ def _has_names(cells: Sequence[str]) -> bool:
 
 def _has_numbered_names(rows: Sequence[Row]) -> bool:
     """Return whether the first row and the first column are numeric labels, not latencies."""
-    first, side = rows[0].cells, [row.cells[0] for row in rows[1:]]
+    first = rows[0].cells
+    side = [row.cells[0] for row in rows[1:]]
     if first[1:] != side or len(side) < 2 or is_number(first[0]) or not all(map(is_number, side)):
         return False
     diagonal = {row.cells[i].lower() for i, row in enumerate(rows) if i < len(row.cells)}

@@ -24,19 +24,22 @@ class Latencies(NamedTuple):
 
         Raises ValueError if a place is not in the table.
         """
-        names = [*map(folded, self.names)]
+        names = [folded(name) for name in self.names]
         at = []
         for place in places:
             if folded(place) not in names:
                 raise ValueError(place)
             at.append(names.index(folded(place)))
-        return tuple(
-            tuple(
-                0.0 if i == j else self.within_ms[a] if a == b else self.matrix[a][b]
-                for j, b in enumerate(at)
-            )
-            for i, a in enumerate(at)
-        )
+
+        def latency_ms(sender: int, receiver: int) -> float:
+            if sender == receiver:
+                return 0.0
+            if at[sender] == at[receiver]:
+                return self.within_ms[at[sender]]
+            return self.matrix[at[sender]][at[receiver]]
+
+        servers = range(len(at))
+        return tuple(tuple(latency_ms(i, j) for j in servers) for i in servers)
 
 
 def folded(name: str) -> str:

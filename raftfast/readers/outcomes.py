@@ -37,8 +37,9 @@ _NOBODY = {"none", "null", "nil", "<nil>", "-1", "nobody", "no leader"}
 _NOTHING = {*EMPTY, "<nil>", "no error", "[]", "{}"} - {"x"}
 _KILLED = {"137", "143", "-9", "-15"}
 """The exit codes after SIGKILL and SIGTERM, with which a harness may end every old leader."""
-_SHORTER, _LONGER = 5, 2
-"""The factors by which times must differ from all other times to confirm a doubt."""
+# The factors by which times must differ from all other times to confirm a doubt.
+_SHORTER = 5
+_LONGER = 2
 _LIMIT_SPREAD = 1.02
 """Runs that end at a harness's time limit differ by less than this factor."""
 _AT_ONCE_MS = 50
@@ -47,7 +48,9 @@ _AT_ONCE_MS = 50
 
 def checked_rules(rules: str | Sequence[str] | None) -> tuple[str, ...]:
     """Return the values of --failed-if. Raises InputError if one is invalid."""
-    texts = [str(rule).strip() for rule in ([rules] if isinstance(rules, str) else rules or ())]
+    if isinstance(rules, str):
+        rules = [rules]
+    texts = [str(rule).strip() for rule in rules or ()]
     for text in texts:
         if text.lower() != NONE and not _RULE.fullmatch(text):
             raise Origin("--failed-if").wrong(text, "must be COLUMN=VALUE, COLUMN!=VALUE or none")
@@ -72,7 +75,7 @@ class Outcomes:
         failed: set[int] = set().union(*named)
         is_named = bool(named) or NONE in rules
         for name, cells in self._columns():
-            marks = _documented_marks(name, {*cells})
+            marks = _documented_marks(name, set(cells))
             if not marks or self._is_setting(name, cells, marks):
                 continue
             if not is_named:
@@ -103,7 +106,9 @@ class Outcomes:
             self.table.doubt(f"{problem}; {remedy}", is_confirmed=is_needed)
             return None
         cells = [row.cell(column) for row in self.rows]
-        marks = {x for x in {*cells} if (_value(x) == _value(value)) != (operator == "!=")}
+        distinct = set(cells)
+        equal = {cell for cell in distinct if _value(cell) == _value(value)}
+        marks = distinct - equal if operator == "!=" else equal
         return self._marked(f"the rule {rule[0]}", cells, marks)
 
     def _is_setting(self, name: str, cells: Sequence[str], marks: set[str]) -> bool:
@@ -118,17 +123,20 @@ class Outcomes:
     def _suspected(self, name: str, cells: Sequence[str], failed: set[int]) -> set[int]:
         """Report a column that may mark failures. Return the rows whose times prove it."""
         timed = [(cells[i], ms) for i, ms in self.times_ms.items() if i not in failed]
-        values, topic = {cell for cell, _ in timed}, _topic(name)
-        if marks := _documented_marks(name, values) & _documented_marks(name, {*cells}):
+        values = {cell for cell, _ in timed}
+        topic = _topic(name)
+        if marks := _documented_marks(name, values) & _documented_marks(name, set(cells)):
             self._doubt(name, min(marks), "all rows")
             return set()
         likely = _likely_marks(name, values)
         is_worded = bool(
             likely or _STATUS.fullmatch(topic) or _LEADER.fullmatch(topic.removesuffix(" changed"))
         )
-        remarks = {x for x in values if _REMARK.fullmatch(topic) and FAILURE.search(x)}
+        remarks = {cell for cell in values if _REMARK.fullmatch(topic) and FAILURE.search(cell)}
+        worded_marks = likely or remarks
+        candidates = [worded_marks] if worded_marks else _possible_marks(name, values)
         doubts = []
-        for marks in [likely or remarks] if likely or remarks else _possible_marks(name, values):
+        for marks in candidates:
             own = [ms for cell, ms in timed if cell in marks]
             rest = [ms for cell, ms in timed if cell not in marks]
             if likely and rest and _stand_out(own, rest, 1, 1):
@@ -138,7 +146,8 @@ class Outcomes:
             # A few slow elections do not make all the others failures.
             is_confirmed = len(rest) > (len(own) / 4 if is_worded else len(own))
             is_confirmed = is_confirmed and _stand_out(own, rest, _SHORTER, _LONGER)
-            if is_confirmed or (rest and (is_worded or remarks) and not failed):
+            is_suggested = rest and (is_worded or remarks) and not failed
+            if is_confirmed or is_suggested:
                 doubts.append((not is_confirmed, len(own), min(marks)))
         if doubts:
             is_open, count, value = min(doubts)
@@ -151,13 +160,15 @@ class Outcomes:
         rule = shlex.quote(f"{name}={value}")
         remedy = f"if so, add --failed-if {rule}; {_OTHERWISE}"
         if self.is_latency:
-            remedy, is_confirmed = "if so, delete these rows", False
+            remedy = "if so, delete these rows"
+            is_confirmed = False
         self.table.doubt(f"{problem} may mark a failure in {where}; {remedy}", is_confirmed)
 
 
 def column_named(heading: str, names: Sequence[str]) -> int | None:
     """Return the index of the column with a heading, or with a number that counts from 1."""
-    known = [*map(str.lower, names), *(str(i + 1) for i in range(len(names)))]
+    known = [name.lower() for name in names]
+    known += [str(i + 1) for i in range(len(names))]
     return known.index(heading.lower()) % len(names) if heading.lower() in known else None
 
 
@@ -177,37 +188,41 @@ def _topic(heading: str) -> str:
 def _documented_marks(heading: str, values: set[str]) -> set[str]:
     """Return the values that mark a failure under a documented heading."""
     topic = _topic(heading)
-    filled = {x for x in values if x.lower() not in _NOTHING}
-    false = {x for x in filled if truth_of(x) is False}
-    is_flag = all(truth_of(x) is not None for x in filled)
+    filled = {cell for cell in values if cell.lower() not in _NOTHING}
+    false = {cell for cell in filled if truth_of(cell) is False}
+    is_flag = all(truth_of(cell) is not None for cell in filled)
     if _EXIT_CODE.fullmatch(topic):
         http_ok = {"200"} if topic.startswith("err") else set()
-        return {x for x in filled - false - http_ok if not _SUCCESS.fullmatch(x)}
+        return {cell for cell in filled - false - http_ok if not _SUCCESS.fullmatch(cell)}
     # A count of 1 in every row is the number of faults that were injected.
     is_count = topic in ("failures", "fails") and filled - false != values
     if is_flag and (is_count or FAILURE.fullmatch(topic) or _SUCCESS.fullmatch(topic)):
         return false if _SUCCESS.fullmatch(topic) else filled - false
     # A column "failure" that is never empty names the fault that was injected.
-    if _ERROR.fullmatch(topic) or (
-        FAILURE.fullmatch(topic) and (filled != values or all(map(_is_failure, filled)))
-    ):
-        messages = (x for x in filled - false if not _QUANTITY.fullmatch(x))
-        return {x for x in messages if not _SUCCESS.fullmatch(x)}
+    names_failures = FAILURE.fullmatch(topic) and (
+        filled != values or all(map(_is_failure, filled))
+    )
+    if _ERROR.fullmatch(topic) or names_failures:
+        messages = (cell for cell in filled - false if not _QUANTITY.fullmatch(cell))
+        return {message for message in messages if not _SUCCESS.fullmatch(message)}
     # Under the remaining headings, 0 may be the id of a server or the code of a success.
-    denials = {x for x in false if x.isalpha()} if is_flag else set()
+    denials = {cell for cell in false if cell.isalpha()} if is_flag else set()
     if _LEADER.fullmatch(topic) and filled:
-        return denials | {x for x in values if x.lower() in _NOBODY}
+        return denials | {cell for cell in values if cell.lower() in _NOBODY}
     if _STATUS.fullmatch(topic) or _SUCCESS.fullmatch(topic):
         return denials | _failed_statuses(filled)
     # A longer heading, such as first_write, names the outcome of something else.
-    others = {x for x in filled if not _SUCCESS.fullmatch(x)}
+    others = {cell for cell in filled if not _SUCCESS.fullmatch(cell)}
     is_status = " " not in topic and others != filled and all(map(_is_failure, others))
     return others if is_status else set()
 
 
 def _failed_statuses(values: set[str]) -> set[str]:
-    is_http = all(re.fullmatch(r"20\d|[45]\d\d", x) for x in filter(is_number, values))
-    return {x for x in values if _is_failure(x) or (is_http and x.isdecimal() and x[0] != "2")}
+    is_http = all(re.fullmatch(r"20\d|[45]\d\d", cell) for cell in filter(is_number, values))
+    failed = {cell for cell in values if _is_failure(cell)}
+    if is_http:
+        failed |= {cell for cell in values if cell.isdecimal() and cell[0] != "2"}
+    return failed
 
 
 def _is_failure(cell: str) -> bool:
@@ -233,12 +248,12 @@ def _likely_marks(heading: str, values: set[str]) -> set[str]:
 
 def _possible_marks(heading: str, values: set[str]) -> list[set[str]]:
     """Return each value of a flag or of a status, and otherwise the values that mean nobody."""
-    is_flag = all(truth_of(x) is not None or not x for x in values)
-    if {*words_of(heading)} & {"split", "round", "rounds", "retries"}:
+    is_flag = all(truth_of(cell) is not None or not cell for cell in values)
+    if set(words_of(heading)) & {"split", "round", "rounds", "retries"}:
         return []  # These columns explain why some elections take a multiple of the timeout.
     if is_flag or (_STATUS.fullmatch(_topic(heading)) and len(values) < 10):
-        return [{x} for x in values if not _SUCCESS.fullmatch(x)]
-    return [{x} for x in values if x.lower() in _NOTHING or x.lower() in _NOBODY]
+        return [{cell} for cell in values if not _SUCCESS.fullmatch(cell)]
+    return [{cell} for cell in values if cell.lower() in _NOTHING or cell.lower() in _NOBODY]
 
 
 def _stand_out(own: Sequence[float], rest: Sequence[float], shorter: float, longer: float) -> bool:

@@ -160,17 +160,21 @@ def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost
     if "" in lines_of and len(lines_of) > 1:  # Some requests failed before a line named the host.
         unnamed = lines_of.pop("")
         next(iter(lines_of.values()))[:0] = unnamed
-    links = [x for name, lines in lines_of.items() if (x := _link(file, name, lines)).sent]
+    links = [_link(file, name, lines) for name, lines in lines_of.items()]
+    links = [link for link in links if link.sent]
     replied = {number for link in links for number, _ in link.replies}
     others = (line for number, line in enumerate(file.lines, 1) if number not in replied)
-    left_out = {"line": [x.strip() for x in others if x.strip() and not is_ping_line(x)]}
+    left_out = {
+        "line": [line.strip() for line in others if line.strip() and not is_ping_line(line)]
+    }
     if host is not None:
         if addresses.get(host, host) not in (hosts := [link.host for link in links]):
             raise file.fail(f"has no pings to {host}, only to {listed(hosts)}")
         left_out["host"] = [name for name in hosts if name != addresses.get(host, host)]
         links = [link for link in links if link.host not in left_out["host"]]
     replies = sum(len(link.replies) for link in links)
-    sent, answered = sum(link.sent for link in links), sum(link.answered for link in links)
+    sent = sum(link.sent for link in links)
+    answered = sum(link.answered for link in links)
     if not replies:
         raise file.fail(_mtr_problem(file) or _no_reply_problem(sent, answered))
     if not answered:
@@ -186,14 +190,16 @@ def _with_hosts(lines: Iterable[str], addresses: dict[str, str]) -> Iterator[tup
 
     The address of each host name is recorded in `addresses`.
     """
-    host, is_opened = "", False
+    host = ""
+    is_opened = False
     for number, line in enumerate(lines, 1):
         header = _HEADER.search(line)
         known = _ADDRESS.findall(line)
         if header:
             name = header["name"] or header["host"] or header["windows"] or ""
             host = known[-1 if "-->" in line else 0] if known else name
-            addresses[name], is_opened = host, True
+            addresses[name] = host
+            is_opened = True
         elif _FPING.match(line) or _FPING_ROW.match(line.rstrip()) or ": xmt/rcv" in line:
             host = line.split()[0]
         elif _note([_Run()], line) is not None:
@@ -203,7 +209,8 @@ def _with_hosts(lines: Iterable[str], addresses: dict[str, str]) -> Iterator[tup
             # from another address.
             if is_opened and name not in addresses.values():
                 addresses.setdefault(name, host)
-            host, is_opened = addresses.get(name, name), False
+            host = addresses.get(name, name)
+            is_opened = False
         elif match := _STATISTICS.search(line):
             host = addresses.get(match[1], host)
         yield host, number, line
@@ -265,7 +272,8 @@ def _note(runs: list[_Run], line: str) -> float | None:
     failed = number is not None or reply_from or line.strip().startswith(_WINDOWS_FAILURES)
     # Ignore duplicates and replies that were cut short because ping was killed or marked them as
     # "truncated".
-    if "DUP!" in line or (heard and time is None and not reply_from) or not (heard or failed):
+    is_cut_short = heard and time is None and not reply_from
+    if "DUP!" in line or is_cut_short or not (heard or failed):
         return None
     replied = time is not None and "BAD CHECKSUM" not in line
     if runs[-1].closed:

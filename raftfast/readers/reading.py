@@ -64,24 +64,24 @@ class Reading(NamedTuple):
 
 def in_brief(read: Sequence[Reading]) -> list[str]:
     """Return one line for all files that were read in full, and a line for each other file."""
-    plain = [x for x in read if (x.is_routine or not x.notes) and not any(x.left_out.values())]
+    complete = [reading for reading in read if not any(reading.left_out.values())]
+    plain = [reading for reading in complete if reading.is_routine or not reading.notes]
     if len(plain) < 2:
-        return [*map(str, read)]
-    folders = {os.path.dirname(x.file) for x in plain}
+        return [str(reading) for reading in read]
+    folders = {os.path.dirname(reading.file) for reading in plain}
     folder = folders.pop() if len(folders) == 1 else ""
-    names = [os.path.basename(x.file) if folder else x.file for x in plain]
+    names = [os.path.basename(reading.file) if folder else reading.file for reading in plain]
     if len(names) > _NAMES:
         names[_NAMES - 1 :] = [f"{len(names) - _NAMES + 1:,} more"]
-    return [
-        f"read {len(plain):,} files{folder and f' in {folder}'}: {joined(names)}",
-        *(str(x) for x in read if x not in plain),
-    ]
+    where = f" in {folder}" if folder else ""
+    others = [str(reading) for reading in read if reading not in plain]
+    return [f"read {len(plain):,} files{where}: {joined(names)}", *others]
 
 
 def _examples(noun: str, labels: Iterable[str]) -> list[str]:
-    different = [*dict.fromkeys(filter(None, labels))]
+    different = list(dict.fromkeys(filter(None, labels)))
     width = NAMES_WIDTH if noun in _SELECTABLE else _EXAMPLE_WIDTH
-    shown = [x if len(x) <= width else f"{x[:width]}..." for x in different]
+    shown = [label if len(label) <= width else f"{label[:width]}..." for label in different]
     return shown[:_EXAMPLES] + (["..."] if len(shown) > _EXAMPLES else [])
 
 
@@ -108,4 +108,5 @@ def announce(reading: Reading) -> None:
 
 def readings() -> list[Reading]:
     """Return the distinct reports of the current `collecting` block, in order."""
-    return [*(_collected.get() or {}).values()]
+    collected = _collected.get() or {}
+    return list(collected.values())

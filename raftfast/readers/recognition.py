@@ -67,7 +67,7 @@ def contents_of(
 
 
 def _refuse_report(file: TextFile, names: Iterable[str]) -> None:
-    if any(map({*names}.issuperset, _OWN_REPORTS)):
+    if any(map(set(names).issuperset, _OWN_REPORTS)):
         remedy = "give the scenario itself, or the times that run or measure write with -o FILE.csv"
         raise file.fail(f"is a summary that raftfast wrote, not a list of times; {remedy}")
 
@@ -80,7 +80,8 @@ def readable(
     Hidden sheets are read only if no other table is given. If `read` fails for all tables, the
     InputError from the largest table is raised.
     """
-    results, errors = [], []
+    results = []
+    errors = []
     for table in [table for table in tables if not table.is_hidden] or tables:
         size = len(table.rows)
         try:

@@ -27,7 +27,7 @@ from .cells import (
     named_unit,
     rough_times_ms,
 )
-from .headings import ChosenColumn, Wanted, why_no_time
+from .headings import ChosenColumn, Wanted, column_names, why_no_time
 from .method import methods_in
 from .other_columns import check_individual, check_no_clock, with_units
 from .outcomes import Outcomes, as_option
@@ -110,7 +110,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     if not rows:
         raise table.file.fail("has only statistics, but no individual times")
     width = max(table.width, len(column.heading.cells) if column.heading else 0)
-    names = [(column.heading and column.heading.cell(i)) or str(i + 1) for i in range(width)]
+    names = column_names(column.heading, width)
     check_individual(
         table, names, rows, column.at, None if wanted.column else wanted.option("column")
     )
@@ -122,7 +122,8 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed and wanted.is_latency:
         raise table.file.fail("the latency is missing", rows[0].line)
-    every = (row.cell(column.at) for row in (*table.rows, *table.unselected))
+    all_rows = [*table.rows, *table.unselected]
+    every = (row.cell(column.at) for row in all_rows)
     texts = (cell for _, cell in timed)
     times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=every)
     values_ms = [times.needed(cell, row.line) for row, cell in timed]
@@ -144,12 +145,14 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
         values_ms = _with_failures(table, [cell for _, cell in cells], values_ms)
     if may_lack_rows:
         check_remarks(table, rows, len(cells) - len(timed))
-    if earlier := {x for method in wanted.earlier for x in method.failed_if} - {*wanted.failed_if}:
+    earlier_rules = {rule for method in wanted.earlier for rule in method.failed_if}
+    if earlier := earlier_rules - set(wanted.failed_if):
         table.doubt(f"is read without --failed-if {shlex.quote(min(earlier))}, unlike the baseline")
     table.warn()
     others = [name for i, name in enumerate(names) if i != column.at]
     name = names[column.at] if others or column.name else None
-    notes, left_out = (*times.notes, *table.notes), {**table.left_out, "other column": others}
+    notes = (*times.notes, *table.notes)
+    left_out = {**table.left_out, "other column": others}
     reading = Reading(table.file.name, {"time": len(timed)}, name, times.unit, notes, left_out)
     is_given = times.unit_source in (wanted.option("unit"), _BASELINE)
     # Add these columns last, so that a count in a record is never read as a time or an outcome.
@@ -169,7 +172,8 @@ def _cells(
     texts = with_units(table, names, rows, column)
     times_ms = rough_times_ms(texts, unit) if len(names) > 1 else {}
     outcomes = Outcomes(table, names, rows, column, times_ms, wanted.is_latency)
-    failed, cells = outcomes.failed(wanted.failed_if), []
+    failed = outcomes.failed(wanted.failed_if)
+    cells = []
     for index, (row, cell) in enumerate(zip(rows, texts, strict=True)):
         if index in failed and wanted.is_latency:
             table.left_out["failed measurement"].append("")
@@ -199,7 +203,11 @@ def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None
     remedy = f"name the unit with {option}"
     if wanted.unit_ms is None:
         unit = named_unit(table.file, column.name, table.captions, remedy)
-        given = [x.unit for x in wanted.earlier if x.is_unit_given and x.unit in TIMES_MS]
+        given = [
+            method.unit
+            for method in wanted.earlier
+            if method.is_unit_given and method.unit in TIMES_MS
+        ]
         return unit or (Unit(TIMES_MS[given[0]], _BASELINE) if given else None)
     try:
         unit = named_unit(table.file, column.name, (), remedy)
@@ -248,14 +256,16 @@ def _with_failures(
     table: TextTable, cells: Sequence[str], values_ms: Sequence[float]
 ) -> list[float]:
     """Return the times, with inf for each election without a leader and nan for each empty cell."""
-    if missing := ["empty" if x.lower() in EMPTY else x for x in cells if _is_missing(x)]:
-        words = joined([*dict.fromkeys(missing)][:3])
+    missing = ["empty" if cell.lower() in EMPTY else cell for cell in cells if _is_missing(cell)]
+    if missing:
+        words = joined(list(dict.fromkeys(missing))[:3])
         table.notes.append(f"{counted(len(missing), 'more election')} without a time ({words})")
     timed = iter(values_ms)
-    return [
-        (math.nan if cell.lower() in EMPTY else math.inf) if _is_missing(cell) else next(timed)
-        for cell in cells
-    ]
+
+    def missing_ms(cell: str) -> float:
+        return math.nan if cell.lower() in EMPTY else math.inf
+
+    return [missing_ms(cell) if _is_missing(cell) else next(timed) for cell in cells]
 
 
 def with_empty_lines(table: TextTable, heading: Row | None, rows: list[Row]) -> list[Row]:
@@ -268,16 +278,19 @@ def with_empty_lines(table: TextTable, heading: Row | None, rows: list[Row]) -> 
     places = [i for i in gaps if i]
     if not gaps or len(places) == len(rows) - 1:
         return rows
-    *sizes, last = (end - start for start, end in pairwise([0, *places, len(rows)]))
+    edges = [0, *places, len(rows)]
+    *sizes, last = (end - start for start, end in pairwise(edges))
     # Batches have one size. Blocks of 4 or 9 times are rather batches that each lack a time.
-    are_batches = len({*sizes}) == 1 and (sizes[0] % 5 == 0 or (sizes[0] == last and last % 5 != 4))
+    are_batches = False
+    if len(set(sizes)) == 1:
+        are_batches = sizes[0] % 5 == 0 or (sizes[0] == last and last % 5 != 4)
     empty = [Row(line, [""]) for gap in gaps.values() for line in gap]
     what = f"{counted(len(empty), 'empty line')} among the times"
     if are_batches or len(gaps) < _EMPTY_MIN:
         table.doubt(f"left out {what}; {_REMEDY}")
         return rows
     table.doubt(f"{what} count as elections without a time; to skip them, add --failed-if none")
-    return sorted([*rows, *empty], key=lambda row: row.line)
+    return sorted(rows + empty, key=lambda row: row.line)
 
 
 def check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
@@ -287,8 +300,12 @@ def check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
     texts = [text[:200] for text in (*table.fields, *around)]
     for text in texts:
         tally = _TALLY.search(text.replace("_", " "))
-        if tally and 0 < (lacking := int(tally[1] or tally[2]) - failures) <= 2 * len(rows):
-            has_total = any(str(len(rows) + lacking) in re.findall(r"[\d.]*\d", x) for x in texts)
+        if not tally:
+            continue
+        lacking = int(tally[1] or tally[2]) - failures
+        if 0 < lacking <= 2 * len(rows):
+            total = str(len(rows) + lacking)
+            has_total = any(total in re.findall(r"[\d.]*\d", other) for other in texts)
             problem = f"{show(text, 40)} may count failed elections, but the times show {failures}"
             # A JSON field that is only named "failed" can count nothing but the runs beside it.
             is_plain = text in table.fields and text.lower().startswith("failed:")
@@ -296,10 +313,10 @@ def check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
             return
     messages = [text for text in texts if _NO_LEADER.search(text)]
     below = [*table.left_out["comment"][len(table.comments) :], *table.left_out["note"]]
-    others = [
-        x for x in (*below, *table.left_out["row"]) if FAILURE.search(x) and not _TALLY.search(x)
-    ]
-    if len(lines := messages or table.strays or others) > failures:
+    below += table.left_out["row"]
+    others = [text for text in below if FAILURE.search(text) and not _TALLY.search(text)]
+    lines = messages or table.strays or others
+    if len(lines) > failures:
         problem = f"{show(lines[0], 40)} is no time, and may stand for a failed election"
         table.doubt(f"{problem}; {_REMEDY}", bool(messages) or _lacks_runs(rows))
 

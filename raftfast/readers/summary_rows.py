@@ -48,7 +48,7 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
     table.strays += (rows[i].text for i in untimed if i < labelled.last_numbered)
     table.left_out["row"] += [_label(rows[i], column.at) or rows[i].text for i in summaries]
     table.fields += (rows[i].text for i in summaries if rows[i].filled > 1)
-    return [rows[i] for i in sorted({*range(len(rows))}.difference(summaries))]
+    return [rows[i] for i in sorted(set(range(len(rows))).difference(summaries))]
 
 
 def _remedy(wanted: Wanted, edit: str) -> str:
@@ -87,7 +87,8 @@ def _without_labelled_lines(table: TextTable, rows: list[Row], wanted: Wanted) -
 def _is_remark(text: str) -> bool:
     label = text.replace(":", " ").replace("=", " ").partition(" ")[0]
     is_labelled = bool(STATISTIC.fullmatch(label) or STATISTIC_OR_NAME.fullmatch(label))
-    return not NEVER.fullmatch(text) and (is_labelled or (": " in text and label.isalpha()))
+    is_field = ": " in text and label.isalpha()
+    return not NEVER.fullmatch(text) and (is_labelled or is_field)
 
 
 def _label(row: Row, column: int) -> str:
@@ -155,14 +156,16 @@ class _Rows:
 
     def _recognised(self, unnumbered: set[int], labelled: set[int]) -> set[int]:
         """Return the unnumbered rows that are summaries or remarks. People also stop numbering."""
-        found, samples = {*labelled}, [i for i in range(len(self._cells)) if i not in unnumbered]
+        found = set(labelled)
+        samples = [i for i in range(len(self._cells)) if i not in unnumbered]
         values = self._values(samples)
         figures = []
-        if len({*values}) >= _SAMPLES_MIN:
+        if len(set(values)) >= _SAMPLES_MIN:
             total = math.fsum(values)
             figures = [total, total / len(values), stdev(values), pstdev(values)]
         for i in sorted(unnumbered - labelled):
-            label, cell = self._labels[i], self._cells[i]
+            label = self._labels[i]
+            cell = self._cells[i]
             has_label = self._counters[i][:1].isalpha() or (
                 label[:1].isalpha() and self._counts[label] == 1
             )
@@ -176,21 +179,19 @@ class _Rows:
                 ):
                     found.add(i)
                 continue
-            matches = any(self._is_rounded(i, x) for x in figures)
+            matches = any(self._is_rounded(i, figure) for figure in figures)
             if has_label and figures:
                 # A value far below all samples is a measure of their spread.
                 matches |= 2 * max(self._values([i]), default=math.inf) < min(values)
-                matches |= any(self._is_rounded(i, x) for x in (median(values), len(values)))
+                matches |= any(
+                    self._is_rounded(i, figure) for figure in (median(values), len(values))
+                )
             is_name = STATISTIC_OR_NAME.fullmatch(label) or STATISTIC.fullmatch(
                 label.partition(" ")[0]
             )
             is_below = i - 1 in found and is_number(self._cells[i - 1]) and i > samples[-1]
-            if (
-                is_name
-                or _WARM_UP.match(label)
-                or is_below
-                or (matches and (has_label or i - 1 == samples[-1] or i - 1 in found))
-            ):
+            is_statistic = matches and (has_label or i - 1 == samples[-1] or i - 1 in found)
+            if is_name or _WARM_UP.match(label) or is_below or is_statistic:
                 found.add(i)
             elif has_label and not any(map(str.isdigit, label)):
                 self.doubtful.append(i)
@@ -202,7 +203,8 @@ class _Rows:
         The block begins at the first definite summary. It is rejected if any of its rows resembles
         a sample.
         """
-        labels, size = self._labels, len(self._labels)
+        labels = self._labels
+        size = len(labels)
         top = size
         while top > max(1, size - _SUMMARY_MAX) and (
             self._counts[labels[top - 1]] == 1 or top - 1 in labelled or not labels[top - 1]
@@ -214,9 +216,9 @@ class _Rows:
             if i in labelled or (is_name and self._fits(i, samples)) or self.statistic(i, samples):
                 # A label such as "n4" resembles the label of a sample such as "n3".
                 stems = {labels[j].rstrip(_DIGITS) for j in samples} - {""}
-                unknown = (x for x in labels[i:] if not STATISTIC_OR_NAME.fullmatch(x))
+                unknown = (label for label in labels[i:] if not STATISTIC_OR_NAME.fullmatch(label))
                 if not any(label.rstrip(_DIGITS) in stems for label in unknown):
-                    return {*range(i, size)}
+                    return set(range(i, size))
         return set()
 
     def _values(self, rows: Iterable[int]) -> list[float]:
@@ -232,12 +234,13 @@ class _Rows:
         The result is an empty string if there is no match, or if the match could be a coincidence.
         """
         values = self._values(above)
-        if len({*values}) < _SAMPLES_MIN:
+        if len(set(values)) < _SAMPLES_MIN:
             return ""
         total = math.fsum(values)
         if total > 2 * max(values) and self._is_rounded(row, total):
             return "sum"
-        decimals = [(self._numbers[i] or (0.0, 0))[1] for i in (row, *above)]
+        numbers = [self._numbers[i] for i in (row, *above)]
+        decimals = [number[1] if number else 0 for number in numbers]
         is_finer = decimals[0] > max(decimals[1:])
         return "mean" if is_finer and self._is_rounded(row, total / len(values)) else ""
 
@@ -246,7 +249,8 @@ class _Rows:
 
         The statistic is computed from the rows listed in `above`.
         """
-        values, label = self._values(above), self._labels[row].lower().rstrip(".:")
+        values = self._values(above)
+        label = self._labels[row].lower().rstrip(".:")
         if len(values) < 2:
             return False
         # A label such as "p50" is a percentile, unless the previous row is "p49".

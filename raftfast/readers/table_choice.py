@@ -53,7 +53,8 @@ def _choose_lists(
     tables: Sequence[TextTable], wanted: Wanted
 ) -> tuple[TextTable, ChosenColumn] | None:
     """Return the joined lists of times, if there are any. Raises InputError without --per."""
-    file, found = tables[0].file, []
+    file = tables[0].file
+    found = []
     for table in () if wanted.is_latency else joined_lists(file, tables[0].document):
         with suppress(InputError):
             _, column = _choose([table], _within(table, wanted) or wanted)
@@ -95,8 +96,11 @@ def _separating(table: TextTable) -> str:
     keys: list[str] = []
     groups = 1
     for key in _outer_keys(table):
-        if (count := len({(*map(x.get, (*keys, key)),) for x in table.outer})) > groups:
-            keys, groups = [*keys, key], count
+        tried = [*keys, key]
+        count = len({tuple(map(outer.get, tried)) for outer in table.outer})
+        if count > groups:
+            keys = tried
+            groups = count
     return shlex.quote(",".join(keys)) if keys else ""
 
 
@@ -122,7 +126,8 @@ def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, Cho
     names = [table.name for table in tables]
     for table in tables if tables[1:] else ():
         if within := _within(table, wanted):
-            tables, wanted = [table], within
+            tables = [table]
+            wanted = within
             break
     is_selected = len(tables) < len(names)
     timed = [table for table in tables if tables[1:] and has_times(table)]
@@ -153,9 +158,8 @@ def _candidates(
             if any(table is other for other in timed):
                 rivals.append((table, error))
             raise
-        if not (is_selected or (wanted.column and column.is_named)) and _is_range(
-            table, column, timed
-        ):
+        is_chosen = is_selected or (wanted.column and column.is_named)
+        if not is_chosen and _is_range(table, column, timed):
             if _may_be_timeouts(table) and not wanted.column:
                 _warn_of_omission(table, wanted)
             remedy = f"confirm it with {wanted.option('column')} {shlex.quote(column.name)}"
@@ -218,7 +222,8 @@ def _seems_configured(table: TextTable, column: ChosenColumn) -> bool:
     # People also choose ranges such as [150, 151], and series such as [64, 128, 256].
     first, *others = values
     has_round_minimum = len(others) == 1 and first % 50 == 0 and others[0].is_integer()
-    are_multiples = bool(first and others) and all(x % first == 0 for x in others)
+    has_divisor = bool(first and others)
+    are_multiples = has_divisor and all(value % first == 0 for value in others)
     return has_round_minimum or are_multiples
 
 

@@ -111,7 +111,9 @@ class TextTable:
     @property
     def captions(self) -> list[str]:
         """The text above the table, and any line below it that states the unit of the values."""
-        below = (x for kind in ("note", "row", "comment") for x in self.left_out.get(kind, ()))
+        below = (
+            text for kind in ("note", "row", "comment") for text in self.left_out.get(kind, ())
+        )
         return [*self.titles, *self.comments, *filter(_STATES_UNIT.search, below)]
 
     def doubt(self, problem: str, is_confirmed: bool = False, line: int | None = None) -> None:
@@ -149,17 +151,22 @@ class TextTable:
         if len(rows) > 2 and rows[0].is_text and _lacks_units(rows[1].cells):
             self.left_out["row"].append(rows.pop(1).text)  # No column has a unit.
         if len(rows) > 2 and rows[0].is_text and any(map(is_unit, rows[1].cells[1:])):
-            marks = [x for x in rows[1].cells if not is_unit(x) and any(map(str.isalnum, x))]
+            marks = [
+                cell for cell in rows[1].cells if not is_unit(cell) and any(map(str.isalnum, cell))
+            ]
             if not marks and not is_unit(rows[1].cells[0]):
                 for i, cell in enumerate(rows.pop(1).cells[: len(rows[0].cells)]):
                     rows[0].cells[i] += f" ({cell.strip('()[]')})" if is_unit(cell) else ""
 
     def _leave_out_notes(self) -> None:
-        rows, names = self.rows, set(self.rows[0].cells)
+        rows = self.rows
+        names = set(rows[0].cells)
         while len(rows) > 2 and rows[-1].filled < 2 and rows[-1].is_text:
             if rows[-1].text in names or NEVER.fullmatch(rows[-1].text) or rows[-1].text[0] == "#":
                 break  # This is the end of a triangular matrix, a failed election or an error.
-            if rows[-1].cells[0] and any(_is_like(rows[-1].text, x.cells[0]) for x in rows[-4:-1]):
+            if rows[-1].cells[0] and any(
+                _is_like(rows[-1].text, row.cells[0]) for row in rows[-4:-1]
+            ):
                 break  # This is a data row whose value is missing.
             self.left_out["note"].insert(0, rows.pop().text)
 
@@ -223,7 +230,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
             lines.append((number, line))
     if not lines:
         raise file.fail("has comments but no numbers")
-    settings = [*takewhile(lambda line: _SETTING.fullmatch(line[1]), lines[:_SETTINGS_MAX])]
+    settings = list(takewhile(lambda line: _SETTING.fullmatch(line[1]), lines[:_SETTINGS_MAX]))
     if not any(_SETTING.fullmatch(line) for _, line in lines[len(settings) :][:1] or lines):
         table.titles += (line.strip(" ,;\t") for _, line in settings)
         table.left_out["title"] += table.titles
@@ -231,7 +238,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     marks = _SEPARATORS + (" " if spaces else "")
     file.check_cells(max(sum(line.count(mark) for _, line in lines) for mark in marks))
     cells = _split([line for _, line in lines], separators, spaces)
-    table.rows = [Row(lines[i][0], [*map(plain, row)]) for i, row in cells]
+    table.rows = [Row(lines[i][0], list(map(plain, row))) for i, row in cells]
     _keep_missing_values(table.rows)
     return table.trim()
 
@@ -274,12 +281,16 @@ def _is_rule(line: str) -> bool:
 
 def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
     """Split lines into cells, using the separator that gives the most lines of equal width."""
-    best, chosen, cells = 0.0, "", [(i, [text]) for i, text in enumerate(texts)]
+    best = 0.0
+    chosen = ""
+    cells = [(i, [text]) for i, text in enumerate(texts)]
     for separator in separators:
         if any(separator in text for text in texts):
             split = _cells(texts, separator)
             if (share := _share_of_table(split, separator)) > best:
-                best, chosen, cells = share, separator, split
+                best = share
+                chosen = separator
+                cells = split
     if not chosen or (chosen == "," and _has_decimal_commas(texts)):
         words = [(i, _words(text)) for i, text in enumerate(texts)]
         share = _share_of_table(words, " ")
@@ -313,7 +324,8 @@ def _are_columns(texts: Sequence[str], words: _Lines) -> bool:
     is_single = len(wide) < len(rows) or (above and len(above[-1]) != len(wide[0]))
     if above and is_unit(above[-1][-1]) and not COUNTER.fullmatch(above[-1][0]):
         is_single = True
-    return (counts_up([row[0] for row in wide]) and len(wide) > 2) or not is_single
+    is_counted = counts_up([row[0] for row in wide]) and len(wide) > 2
+    return is_counted or not is_single
 
 
 COUNTER = re.compile(
@@ -341,7 +353,8 @@ def _cells(texts: list[str], separator: str) -> _Lines:
     except csv.Error:
         cells = [(i, text.split(separator)) for i, text in enumerate(texts)]
     barred = [row for _, row in cells if len(row) > 1]
-    if separator == "|" and not any(row[0].strip() or row[-1].strip() for row in barred):
+    outer_cells = (row[0].strip() or row[-1].strip() for row in barred)
+    if separator == "|" and not any(outer_cells):
         return [(i, row[1:-1] or row) for i, row in cells]  # Markdown has bars at both ends.
     return cells
 
@@ -349,7 +362,11 @@ def _cells(texts: list[str], separator: str) -> _Lines:
 def _share_of_table(lines: _Lines, separator: str) -> float:
     """Return the share of lines with the most common number of cells, or 0 if there is no table."""
     cells = [row for _, row in lines]
-    titles = sum(1 for _ in takewhile(lambda row: len(row) == 1 and not is_number(row[0]), cells))
+    titles = 0
+    for row in cells:
+        if len(row) != 1 or is_number(row[0]):
+            break
+        titles += 1
     body = cells[titles:] or cells
     width, count = Counter(map(len, body)).most_common(1)[0]
     if separator == "|" and width == 1:  # A single column in Markdown.
@@ -362,7 +379,9 @@ def _share_of_table(lines: _Lines, separator: str) -> float:
 def _is_one_column(rows: Sequence[list[str]]) -> bool:
     """Return whether all commas in the rows are part of numbers, as in 120,5."""
     is_counted = len(rows) > 2 and counts_up([row[0] for row in rows])
-    return not is_counted and all(len(row) == 1 or is_number(",".join(row)) for row in rows)
+    if is_counted:
+        return False
+    return all(len(row) == 1 or is_number(",".join(row)) for row in rows)
 
 
 def _has_decimal_commas(texts: list[str]) -> bool:

@@ -36,11 +36,15 @@ def scan(file: TextFile, archive: zipfile.ZipFile) -> Marks:
 
 class _Scanner:
     def __init__(self, file: TextFile, archive: zipfile.ZipFile) -> None:
-        self.file, self.archive = file, archive
+        self.file = file
+        self.archive = archive
         self.marks: Marks = defaultdict(dict)
         self.parts = {name.lower(): name for name in archive.namelist()}
-        self.sheet, self.row, self.column = "", 0, 0
-        self.first, self.last = (0, 0), (-1, -1)
+        self.sheet = ""
+        self.row = 0
+        self.column = 0
+        self.first = (0, 0)
+        self.last = (-1, -1)
         self.earlier_cells = self.characters = 0
 
     def excel(self) -> None:
@@ -67,17 +71,19 @@ class _Scanner:
 
         def begin(tag: str, given: _Attributes) -> None:
             if tag == "row":
-                self.row, self.column = int(given.get("r", self.row + 2)) - 1, -1
+                self.row = int(given.get("r", self.row + 2)) - 1
+                self.column = -1
             elif tag == "c" and (match := _REFERENCE.fullmatch(given.get("r", "").upper())):
                 letters = enumerate(reversed(match[1]))
-                self.column = sum((ord(x) - 64) * 26**i for i, x in letters) - 1
+                self.column = sum((ord(letter) - 64) * 26**i for i, letter in letters) - 1
                 self.row = int(match[2]) - 1
             elif tag == "c":
                 self.column += 1
 
         def cell(tag: str, given: _Attributes, text: str) -> None:
             if tag == "c" and (text or given.get("t") in ("str", "inlineStr", "e")):
-                style, kind = int(given.get("s", 0)), given.get("t")
+                style = int(given.get("s", 0))
+                kind = given.get("t")
                 unit = styles[style] if style < len(styles) and kind in (None, "n") else ""
                 error = text[text.rfind("#") :].strip() if kind == "e" else ""
                 size = lengths[int(text)] if kind == "s" else len(text)
@@ -101,7 +107,8 @@ class _Scanner:
                 self.first = (0, 0)
                 defaults.clear()
             elif tag == "table-row":
-                self.column, rows = 0, int(given.get("number-rows-repeated", 1))
+                self.column = 0
+                rows = int(given.get("number-rows-repeated", 1))
 
         def end(tag: str, given: _Attributes, text: str) -> None:
             columns = int(given.get("number-columns-repeated", 1))
@@ -116,7 +123,7 @@ class _Scanner:
                 self.row += rows
             elif tag in ("table-cell", "covered-table-cell"):
                 if text or {"value-type", "formula", "value"} & given.keys():
-                    usual = next((x for last, x in defaults if self.column < last), "")
+                    usual = next((default for last, default in defaults if self.column < last), "")
                     unit = units.get(given.get("style-name", usual), "") if "value" in given else ""
                     is_error = given.get("value-type") == "error"
                     size = len(text) + len(given.get("string-value", ""))
@@ -130,7 +137,10 @@ class _Scanner:
 
     def _begin_sheet(self, name: str, row: int) -> None:
         self.earlier_cells += self._cells()
-        self.sheet, self.row, self.first, self.last = name, row, (2**62, 2**62), (-1, -1)
+        self.sheet = name
+        self.row = row
+        self.first = (2**62, 2**62)
+        self.last = (-1, -1)
 
     def _cells(self) -> int:
         height, width = (max(0, b - a + 1) for a, b in zip(self.first, self.last, strict=True))
@@ -138,7 +148,8 @@ class _Scanner:
 
     def _add(self, rows: int, columns: int, characters: int, mark: str) -> None:
         """Count a block of equal cells that begins at the current place."""
-        (top, left), (bottom, right) = self.first, self.last
+        top, left = self.first
+        bottom, right = self.last
         self.first = min(top, self.row), min(left, self.column)
         self.last = max(bottom, self.row + rows - 1), max(right, self.column + columns - 1)
         if (self.first, self.last) != ((top, left), (bottom, right)):
@@ -185,7 +196,9 @@ class _Scanner:
 
         parser = expat.ParserCreate()
         parser.buffer_text = True
-        parser.StartElementHandler, parser.EndElementHandler = start, close
-        parser.CharacterDataHandler, parser.EntityDeclHandler = texts.append, refuse
+        parser.StartElementHandler = start
+        parser.EndElementHandler = close
+        parser.CharacterDataHandler = texts.append
+        parser.EntityDeclHandler = refuse
         with self.archive.open(self.parts[part.lower()]) as stream:
             parser.ParseFile(stream)

@@ -19,7 +19,8 @@ from .tables import Row, TextTable
 from .text_files import MIB_MAX, TextFile, first_bytes
 from .workbook_xml import Marks, scan
 
-_ZIP, _OLD_EXCEL = b"PK\3\4", b"\xd0\xcf\x11\xe0"
+_ZIP = b"PK\3\4"
+_OLD_EXCEL = b"\xd0\xcf\x11\xe0"
 _UNPACKED_MIB_MAX = 4 * MIB_MAX
 
 
@@ -45,11 +46,12 @@ def sheets(file: TextFile) -> list[TextTable]:
     except library.CalamineError as error:
         raise file.fail(f"cannot be read as a workbook ({error}); save it as CSV") from None
     file.check_cells(sum(sheet.height * sheet.width for sheet in by_name.values()))
-    hidden = {x.name for x in book.sheets_metadata if x.visible != library.SheetVisibleEnum.Visible}
+    visible = library.SheetVisibleEnum.Visible
+    hidden = {sheet.name for sheet in book.sheets_metadata if sheet.visible != visible}
     tables = []
     for name, sheet in by_name.items():
         top, left = sheet.start or (0, 0)
-        grid = [[*map(_text, cells)] for cells in sheet.to_python()]
+        grid = [list(map(_text, cells)) for cells in sheet.to_python()]
         for (row, column), mark in marks.get(name, {}).items():
             if 0 <= row - top < len(grid) and 0 <= column - left < len(grid[0]):
                 cells = grid[row - top]
@@ -77,7 +79,7 @@ def _scan(file: TextFile) -> Marks:
             parts = archive.infolist()
             if sum(part.file_size for part in parts) > _UNPACKED_MIB_MAX * 2**20:
                 raise file.fail(f"is larger than {_UNPACKED_MIB_MAX} MiB when unpacked")
-            if not {"[Content_Types].xml", "mimetype"} & {*archive.namelist()}:
+            if not {"[Content_Types].xml", "mimetype"} & set(archive.namelist()):
                 raise file.fail("is a zip archive; unpack it first")
             return scan(file, archive)
     except (

@@ -34,9 +34,10 @@ def steps_of_times(runs: Mapping[int, Elections]) -> tuple[list[int], bool]:
         return [], False
     places: list[int] = []
     for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
-        values, variances, within = _log_means([runs[i] for i in timed], share)
-        noisy, degrees = with_noise(values, variances)
-        places = find_steps(values, noisy, _level(alpha, len(runs)), min(degrees, within), places)
+        values, variances, degrees_within = _log_means([runs[i] for i in timed], share)
+        noisy, degrees_between = with_noise(values, variances)
+        degrees = min(degrees_between, degrees_within)
+        places = find_steps(values, noisy, _level(alpha, len(runs)), degrees, places)
     return [timed[i] for i in places], fits_a_drift(values, variances, places)
 
 
@@ -46,11 +47,11 @@ def steps_of_metric(metric: str, runs: Mapping[int, Elections], known: list[int]
         runs = {i: run for i, run in runs.items() if run.sample.seen}
     versions = list(runs)
     shares = _rare_shares(metric, list(runs.values()))
-    if not any(shares):
+    if shares is None or not any(shares):
         return known
     sizes = np.array([run.size for run in runs.values()])
     # The arcsine transform makes the variance of a share independent of the share.
-    values = np.arcsin(np.sqrt((sizes * shares + 3 / 8) / (sizes + 3 / 4)))
+    values = np.arcsin(np.sqrt((sizes * np.array(shares) + 3 / 8) / (sizes + 3 / 4)))
     variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
     alpha = _level(_ALPHA_OTHERS, len(runs))
     places = [versions.index(version) for version in known]
@@ -62,8 +63,11 @@ def _level(alpha: float, runs: int) -> float:
     return alpha * min(1.0, max(0.25, runs / 30))
 
 
-def _rare_shares(metric: str, runs: Sequence[Elections]) -> list[float]:
-    """Return the share of each run that can move a metric while the typical times stay the same."""
+def _rare_shares(metric: str, runs: Sequence[Elections]) -> list[float] | None:
+    """Return the share of each run that can move a metric while the typical times stay the same.
+
+    Returns None if the metric itself describes the typical times.
+    """
     named = Metric.of(metric)
     samples = [run.sample for run in runs]
     if named.is_share:
@@ -71,7 +75,7 @@ def _rare_shares(metric: str, runs: Sequence[Elections]) -> list[float]:
     if named.quantile is None:
         return [run.failures / run.size for run in runs]
     if named.quantile <= _BODY:
-        return []
+        return None
     every = np.concatenate([sample.by_trial for sample in samples])
     mark_ms = np.quantile(every, named.quantile, method="lower")
     return [float(np.mean(sample.by_trial > mark_ms)) for sample in samples]

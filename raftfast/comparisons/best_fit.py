@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 import numpy as np
 
@@ -39,6 +40,12 @@ _WRITE_INTERVALS = 2
 _LATENCIES = ("network.latency_ms", "network.matrix_ms", "network.matrix_rtt_ms")
 
 
+class FittedScenario(NamedTuple):
+    name: str
+    result: Result
+    comparison: MeasuredComparison
+
+
 @dataclass(frozen=True)
 class Fit:
     """The scenarios that were simulated for one set of measured times.
@@ -56,7 +63,7 @@ class Fit:
     """
 
     path: str
-    fits: Sequence[tuple[str, Result, MeasuredComparison]]
+    fits: Sequence[FittedScenario]
     explanation: Explanation | None = None
     was_searched: bool = False
     shares: Sequence[tuple[str, Result, Difference]] = ()
@@ -139,8 +146,8 @@ class Fitter:
             simulated = simulated_ms(result, method, self.delay_ms)
             limit_ms = result.scenario.stop.limit_ms
             comparison = compare_measured(times, simulated, limit_ms=limit_ms)
-            fits.append((name, result, comparison))
-        fits.sort(key=lambda candidate: candidate[2].statistic)
+            fits.append(FittedScenario(name, result, comparison))
+        fits.sort(key=lambda candidate: candidate.comparison.statistic)
         return replace(fit, fits=fits)
 
     def _explained(self, fit: Fit, measured: Elections) -> Fit:
@@ -149,7 +156,7 @@ class Fitter:
             return fit
         method = measured.method
         _, result, best = fit.fits[0]
-        median = best.quantiles[1]
+        median = best.median
         has_medians = median.measured is not None and median.simulated is not None
         if best.p >= SIGNIFICANT or not has_medians or result.scenario.stop.on == "duration":
             return fit

@@ -72,6 +72,11 @@ class MeasuredComparison:
     simulated_without_leader: int
     beyond_limit: int
 
+    @property
+    def median(self) -> MeasuredQuantile:
+        """The comparison of the medians."""
+        return self.quantiles[QUANTILES.index("p50")]
+
 
 def single_times(path: str, key: str, series: Mapping[str, ElectionTimes]) -> Floats:
     """Return the individual election times of a file's main benchmark.

@@ -300,10 +300,10 @@ def _has_change(row: Comparison, pair: PairwiseResult) -> bool:
     keeps_running = any(other.metric == "rate.availability" for other in pair.rows)
     if keeps_running:
         return True
-    is_constant = {row.reference, row.value} <= {0, 1}
+    are_zero_or_one = {row.reference, row.value} <= {0, 1}
     larger = max(row.reference or 0, row.value or 0)
-    is_cut = row.metric.endswith("restricted_mean") and larger <= 1
-    return not (is_constant or is_cut)
+    is_share_of_elected = row.metric.endswith("restricted_mean") and larger <= 1
+    return not (are_zero_or_one or is_share_of_elected)
 
 
 def _needs_more_trials(row: Comparison, band: float) -> bool:

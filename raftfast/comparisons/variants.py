@@ -63,13 +63,13 @@ def sides_of(
 ) -> list[Variant[AnySource]]:
     """Return the sides in order. `items` are bases and strategies, and `common` applies to all."""
     bases = [item for item in items if not is_strategy(item)]
-    own_strategies = [item for item in items if is_strategy(item)]
+    positional = [item for item in items if is_strategy(item)]
     is_plain_pair = len(items) == 2 and not strategies and not axes
     is_strategy_first = is_plain_pair and bool(bases) and is_strategy(items[0])
-    if own_strategies or strategies:
+    if positional or strategies:
         is_alone = len(bases) < 2 and not axes
         has_own = _has_strategy(bases, common)
-        chosen = listed([*own_strategies, *strategies], is_alone=is_alone, has_own=has_own)
+        chosen = listed([*positional, *strategies], is_alone=is_alone, has_own=has_own)
         if len(chosen) == 1:
             common = replace(common, strategy=chosen[0])
         else:
@@ -194,8 +194,9 @@ def _variant(
     source = base
     for key, value in values.items():
         source = _with_value(source, key, value, options[key])
-    varied = {key: options[key] for key in values if key == "strategy" or key not in _FIELDS}
-    scenario = _built(source, varied)
+    # A preset, a file or a fault replaces the whole scenario, and so is no variant of it.
+    varied = [key for key in values if key == "strategy" or key not in _FIELDS]
+    scenario = _built(source, {key: options[key] for key in varied})
     texts = dict(origin) | {key: _text(value, scenario) for key, value in values.items()}
     name = ", ".join(f"{key}={text}" for key, text in texts.items())
     label = ", ".join(f"{short_name(key)}={text}" for key, text in texts.items())
@@ -232,8 +233,8 @@ def _built(source: Source, options: Mapping[str, str | None]) -> Scenario:
         return source.build()
     except InputError as error:
         for key, option in options.items():
-            is_same = error.key and (error.key.startswith(key) or key.startswith(error.key))
-            if error.source == "-p" and is_same:
+            overlaps = error.key and (error.key.startswith(key) or key.startswith(error.key))
+            if error.source == "-p" and overlaps:
                 raise InputError(error.problem, key=error.key, source=option) from None
         raise
 
@@ -268,5 +269,7 @@ def full_reference(reference: str, names: Sequence[str]) -> str:
         return reference
     key, _, value = reference.rpartition("=")
     ending = f"{full_key(key)}={preset_label(value)}"
-    matches = [name for name in names if f"={name}".endswith(ending) and ", " not in name]
+    of_one_key = [name for name in names if ", " not in name]
+    # The added "=" lets a name without a key, such as that of a strategy, match too.
+    matches = [name for name in of_one_key if f"={name}".endswith(ending)]
     return matches[0] if len(matches) == 1 else reference

@@ -29,7 +29,9 @@ _WAYS = {
     **dict.fromkeys(TIMES, ("shorter", "longer", "long")),
     "unavailable_ms": ("less", "more", "much"),
     "rate": ("less often", "more often", "often"),
-    **dict.fromkeys((*TIMES[:3], "committed_ms"), ("faster", "slower", "long")),
+    **dict.fromkeys(
+        ("election_ms", "detect_ms", "followed_ms", "committed_ms"), ("faster", "slower", "long")
+    ),
 }
 """Each measurement's words for a decrease, an increase and a multiple ("N times as ...").
 
@@ -127,8 +129,10 @@ def _to_fit(difference: Difference, trials: int, band: float, z: float) -> int |
     if low is None or high is None or middle is None or difference.reference is None:
         return None
     reach = band * abs(difference.reference)
-    is_precise = 0 < SURE * (high - low) / 2 / z <= reach
-    if not is_precise or 2 * abs(middle) > reach:
+    needed_reach = SURE * (high - low) / 2 / z
+    if not 0 < needed_reach <= reach:
+        return None
+    if 2 * abs(middle) > reach:
         return None
     overshoot = max((high - middle) / (reach - middle), (middle - low) / (reach + middle))
     return further_trials(trials, z / overshoot, z, sure=0.0)

@@ -22,66 +22,66 @@ _NARROW_MS = 2.0
 """A timeout range narrower than this many ms is barely wider than timer and disk jitter."""
 
 
-def _has_event(scenario: Simulated, *kinds: str) -> bool:
-    return any(event.do in kinds for event in scenario.scenario.event)
+def _has_event(simulated: Simulated, *kinds: str) -> bool:
+    return any(event.do in kinds for event in simulated.scenario.event)
 
 
-def _has_unequal_logs(scenario: Simulated) -> bool:
-    log = scenario.cluster.log
+def _has_unequal_logs(simulated: Simulated) -> bool:
+    log = simulated.cluster.log
     if isinstance(log, tuple):
         return len(set(log)) > 1
     return log == "distinct"
 
 
-def _has_narrow_timeouts(scenario: Simulated) -> bool:
-    low_ms, high_ms = scenario.timeouts.election_ms
+def _has_narrow_timeouts(simulated: Simulated) -> bool:
+    low_ms, high_ms = simulated.timeouts.election_ms
     return high_ms - low_ms < _NARROW_MS
 
 
-def _commit_waits_for_disks(scenario: Simulated) -> bool:
-    node = scenario.node
+def _commit_waits_for_disks(simulated: Simulated) -> bool:
+    node = simulated.node
     write = node.persist.vote if node.persist else node.persist_ms
-    return scenario.stop.on == "committed" and write is not None and not write.is_nothing
+    return simulated.stop.on == "committed" and write is not None and not write.is_nothing
 
 
-def _all_servers_start_alike(scenario: Simulated) -> bool:
-    timeouts = scenario.timeouts
+def _all_servers_start_alike(simulated: Simulated) -> bool:
+    timeouts = simulated.timeouts
     has_special_first_timeout = timeouts.fast_forward_ms or timeouts.first_ms
-    return scenario.scenario.kind == "cold-start" and not has_special_first_timeout
+    return simulated.scenario.kind == "cold-start" and not has_special_first_timeout
 
 
-def _restarts_without_state(scenario: Simulated) -> bool:
-    return scenario.node.persistence == "none" and _has_event(scenario, "crash", "restart")
+def _restarts_without_state(simulated: Simulated) -> bool:
+    return simulated.node.persistence == "none" and _has_event(simulated, "crash", "restart")
 
 
 CONDITIONS: Mapping[str, Callable[[Simulated], bool]] = {
     "logs differ": _has_unequal_logs,
     "all servers start": _all_servers_start_alike,
-    "links are cut": lambda scenario: _has_event(scenario, *_CUTS),
-    "servers stall or are cut off": lambda scenario: _has_event(scenario, *_CUTS, *_STALLS),
-    "leadership is transferred": lambda scenario: _has_event(scenario, "transfer"),
-    "servers have priorities": lambda scenario: scenario.protocol.priority != "none",
-    "clients are left out": lambda scenario: scenario.clients.lease == "none",
-    "the leader crashes": lambda scenario: scenario.scenario.kind == "leader-crash",
-    "a failover is timed": lambda scenario: scenario.stop.on != "duration",
-    "a commit is timed": lambda scenario: scenario.stop.on == "committed",
+    "links are cut": lambda simulated: _has_event(simulated, *_CUTS),
+    "servers stall or are cut off": lambda simulated: _has_event(simulated, *_CUTS, *_STALLS),
+    "leadership is transferred": lambda simulated: _has_event(simulated, "transfer"),
+    "servers have priorities": lambda simulated: simulated.protocol.priority != "none",
+    "clients are left out": lambda simulated: simulated.clients.lease == "none",
+    "the leader crashes": lambda simulated: simulated.scenario.kind == "leader-crash",
+    "a failover is timed": lambda simulated: simulated.stop.on != "duration",
+    "a commit is timed": lambda simulated: simulated.stop.on == "committed",
     "a commit waits for disks": _commit_waits_for_disks,
-    "nobody writes": lambda scenario: not scenario.scenario.writes_per_s,
-    "the cluster keeps running": lambda scenario: scenario.stop.on == "duration",
+    "nobody writes": lambda simulated: not simulated.scenario.writes_per_s,
+    "the cluster keeps running": lambda simulated: simulated.stop.on == "duration",
     "servers restart without state": _restarts_without_state,
     "timeouts are hardly random": _has_narrow_timeouts,
 }
 """The conditions that a preset can name in a comment that begins with "Note if CONDITION:"."""
 
 
-def spared_favourite(scenario: Simulated) -> Iterator[str]:
+def spared_favourite(simulated: Simulated) -> Iterator[str]:
     """Yield a note if the servers have priorities, but the crash may spare the preferred one."""
-    if scenario.scenario.kind != "leader-crash" or scenario.protocol.priority == "none":
+    if simulated.scenario.kind != "leader-crash" or simulated.protocol.priority == "none":
         return
-    priorities = scenario.protocol.priorities
+    priorities = simulated.protocol.priorities
     if len(set(priorities)) <= 1:
         return
-    leader = scenario.cluster.leader
+    leader = simulated.cluster.leader
     if leader is None or priorities[leader] < max(priorities):
         best = priorities.index(max(priorities))
         which = "chosen at random" if leader is None else f"server {leader}"
@@ -91,11 +91,11 @@ def spared_favourite(scenario: Simulated) -> Iterator[str]:
         )
 
 
-def quorum_without_place(scenario: Simulated, lost_place: str) -> Iterator[str]:
+def quorum_without_place(simulated: Simulated, lost_place: str) -> Iterator[str]:
     """If site-loss takes down a place, yield a note on the places that a quorum needs."""
     if not lost_place:
         return
-    vital = vital_places(scenario.cluster, scenario.network.places or ())
+    vital = vital_places(simulated.cluster, simulated.network.places or ())
     if lost_place in vital:
         yield f"Without {lost_place}, the cluster has no quorum."
     others = [place for place in vital if place != lost_place]
@@ -106,11 +106,11 @@ def quorum_without_place(scenario: Simulated, lost_place: str) -> Iterator[str]:
         )
 
 
-def short_limit(scenario: Simulated) -> str | None:
+def short_limit(simulated: Simulated) -> str | None:
     """Return a note for censored trials if the time limit allows only a few election timeouts."""
-    longest_ms = scenario.timeouts.scaled_ms[1]
-    limit_ms = scenario.stop.limit_ms
-    if scenario.stop.on == "duration" or limit_ms > _FEW_TIMEOUTS * longest_ms:
+    longest_ms = simulated.timeouts.scaled_ms[1]
+    limit_ms = simulated.stop.limit_ms
+    if simulated.stop.on == "duration" or limit_ms > _FEW_TIMEOUTS * longest_ms:
         return None
     return (
         f"The time limit of {time(limit_ms)} is short beside election timeouts of up to "
@@ -120,7 +120,7 @@ def short_limit(scenario: Simulated) -> str | None:
 
 def failover_notes(scenarios: Iterable[Simulated]) -> list[str]:
     """Return a note for outputs that show a failover although trials go on after the election."""
-    rules = sorted({scenario.stop.on for scenario in scenarios} - {"leader", "duration"})
+    rules = sorted({simulated.stop.on for simulated in scenarios} - {"leader", "duration"})
     if not rules:
         return []
     quoted = joined([f'"{rule}"' for rule in rules], "or")
@@ -138,13 +138,13 @@ def rounded_heartbeat(timeouts: Timeouts, declared: Mapping[str, Setting]) -> It
         )
 
 
-def limits_of_connections(scenario: Simulated) -> Iterator[str]:
+def limits_of_connections(simulated: Simulated) -> Iterator[str]:
     """Yield a note for each kind of cut in which real TCP connections may behave differently."""
-    network = scenario.network
+    network = simulated.network
     if network.transport != "tcp":
         return
-    end_ms = scenario.stop.horizon_ms
-    events = [event for event in scenario.scenario.event if not begins_too_late(event, end_ms)]
+    end_ms = simulated.stop.horizon_ms
+    events = [event for event in simulated.scenario.event if not begins_too_late(event, end_ms)]
     cuts = [event for event in events if event.do in _CUTS]
     repairs = [event for event in events if event.do in ("heal", "unblock")]
     has_one_way_event = any(event.one_way for event in cuts + repairs)

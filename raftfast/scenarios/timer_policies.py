@@ -85,7 +85,7 @@ def policy(
     if redraw_on_precandidate:
         redraw_on |= constants.ON_PRE_CAMPAIGN
         restart_on &= ~constants.ON_PRE_CAMPAIGN
-    elif redraw_on_precandidate is not None:
+    elif redraw_on_precandidate is False:
         redraw_on &= ~constants.ON_PRE_CAMPAIGN
         restart_on |= constants.ON_PRE_CAMPAIGN
     return replace(masks, redraw_on=redraw_on, restart_on=restart_on)

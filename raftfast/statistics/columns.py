@@ -195,7 +195,8 @@ class Columns(_Arrays):
         first = 0
         while first in self._chunks:
             whole._chunks[first] = self._chunks[first]
-            first += self._chunks[first][0]
+            count, _ = self._chunks[first]
+            first += count
         return whole
 
     def __getitem__(self, name: str) -> NDArray[np.float64]:

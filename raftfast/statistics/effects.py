@@ -69,7 +69,8 @@ class Levels:
         low = int(known[np.argmin(self.means[known])])
         # Break ties in favour of the last value: values usually ascend, and all levels beyond a
         # limit are equal.
-        high = int(known[::-1][np.argmax(self.means[known[::-1]])])
+        last_first = known[::-1]
+        high = int(last_first[np.argmax(self.means[last_first])])
         difference = float(self.means[high] - self.means[low])
         pairs = max(1, known.size * (known.size - 1) // 2)
         z = z_of(ALPHA / (tests * pairs))
@@ -228,7 +229,7 @@ def _design(settings: Sequence[tuple[Floats, Floats]]) -> tuple[list[Floats], Fl
     for numbers, knots in settings:
         weights = [np.interp(numbers, knots, unit) for unit in np.eye(knots.size)]
         bases.append(np.column_stack(weights))
-    ones = np.ones(settings[0][0].size)
+    ones = np.ones(len(bases[0]))
     return bases, np.column_stack([ones, *(basis[:, 1:] for basis in bases)])
 
 

@@ -68,9 +68,9 @@ def find_steps(
         weight = weights[start:end]
         value = values[start:end] - values[start]
         left = np.cumsum(weight)[:-1]
-        right = np.cumsum(weight[::-1])[::-1][1:]
+        right = _sums_after(weight)
         before = np.cumsum(weight * value)[:-1] / left
-        after = np.cumsum((weight * value)[::-1])[::-1][1:] / right
+        after = _sums_after(weight * value) / right
         scores = np.abs(after - before) / np.sqrt(1 / left + 1 / right)
         return start + 1 + int(scores.argmax()), float(scores.max())
 
@@ -119,3 +119,9 @@ def fits_a_drift(
     cost_of_steps += 4 * (len(places) - free_steps) * variances.mean()
     is_monotonic = len(set(np.sign(np.diff(curve)))) == 1
     return is_monotonic and bool(((values - curve) ** 2).sum() < cost_of_steps)
+
+
+def _sums_after(values: Floats) -> Floats:
+    """Return the sum of all later values, for each value but the last."""
+    from_the_end = np.cumsum(values[::-1])
+    return from_the_end[-2::-1]

@@ -126,13 +126,15 @@ def _write_parquet(result: SweepResult, blocks: Blocks, names: list[str], file: 
     statistics = result.table.header[result.table.head_size :]
     others = [name for name in names if name not in statistics]
     # Keep the statistics as arrays, because Python objects would take five times the memory.
-    parts = ((result.table.rows(block, others or ["point"]), block.statistics) for block in blocks)
+    read = others or ["point"]  # A row needs at least one cell.
+    parts = ((result.table.rows(block, read), block.statistics) for block in blocks)
     with pq.ParquetWriter(file, schema) as writer:
         while group := list(islice(parts, _BLOCKS_IN_GROUP)):
             numbers = np.concatenate([array for _, array in group]).T
-            cells = zip(*(row for rows, _ in group for row in rows), strict=True)
+            rows = [row for block_rows, _ in group for row in block_rows]
+            cells_by_column = zip(*rows, strict=True)
             columns = dict(zip(statistics, numbers, strict=True))
-            columns |= zip(others, cells, strict=False)
+            columns |= zip(read, cells_by_column, strict=True)
             arrays = [_array(pa, columns[name], kind, types[kind]) for name, kind in kinds.items()]
             writer.write_table(pa.table(arrays, schema=schema))
 

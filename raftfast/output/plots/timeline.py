@@ -262,7 +262,9 @@ def _draw_messages(axes: Axes, messages: Sequence[Arrow], axis: TimeAxis) -> Non
 def _draw_times(axes: Axes, axis: TimeAxis) -> None:
     """Label the start of each burst of events, and the length of each wait between bursts."""
     ticks: dict[float, str] = {}
-    for at_ms in (*(begin for begin, _ in axis.scenes), axis.scenes[-1][1]):
+    begins_ms = [begin_ms for begin_ms, _ in axis.scenes]
+    _, end_ms = axis.scenes[-1]
+    for at_ms in (*begins_ms, end_ms):
         x = axis.position(at_ms)
         if not ticks or (x - max(ticks)) * _AXES_IN > 0.55:
             ticks[x] = f"{at_ms:,.0f}"

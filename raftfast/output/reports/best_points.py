@@ -396,7 +396,8 @@ class BestPointsReport(Report):
 
     def _plot_facts(self) -> str:
         """Describe the numbers that the plot draws."""
-        drawn = list(filter(None, [self.plotted[0], self.ranking.frontier]))
+        column, _ = self.plotted
+        drawn = list(filter(None, [column, self.ranking.frontier]))
         from_stalls = [name for name in drawn if name in self.result.table.added]
         text = facts_of_figures(self.result) if from_stalls == drawn else facts(self.result)
         if any(name.startswith("failover") for name in drawn):
@@ -411,7 +412,8 @@ class BestPointsReport(Report):
     def title(self) -> str:
         """Say what the plot and the HTML report show. Keys are counted if their names are long."""
         ranking = self.ranking
-        what = _quantity(self.plotted[0])
+        column, _ = self.plotted
+        what = _quantity(column)
         varying = [axis for axis in self.result.spec.parts.axes if len(axis) > 1]
         keys = ranking.per or [key for axis in varying for key in axis.keys]
         if ranking.frontier:

@@ -58,14 +58,16 @@ def _words(fit: Fit) -> list[str]:
 def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
     """Return the sections of `FitReport` for one file."""
     (name, result, best), *others = fit.fits
-    medians = numbers([compared.quantiles[1].simulated for *_, compared in fit.fits], 0, 10)
+    medians = numbers([fitted.comparison.median.simulated for fitted in fit.fits], 0, 10)
     ranking = [
         [name, median, f"{compared.statistic:.3f}", _p(compared)]
         for (name, _, compared), median in zip(fit.fits, medians, strict=True)
     ]
     words = _words(fit)
-    if others:  # Elections without a leader come before everything else.
-        words.insert(int(best.measured_without_leader > 0), f"the best fit is {name}")
+    if others:
+        # Elections without a leader come before everything else.
+        place = 1 if best.measured_without_leader else 0
+        words.insert(place, f"the best fit is {name}")
     answer = ". ".join(text[:1].upper() + text[1:] for text in words)
     first: list[Sequence[Item]] = [
         [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
@@ -113,7 +115,7 @@ def _to_dict(fit: Fit) -> dict[str, Any]:
 def _rows(fit: Fit) -> list[list[Any]]:
     """Return a row for each quantile, and a row named "ks" with the Kolmogorov-Smirnov distance
     and its p-value."""
-    best = fit.fits[0][2]
+    best = fit.fits[0].comparison
     rows = [_quantile_cells(quantile) for quantile in best.quantiles]
     rows.append(["ks", *[None] * 6, best.statistic, None, None, best.p])
     return rows
@@ -214,9 +216,10 @@ def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> 
             f"no {goal}, against {fit.simulated_without_leader:,} of {fit.simulated:,} in the "
             "simulation"
         )
-    median = fit.quantiles[1]
+    median = fit.median
     is_alike = fit.p >= SIGNIFICANT
-    needed = [median] if is_alike else fit.quantiles[:3]
+    *below_p99, _ = fit.quantiles
+    needed = [median] if is_alike else below_p99
     low, high = median.difference_ci95
     if any(row.simulated is None for row in needed):
         cut = 100 * fit.simulated_without_leader / fit.simulated

@@ -243,7 +243,7 @@ class RunReport(Report):
     def _estimates(self, names: Sequence[str]) -> list[Item]:
         rows = [[CodeText(name), *_cells(name, self.result.estimate(name))] for name in names]
         items: list[Item] = [Table(["", "", "95 % interval"], rows)] if rows else []
-        if self.result.censored and any(row[1][0] in "?>" for row in rows):
+        if self.result.censored and any(value.startswith(("?", ">")) for _, value, *_ in rows):
             items.append(Aside("Some values are unknown, because trials ended at stop.limit_ms."))
         return items
 

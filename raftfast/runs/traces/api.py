@@ -47,12 +47,12 @@ def trace(
         >>> trace(result, "worst").outcome["election_ms"] == result["election_ms.max"]
         True
     """
-    given = scenario.scenario if isinstance(scenario, Result) else scenario
-    loaded = Scenario.of(given, under, **keys)
-    if loaded is not given:
+    original = scenario.scenario if isinstance(scenario, Result) else scenario
+    loaded = Scenario.of(original, under, **keys)
+    if loaded is not original:
         warn_of_unused_keys({"": loaded})
     if isinstance(trial, str) and trial == "worst":
-        is_unchanged = loaded is given and seed in (None, loaded.seed)
+        is_unchanged = loaded is original and seed in (None, loaded.seed)
         if isinstance(scenario, Result) and is_unchanged:
             result = scenario
         else:

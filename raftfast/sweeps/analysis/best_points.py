@@ -515,10 +515,11 @@ def _frontiers(
     frontiers = []
     for points in groups:
         places = numbers.searchsorted(points)
-        pairs = zip(xs[places].tolist(), ys[places].tolist(), points, strict=True)
+        located = zip(xs[places].tolist(), ys[places].tolist(), points, strict=True)
+        known = [(x, y, point) for x, y, point in located if not math.isnan(x + y)]
         last = (math.inf, math.inf)
         unbeaten = []
-        for x, y, point in sorted(pair for pair in pairs if not math.isnan(pair[0] + pair[1])):
+        for x, y, point in sorted(known):
             if y < last[1] or (x, y) == last:
                 last = x, y
                 unbeaten.append(point)

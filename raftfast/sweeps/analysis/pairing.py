@@ -79,10 +79,11 @@ class Pairing:
         scores = self._scores.of([int(points[place]) for place in places], may_replay=may_replay)
         if scores is None:
             return {}
-        sides = {
-            (level, line): (lines[line] * errors[level, line], own)
-            for (level, line), own in zip(places, scores, strict=True)
-        }
+        sides = {}
+        for place, point_scores in zip(places, scores, strict=True):
+            _, line = place
+            weighted_error = lines[line] * errors[place]
+            sides[place] = weighted_error, point_scores
         return {
             (a, b): remaining_variance([(sides[a, line], sides[b, line]) for line in lines])
             for a, b in combinations(levels, 2)
@@ -96,5 +97,6 @@ def _chosen_lines(noise: Floats, count: int) -> Lines:
         return dict.fromkeys(lines.tolist(), 1.0)
     lines = lines[np.argsort(noise[lines], kind="stable")]
     ends = noise[lines].cumsum()
-    drawn = lines[ends.searchsorted(ends[-1] * (np.arange(count) + 0.5) / count)]
+    positions = ends[-1] * (np.arange(count) + 0.5) / count
+    drawn = lines[ends.searchsorted(positions)]
     return {line: times / noise[line] for line, times in Counter(drawn.tolist()).items()}

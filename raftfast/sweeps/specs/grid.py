@@ -157,7 +157,8 @@ def matching(axis: Axis, exclude: Mapping[str, Any]) -> Sequence[int]:
     if not named:
         return range(len(axis))
     wanted = tuple(value for _, value in named)
-    rows = zip(*(column for column, _ in named), strict=True)
+    columns = [column for column, _ in named]
+    rows = zip(*columns, strict=True)
     return [j for j, values in enumerate(rows) if values == wanted]
 
 

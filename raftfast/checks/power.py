@@ -166,7 +166,9 @@ def hides_twice_the_limit(result: CheckResult) -> bool:
 
 def is_censored(result: CheckResult) -> bool:
     """Return whether a threshold is undecided because censored trials hide its metric."""
-    is_open = result.at_least[1] is not None and result.evidence.ends[1] is None
+    is_unknown = result.at_least[1] is not None
+    # The interval of an unknown rate still ends, at 100 % at most.
+    is_open = is_unknown and (is_rate(result.metric) or result.evidence.ends[1] is None)
     return result.status == UNDECIDED and result.has_own_threshold and is_open
 
 

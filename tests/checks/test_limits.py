@@ -244,3 +244,18 @@ def test_strict_fails_at_the_first_input_that_could_hide_a_regression(gate, row)
     assert code == 4
     assert status != "breached"
     assert gate.run(fails) == (0, status)
+
+
+@pytest.mark.parametrize("rate", ["multi_term", "split_first_term", "contested_first_term"])
+@pytest.mark.parametrize("limit", ["<= +0.02", "<= 0.5"])
+def test_a_strict_check_does_not_pass_a_rate_that_censored_trials_hide(rate, limit):
+    common = "check", "paper", "-n", "200", "-p", "limit_ms=1500"
+    here = Path.cwd()
+    raftfast(*common, "--save", "base.json", cwd=here)
+    gate = "--against", "base.json", "--allow-changed", "--strict", "--threshold"
+    answers = [
+        raftfast(*common, "-p", f"latency={ms}", *gate, f"rate.{rate} {limit}", cwd=here)
+        for ms in (7.5, 2000)
+    ]
+    assert answers[0].returncode == 0
+    assert answers[1].returncode in (3, 4)

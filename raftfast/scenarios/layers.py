@@ -57,6 +57,7 @@ _POSITION = re.compile(r" ?\(at (?:line (\d+), column (\d+)|end of document)\)$"
 
 _CURLY = "\u2018\u2019\u201a\u201b\u201c\u201d\u201e\u201f\u00ab\u00bb"
 
+_DEPTH_MAX = 100
 _KEY_PARTS_MAX = 32
 """The maximum number of dot-separated parts in a key.
 
@@ -483,7 +484,24 @@ def read_toml(path: str | os.PathLike[str], *, what: str = "a scenario") -> dict
         raise InputError(problem, source=source, line=line) from None
     if not tables:
         raise InputError(f"is empty; must be a TOML file with {what}", source=source)
+    if _is_too_deep(tables):  # Dotted keys nest tables without any recursion in the parser.
+        raise InputError("is nested too deeply", source=source)
     return tables
+
+
+def _is_too_deep(tables: object) -> bool:
+    level = [tables]
+    for _ in range(_DEPTH_MAX):
+        below: list[object] = []
+        for container in level:
+            if isinstance(container, dict):
+                below += container.values()
+            elif isinstance(container, list):
+                below += container
+        if not below:
+            return False
+        level = below
+    return True
 
 
 def _syntax(text: str, message: str) -> tuple[str, int | None]:

@@ -402,6 +402,7 @@ def test_keys_without_an_effect_are_refused(tmp_path: Path) -> None:
         (b"seed = 1\nseed = 2\n", "line 2, column 9: is not valid TOML"),
         (b"seed = " + b"1" * 5000, "is not valid TOML"),
         (b"seed = " + b"[" * 100_000, "nested too deeply"),
+        (b"seed = " + (b"{" + b"a." * 29 + b"a = ") * 40 + b"1" + b"}" * 40, "nested too deeply"),
         (b"a." * 32 + b"a = 1", "has a key of over 32 parts"),
         (b"#" * (2 * 2**20 + 1), "is over 2 MiB"),
     ],

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import raftfast
-from raftfast.comparisons.best_fit import Fit
+from raftfast.comparisons.best_fit import Fit, FittedScenario
 from raftfast.comparisons.elections import CENSORED, CHANGES, Elections
 from raftfast.comparisons.fit import MeasuredComparison, MeasuredQuantile
 from raftfast.comparisons.misfit import Explanation
@@ -85,7 +85,7 @@ def test_a_fit_names_the_percentiles_that_differ():
     )
     fit = MeasuredComparison(300, 900, 0.25, 0.003, quantiles, 0, 0, 0)
     result, delay = raftfast.run({}, trials=1), Explanation("delay", -7, "x=1", 0.04, 0.5)
-    report = FitReport([Fit("f", [("s", result, fit)], delay)])
+    report = FitReport([Fit("f", [FittedScenario("s", result, fit)], delay)])
     expected = """p10 is 20 ms earlier and p90 is 30 ms later. ... 7 ms earlier (distance 0.04, ...
         p90 | 230.0 | 200.0 | 30.0 | 25.0 to 33.0 / The ... 300 measured and 900 simulated times is
         0.2500 (p-value 0.003)"""
@@ -95,7 +95,7 @@ def test_a_fit_names_the_percentiles_that_differ():
     assert last[7:] == [0.25, None, None, 0.003]
     alike = replace(fit, p=0.06, measured_without_leader=2, simulated_without_leader=5)
     expected = "2 of 300 measured elections had no leader, against 5 of 900 ... at most 7 ms"
-    assert_says(FitReport([Fit("f", [("s", result, alike)])]), expected)
+    assert_says(FitReport([Fit("f", [FittedScenario("s", result, alike)])]), expected)
 
 
 def points(*rows, **more):

@@ -431,7 +431,7 @@ def test_a_run_and_its_histograms_give_the_same_summary(name):
     assert found.total("messages") == result.samples["messages"].sum()
     rates = summary_of(found, scenario)[1]
     for key, rate in result.summary()["rates"].items():
-        assert rates[key]["value"] == pytest.approx(rate["value"], rel=1e-12)
+        assert rates[key]["value"] == rate["value"]
         assert rates[key]["ci95"] == pytest.approx(rate["ci95"], rel=1e-9)
 
 

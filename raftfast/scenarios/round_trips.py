@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 import warnings
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cache
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -15,7 +15,7 @@ from .._util.wording import joined, time
 from ..errors import Notice
 from . import preset as presets
 from .description import preset_of
-from .distributions import median_ms
+from .distributions import Distribution, median_ms
 from .scenario import Scenario
 
 if TYPE_CHECKING:
@@ -98,7 +98,7 @@ def round_trip_ms(scenario: Simulated) -> float:
     overhead_ms = 2 * (scenario.network.overhead_ms or 0.0)
     if not scenario.network.link and scenario.network.latency_ms is not None:
         return 2 * median_ms(scenario.network.latency_ms) + overhead_ms
-    one_way_ms = _one_way_ms(scenario)
+    one_way_ms = one_way_medians_ms(scenario, median_ms)
     longest_ms = 0.0
     for leader in voters.difference(cluster.witnesses):
         peers = voters - {leader}
@@ -107,17 +107,19 @@ def round_trip_ms(scenario: Simulated) -> float:
     return longest_ms + overhead_ms
 
 
-def _one_way_ms(scenario: Simulated) -> list[list[float]]:
+def one_way_medians_ms(
+    scenario: Simulated, median: Callable[[Distribution], float]
+) -> list[list[float]]:
+    """Return the median latency from each server to each other, without `network.overhead_ms`."""
     network = scenario.network
     nodes = scenario.cluster.nodes
-    if network.latency_ms is None:
-        matrix = [list(row) for row in network.matrix or ()]
-    else:
-        matrix = [[median_ms(network.latency_ms)] * nodes for _ in range(nodes)]
+    shared_ms = median(network.latency_ms) if network.latency_ms else 0.0
+    matrix = [list(row) for row in network.matrix or [[shared_ms] * nodes] * nodes]
     for link in network.link:
         if link.latency_ms is not None:
+            own_ms = median(link.latency_ms)
             for sender, receiver in link.pairs():
-                matrix[sender][receiver] = median_ms(link.latency_ms)
+                matrix[sender][receiver] = own_ms
     return matrix
 
 

@@ -19,7 +19,7 @@ from . import power
 from .baseline import Baseline, save
 from .benchmark_runs import CALIBRATION, NO_BASELINE
 from .checklist import Checklist
-from .parts import CheckedElections, CheckedScenario
+from .parts import CheckedElections, CheckedScenario, time_scenarios
 from .result import RUNS, CheckResult
 from .thresholds import BREACHED, DEFAULTS, UNCHECKED
 
@@ -272,6 +272,7 @@ class CheckRun:
         for problem in self.mostly_failed:
             warning = f"warning: {problem}, so this baseline can hardly show a regression"
             warnings.warn(warning, Notice, 2)
+        time_scenarios(part for part in self.checked if not part.rerun)
         records = {part.name: part.rerun() if part.rerun else part.record for part in self.checked}
         measured = {part.benchmark: part.elections for part in self.measured}
         save(path, records, self.engine, measured)

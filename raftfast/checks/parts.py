@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 import msgspec
@@ -15,7 +15,7 @@ from .baseline import Record
 from .checklist import ChecklistEntry
 from .result import RUNS, CheckResult, benchmark_title
 from .thresholds import BREACHED, THROUGHPUT, Threshold
-from .throughput import Meter, throughput_result
+from .throughput import UNTIMED, Meter, throughput_result
 
 SPEED_ATTEMPTS = 3
 """The number of consecutive times a throughput threshold must be breached to fail the check."""
@@ -47,12 +47,12 @@ class CheckedScenario(CheckedPart):
 
     Attributes:
         entry: The scenario and its thresholds.
-        record: The results of this run.
+        record: The results of this run. For their throughput, use `timed_record`.
         reference: The baseline's record of the scenario, if any.
         changes: The differences from the baseline's version of the scenario. If the digest changed,
             the list also includes other possible reasons for that change.
         broken: The names of the Raft invariants that were violated, for messages.
-        meter: The meter that measures the scenario's throughput.
+        meter: Returns the meter for the scenario's throughput, which is slow to create.
         version: The version that saved the baseline, if it differs from this version.
         rerun: Returns the results with the current preset, if `record` used that version's preset.
     """
@@ -62,7 +62,7 @@ class CheckedScenario(CheckedPart):
     reference: Record | None
     changes: list[KeyChange | str]
     broken: str
-    meter: Meter
+    meter: Callable[[], Meter]
     version: str | None = None
     rerun: Callable[[], Record] | None = None
 
@@ -80,9 +80,14 @@ class CheckedScenario(CheckedPart):
         """An informational throughput result, or an empty list if throughput has a threshold."""
         return [] if self.limits else [self._throughput(None)]
 
+    def timed_record(self) -> Record:
+        """Return `record` with its throughput, which is measured if it is not yet known."""
+        time_scenarios([self])
+        return self.record
+
     def measure(self, *, afresh: bool = False) -> None:
-        """Measure the throughput again."""
-        speed = self.meter.measure(afresh=afresh)
+        """Measure the throughput once more."""
+        speed = self.meter().measure(afresh=afresh)
         self.record = msgspec.structs.replace(self.record, throughput=speed)
 
     def check_throughput(self, factor: float) -> None:
@@ -98,7 +103,16 @@ class CheckedScenario(CheckedPart):
     def _throughput(self, threshold: Threshold | None) -> CheckResult:
         """Evaluate the latest throughput measurement against a threshold."""
         before = None if self.reference is None else self.reference.throughput
-        return throughput_result(self.name, threshold, self.record.throughput, before)
+        return throughput_result(self.name, threshold, self.timed_record().throughput, before)
+
+
+def time_scenarios(scenarios: Iterable[CheckedScenario]) -> None:
+    """Measure the throughputs that are not yet known. Each takes longer than most runs."""
+    untimed = [checked for checked in scenarios if checked.record.throughput is UNTIMED]
+    # With two rounds, a brief slowdown of the machine affects only half of a scenario's turns.
+    for _ in range(2):
+        for checked in untimed:
+            checked.measure()
 
 
 @dataclass

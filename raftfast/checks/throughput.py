@@ -62,6 +62,10 @@ class Throughput:
     trials: int
 
 
+UNTIMED = Throughput(math.nan, math.nan, math.nan, 0)
+"""The throughput of a scenario that has not been timed. It is never stored or shown."""
+
+
 class Meter:
     """Measures the throughput of a scenario on the current backend.
 

@@ -11,6 +11,7 @@ os.environ["OPENBLAS_NUM_THREADS"] = "1"  # Its idle threads would count as CPU 
 from bench.gate import Gate
 from bench.processes import BenchError
 from bench.suite import ALL
+from raftfast import RaftfastError, engine
 from raftfast.output.formats.table import text
 from raftfast.output.reports.benchmark_table import BenchmarkRow, benchmark_table
 from raftfast.output.reports.document import Listing
@@ -25,6 +26,10 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
+    try:
+        engine.name()
+    except RaftfastError as error:  # The build is outdated.
+        raise pytest.UsageError(str(error)) from None
     given = [x for x in config.invocation_params.args if x.startswith("--benchmark-")]
     if config.option.against is not None and given:
         raise pytest.UsageError(f"{given[0]} cannot be combined with --against")

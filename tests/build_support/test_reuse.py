@@ -12,8 +12,10 @@ from ..support.command import ROOT
 
 @pytest.mark.usefixtures("both")
 def test_only_a_change_is_built_again(tmp_path, monkeypatch):
-    for folder in ("raftfast/core", "raftfast/_compiled"):
-        shutil.copytree(ROOT / folder, tmp_path / folder, ignore=shutil.ignore_patterns("*.so"))
+    folder = "raftfast/_compiled"
+    shutil.copytree(ROOT / folder, tmp_path / folder, ignore=shutil.ignore_patterns("*.so"))
+    (tmp_path / "raftfast/core/shortcuts").mkdir(parents=True)
+    (tmp_path / "raftfast/core/shortcuts/lanes.py").write_text("WIDTH = 1\n")
     monkeypatch.chdir(tmp_path)
     translated = []
     monkeypatch.setattr(extensions, "to_c", lambda name: translated.append(name) or "code")
@@ -31,10 +33,14 @@ def test_only_a_change_is_built_again(tmp_path, monkeypatch):
 
     assert is_built_again()
     assert not is_built_again()
-    for name in ("core/shortcuts/lanes.py", "_compiled/vectors.h"):
+    for name, line, is_code in (
+        ("core/shortcuts/lanes.py", "# A comment.", False),
+        ("core/shortcuts/lanes.py", "CHANGED = 1", True),
+        ("_compiled/vectors.h", "", True),
+    ):
         with Path("raftfast", name).open("a") as file:
-            file.write("\n")
-        assert is_built_again(), name
+            file.write(f"{line}\n")
+        assert is_built_again() == is_code, (name, line)
     monkeypatch.setenv("CFLAGS", "-DOTHER")
     assert is_built_again()
     monkeypatch.setattr(extensions, "predefined_macros", lambda: "#define __GNUC__ 99")

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from .description import stated_unit
+from . import builtin
+from .description import Layers, stated_unit
 from .scenario import Scenario
 from .schema import TIME_UNIT
 
@@ -38,6 +39,21 @@ def fault_of(scenario: Scenario) -> TimedFault | None:
             is_stated = bool(stated_unit(given.layers))
             return TimedFault(layer.fault, layer.unit_ms, is_stated, changed, scenario._lost_place)
     return None
+
+
+def has_lasting_fault(scenario: Scenario) -> bool:
+    """Return whether a scenario has a built-in fault other than a plain crash of the leader."""
+    return any(builtin.has_times(layer.fault) for layer in scenario.description.base)
+
+
+def without_fault(layers: Layers) -> Layers:
+    """Return the layers without the built-in fault, and without its unit of time."""
+    kept = []
+    for layer in layers:
+        if not layer.fault:
+            values = {key: value for key, value in layer.values.items() if key != TIME_UNIT}
+            kept.append(replace(layer, values=values))
+    return tuple(kept)
 
 
 def with_time_unit(scenario: Scenario, unit_ms: float) -> Scenario:

@@ -1,19 +1,34 @@
-"""Adds failover and needless elections to the finished points of a sweep (`sweep --stalls`)."""
+"""Adds failover and needless elections to the finished points of a sweep (`sweep --stalls`).
+
+Stalls are simulated over years, whereas a built-in fault lasts for one trial. The cluster that
+stalls therefore lacks that fault, and points that differ only in the fault share their figures.
+"""
 
 from __future__ import annotations
 
 import warnings
+from collections.abc import Sequence
 from contextlib import closing
 from functools import partial
 from typing import Any, Literal
 
 from .._util.aliases import Progress
 from ..errors import Notice, RaftfastError
-from ..runs.long_run.stalls import Stalls, of_scenario, stall_event, with_stalls
+from ..runs.long_run.stalls import (
+    MONTH_MS,
+    Stalls,
+    is_stall,
+    of_scenario,
+    own_stalls,
+    stall_event,
+    steady,
+)
 from ..runs.long_run.trials import LongTrials, check_crashes
+from ..scenarios.scenario import Scenario
 from .executors import Executor
 from .specs.spec import Spec
 from .storage.meta_table import FIGURES
+from .storage.point_table import PointTable
 from .storage.store import Store
 
 
@@ -21,7 +36,7 @@ def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> 
     """Return the stalls and crashes as they are stored. Raises InputError if they are invalid."""
     check_crashes(crashes)
     if stalls == "own":
-        of_scenario(spec.scenario(0))
+        _own_stalls(spec, 0)
         return {"per_day": None, "for_ms": None, "crashes": crashes}
     lengths = stall_event(stalls)["for_ms"]
     return {"per_day": lengths and stalls[0], "for_ms": lengths, "crashes": crashes}
@@ -29,29 +44,76 @@ def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> 
 
 def complete(store: Store, settings: dict[str, Any], workers: Executor, report: Progress) -> None:
     """Measure the finished points that have no figures yet, with the stored `settings`."""
+    table = PointTable(store)
     known = store.meta.figures()
-    points = [point for point in store.columns(["point"])[0] if point not in known]
-    problems = []
-    report(0, len(points))
-    with closing(workers.each_point(partial(_figures, settings), points)) as results:
-        for done, (point, figures) in enumerate(results, 1):
-            if isinstance(figures, str):
-                problems.append((point, figures))
-            store.meta.keep_figures({point: figures})
-            report(done, len(points))
+    faultless = store.meta.faultless_figures()
+    due = {point for point in store.columns(["point"])[0] if point not in known}
+    # Old figures must not stand beside corrected figures, even after an interruption or a merge.
+    if due or faultless:
+        due |= table.outdated_figures()
+    report(0, len(due))
+    if not due:
+        return
+    problems = {}
+    done = 0
+
+    def keep(points: Sequence[int], figures: list[float] | str) -> None:
+        nonlocal done
+        store.meta.keep_figures(dict.fromkeys(points, figures), are_faultless=True)
+        if isinstance(figures, str):
+            problems.update(dict.fromkeys(points, figures))
+        done += len(points)
+        report(done, len(due))
+
+    waiting = {}
+    for group in _groups(settings, table.spec, sorted(due | faultless.keys())):
+        points = [point for point in group if point in due]
+        measured = [point for point in group if point in faultless]
+        if points and measured:
+            keep(points, faultless[measured[0]])
+        elif points:
+            waiting[points[0]] = points
+    with closing(workers.each_point(partial(_figures, settings), list(waiting))) as results:
+        for first, figures in results:
+            keep(waiting[first], figures)
     if problems:
-        point, problem = min(problems)
+        point = min(problems)
         what = f"{len(problems):,} of the points cannot be simulated with stalls"
-        warnings.warn(f"{what}; point {point}: {problem}", Notice, stacklevel=2)
+        warnings.warn(f"{what}; point {point}: {problems[point]}", Notice, stacklevel=2)
+
+
+def _groups(settings: dict[str, Any], spec: Spec, points: Sequence[int]) -> list[list[int]]:
+    """Divide points into groups that have the same stalling cluster."""
+    groups: dict[Scenario | int, list[int]] = {}
+    for point in points:
+        try:
+            groups.setdefault(_stalling(settings, spec, point), []).append(point)
+        except RaftfastError:  # `_figures` gives the reason.
+            groups[point] = [point]
+    return list(groups.values())
+
+
+def _stalling(settings: dict[str, Any], spec: Spec, point: int) -> Scenario:
+    """Return a month of a point's cluster, whose only events are the stalls."""
+    if settings["for_ms"]:
+        stalls = [stall_event((settings["per_day"], settings["for_ms"]))]
+    else:
+        stalls = _own_stalls(spec, point)
+    return steady(spec._without_fault(point), stalls, MONTH_MS)
+
+
+def _own_stalls(spec: Spec, point: int) -> list[dict[str, Any]]:
+    """Return the stalls of a point's cluster, or else the stalls of its built-in fault."""
+    cluster = spec._without_fault(point)
+    if any(map(is_stall, cluster.scenario.event)):
+        return own_stalls(cluster)
+    return own_stalls(spec.scenario(point))
 
 
 def _figures(settings: dict[str, Any], spec: Spec, point: int) -> list[float] | str:
     """Return the values of FIGURES and the ends of their intervals, or an error message."""
-    stalls: Stalls | Literal["own"] = "own"
-    if settings["for_ms"]:
-        stalls = (settings["per_day"], settings["for_ms"])
     try:
-        scenario = with_stalls(spec.scenario(point), stalls)
+        scenario = _stalling(settings, spec, point)
         found = LongTrials(scenario, of_scenario(scenario), settings["crashes"]).expectation()
     except RaftfastError as error:
         return str(error)

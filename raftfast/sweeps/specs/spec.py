@@ -323,6 +323,9 @@ class Spec:
     def simulated(self, index: int) -> Simulated:
         return self._caches.scenarios.simulated(index)
 
+    def _without_fault(self, index: int) -> Scenario:
+        return self._caches.scenarios.without_fault(index)
+
     def table(self, name: str, index: int) -> Any:
         return self._caches.scenarios.table(name, index)
 

@@ -20,6 +20,7 @@ _META = ("spec", "fingerprint", "version")
 _STALLS = "stalls"
 _FIGURES = "figures of point "
 _NO_FIGURES = "no figures of point "
+_WITHOUT_FAULT = "faultless figures of point "
 _SAMPLES = "keeps samples"
 _SUMS = "sums of the columns"
 _BEGUN = "begun trials of point "
@@ -88,16 +89,32 @@ class MetaTable:
         """Return each measured point's FIGURES, each followed by the ends of its interval."""
         return self._by_point(_FIGURES, _Figures)
 
+    def faultless_figures(self) -> dict[int, list[float]]:
+        """Return those `figures` that are known to have been simulated without a built-in fault.
+
+        Releases before 0.9.0 kept the fault's keys, and may also have replaced a figure since.
+        """
+        figures = self.figures()
+        copies = self._by_point(_WITHOUT_FAULT, _Figures)
+        return {point: copy for point, copy in copies.items() if figures.get(point) == copy}
+
     def stall_problems(self) -> dict[int, str]:
         """Return the reason for each point that cannot be simulated with the stalls."""
         return self._by_point(_NO_FIGURES, str)
 
-    def keep_figures(self, figures: Mapping[int, Sequence[float] | str]) -> None:
+    def keep_figures(
+        self, figures: Mapping[int, Sequence[float] | str], *, are_faultless: bool = False
+    ) -> None:
         """Store the FIGURES of some points, or the reason why a point has none."""
         with self.file.writing():
             for point, values in figures.items():
+                text = json.dumps(values)
                 prefix = _NO_FIGURES if isinstance(values, str) else _FIGURES
-                self.file.set_meta(f"{prefix}{point}", json.dumps(values))
+                if are_faultless:
+                    self.drop_figures(point)
+                    if prefix == _FIGURES:
+                        self.file.set_meta(f"{_WITHOUT_FAULT}{point}", text)
+                self.file.set_meta(f"{prefix}{point}", text)
 
     def drop_figures(self, point: int) -> None:
         self.file.db.execute("DELETE FROM meta WHERE key = ?", (f"{_FIGURES}{point}",))

@@ -274,7 +274,9 @@ def _copy(source: Store, store: Store) -> None:
                 store.keep_samples((number, *kept) for kept in source.samples(number))
     if (stalls := source.meta.stalls()) is not None:
         store.meta.set_stalls(stalls)
+        faultless = {**store.meta.faultless_figures(), **source.meta.faultless_figures()}
         store.meta.keep_figures({**source.meta.stall_problems(), **source.meta.figures()})
+        store.meta.keep_figures(faultless, are_faultless=True)
     done = set(store.columns(["point"])[0])
     with store.file.writing():
         store.fail(

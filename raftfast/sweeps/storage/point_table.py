@@ -19,6 +19,7 @@ from numpy.typing import NDArray
 
 from ..._util.array_types import Floats
 from ...errors import InputError
+from ...scenarios.faults import has_lasting_fault
 from ...scenarios.range_parts import PART_KEYS, RANGES, part_of, range_of
 from ...statistics.estimate import Estimate, share
 from ...statistics.histograms.on_request import estimate
@@ -76,6 +77,13 @@ class PointTable:
     def without_figures(self) -> int:
         """Return the number of rows that lack the figures of the sweep's stalls."""
         return self.columns(FIGURES[:1])[0].count(None) if self.added else 0
+
+    def outdated_figures(self) -> set[int]:
+        """Return the points whose stalls an earlier release simulated with the keys of a fault."""
+        if not self.added or not any(map(has_lasting_fault, self.spec.kinds)):
+            return set()
+        meta = self._store.meta
+        return meta.figures().keys() - meta.faultless_figures().keys()
 
     def is_computed(self, name: str) -> bool:
         """Return whether a column is computed from the stored histograms when it is named."""

@@ -90,6 +90,8 @@ class PairwiseResult:
             this side.
         ties: If a group has more than two points, which of them may be as good as the best in each
             shown metric. The reference comes first.
+        inapplicable: For points of a sweep, the metrics that their kind of trial cannot measure,
+            such as the election time of trials that begin with a leader.
     """
 
     name: str
@@ -99,6 +101,7 @@ class PairwiseResult:
     rows: tuple[Comparison, ...]
     have_leaders: tuple[bool, bool] = (True, True)
     ties: Mapping[str, Sequence[bool]] | None = None
+    inapplicable: frozenset[str] = frozenset()
 
     def to_dicts(self) -> list[dict[str, Any]]:
         """Return a dict for each metric, with the side's name, for strict JSON."""

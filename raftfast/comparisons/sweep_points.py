@@ -23,7 +23,7 @@ from .._util.error_messages import Origin, hint
 from .._util.processes import each_result
 from .._util.toml import inline
 from ..errors import InputError
-from ..runs.meaning import warn_of_inapplicable_metrics
+from ..runs.meaning import inapplicability, warn_of_inapplicable_metrics
 from ..scenarios.layers import parse_value
 from ..scenarios.preset import full_name
 from ..scenarios.short_keys import key_among
@@ -136,15 +136,20 @@ def compare_points(
     work = partial(_compare_block, chosen)
     sides: dict[int | None, Side] = {}
     unjudged: list[Unjudged] = []
+    inapplicable: list[frozenset[str]] = []
     tasks = _blocks(result, comparable, first)
     blocks = each_result(work, tasks, jobs if is_many else 1, in_order=True)
     with closing(blocks):
         for base, other, differences in chain.from_iterable(pairs for _, pairs in blocks):
             sides |= {base.point: base, other.point: other}
             unjudged.append((other.name, common_of_pairs[len(unjudged)], differences))
+            inapplicable.append(_inapplicable(result, (base, other), differences))
             if progress is not None and len(unjudged) in groups_done_after:
                 progress(groups_done_after[len(unjudged)], len(comparable))
-    pairs = judged(unjudged, band, correction)
+    pairs = tuple(
+        replace(pair, inapplicable=names)
+        for pair, names in zip(judged(unjudged, band, correction), inapplicable, strict=True)
+    )
     if not any(pair.rows for pair in pairs):
         raise known.no_metrics_error(metrics)
     warn_of_inapplicable_metrics(metrics, result.spec.kinds)
@@ -162,6 +167,18 @@ def compare_points(
     if len(comparable) <= GROUPS_MAX:
         compared = replace(compared, pairs=tuple(_with_ties(result, compared, comparable)))
     return replace(compared, by=by, skipped=len(groups) - len(comparable), only_shown=is_reduced)
+
+
+def _inapplicable(
+    result: SweepResult, sides: Sequence[Side], differences: Differences
+) -> frozenset[str]:
+    """Return the compared metrics that mean nothing at one of two points."""
+    scenarios = [result.spec.simulated(side.point) for side in sides if side.point is not None]
+    return frozenset(
+        metric
+        for metric, _ in differences.metrics
+        if any(inapplicability(metric, scenario) for scenario in scenarios)
+    )
 
 
 def _with_ties(
@@ -330,7 +347,7 @@ def averages(compared: Compared) -> Sequence[PairwiseResult]:
 
 def _means(pairs: Sequence[PairwiseResult]) -> Iterator[tuple[str, Difference]]:
     by_metric: dict[str, list[Comparison]] = {}
-    for row in _rows_with_outages(pairs):
+    for row in averaged_rows(pairs):
         # The restricted mean replaces the mean only in groups with a censored trial.
         by_metric.setdefault(known.plain(row.metric), []).append(row)
     for same in by_metric.values():
@@ -339,19 +356,37 @@ def _means(pairs: Sequence[PairwiseResult]) -> Iterator[tuple[str, Difference]]:
             yield metric, _mean(same)
 
 
-def _rows_with_outages(pairs: Sequence[PairwiseResult]) -> list[Comparison]:
-    """Return the rows of all pairs, and restore unavailable_ms if only some pairs omit it.
+def averaged_rows(pairs: Sequence[PairwiseResult]) -> list[Comparison]:
+    """Return the rows of all pairs, except where a metric means something only in other pairs."""
+    measured = set()
+    for pair in pairs:
+        measured |= {known.plain(row.metric) for row in pair.rows if _applies(row, pair)}
+    rows = [
+        row
+        for pair in pairs
+        for row in pair.rows
+        if _applies(row, pair) or known.plain(row.metric) not in measured
+    ]
+    return rows + _omitted_outages(pairs)
+
+
+def _applies(row: Comparison, pair: PairwiseResult) -> bool:
+    return row.metric not in pair.inapplicable
+
+
+def _omitted_outages(pairs: Sequence[PairwiseResult]) -> list[Comparison]:
+    """Return the rows of unavailable_ms that only some pairs omit.
 
     A pair omits unavailable_ms if it equals election_ms.
     """
-    rows = [row for pair in pairs for row in pair.rows]
     lacking = []
     for pair in pairs:
         if not any(row.metric.startswith("unavail") for row in pair.rows):
             lacking.append(pair)
     if len(lacking) == len(pairs):
-        return rows
-    named = {known.plain(row.metric) for row in rows}
+        return []
+    named = {known.plain(row.metric) for pair in pairs for row in pair.rows}
+    rows = []
     for pair in lacking:
         for row in pair.rows:
             metric = row.metric.replace("election_ms", "unavailable_ms")

@@ -17,6 +17,7 @@ from ...scenarios.short_keys import short_name
 from ...sweeps.analysis.best_points import BestPoints, Group, PointRow
 from ...sweeps.analysis.bins import is_logarithmic
 from ...sweeps.analysis.regions import Region
+from ...sweeps.analysis.selection import means_nothing
 from ...sweeps.results import SweepResult
 from .readouts import explain
 from .style import (
@@ -132,6 +133,8 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
     figure = new_figure(title, f"{facts}; grey: beaten points nearby")
     axes = new_panels(figure)
     chosen = np.isin(result["point"], [point for group in ranking.groups for point in group.points])
+    for name in names:
+        chosen &= ~means_nothing(result, name)
     x, y = (result[name][chosen] * _factor(name) for name in names)
     axes.scatter(x, y, 8, FAINT, alpha=0.4, linewidths=0, rasterized=x.size > _VECTORS_MAX)
     rows = ranking.rows

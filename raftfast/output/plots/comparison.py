@@ -14,6 +14,7 @@ from ..._util.wording import number, shorten, shorten_all
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import AGAINST, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric
+from ...comparisons.sweep_points import averaged_rows
 from ...runs.result import Result
 from .cumulative import draw_curve, mark_limits, sample_of, set_axes
 from .many_sides import Row, draw_many_sides
@@ -120,8 +121,7 @@ def _group_differences(
     """Return the difference in each group of points, with the index of its average in `means`."""
     dots = []
     for i, mean in enumerate(means):
-        rows = (row for pair in pairs if pair.name == mean.name for row in pair.rows)
-        for row in rows:
+        for row in averaged_rows([pair for pair in pairs if pair.name == mean.name]):
             if row.metric == metric and row.difference is not None:
                 dots.append((i, row.difference))
     return dots

@@ -10,8 +10,8 @@ from typing import Any
 from ..._util.wording import counted, joined, plural, shorten_all
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import plain
-from ...comparisons.result import Compared, PairwiseResult
-from ...comparisons.sweep_points import averaged_pairs
+from ...comparisons.result import Compared, PairwiseResult, by_metric
+from ...comparisons.sweep_points import averaged_pairs, averaged_rows
 from ...comparisons.winner import GROUPS_MAX
 from ...scenarios.caveats import short_limit
 from ...sweeps.export import as_text
@@ -163,8 +163,9 @@ class ComparisonReport(Report):
         size = len({group_name(pair.group) for pair in averaged_pairs(self.compared)})
         averaged = f"These are averages over {counted(size, 'group')} of points."
         counts = self._verdict_counts()
-        if any(f"{size:,}" not in row[2:-1] for row in counts.rows):
+        if any(sum(count != "0" for count in row[2:-1]) > 1 for row in counts.rows):
             averaged += " The verdicts differ between the groups."
+        averaged += self._partial_averages()
         if censored := len(groups) - size:
             averaged += (
                 f" In {counted(censored, 'other group')}, all trials reached the time limit."
@@ -177,6 +178,17 @@ class ComparisonReport(Report):
                 sections.append([Strong(name), *self.answer.sides(pairs).items(width)])
         return sections
 
+    def _partial_averages(self) -> str:
+        """Return a sentence on the shown metrics that only some groups can measure."""
+        pairs = averaged_pairs(self.compared)
+        sometimes = frozenset.union(*(pair.inapplicable for pair in pairs))
+        sometimes -= frozenset.intersection(*(pair.inapplicable for pair in pairs))
+        shown = by_metric(map(self.compared.shown_rows, self.answer.averages))
+        partial = [metric for metric in shown if metric in sometimes]
+        if not partial:
+            return ""
+        return f" Groups that cannot measure {joined(partial, 'or')} are left out of that average."
+
     def _verdict_counts(self) -> Table:
         """Return a table of how many groups have each verdict, by value and metric."""
         found: dict[tuple[str, str], list[Comparison]] = {}
@@ -185,10 +197,11 @@ class ComparisonReport(Report):
             for mean in self.answer.averages
             for row in self.answer.main_rows(mean)
         }
-        for pair in averaged_pairs(self.compared):
-            for row in pair.rows:
+        pairs = averaged_pairs(self.compared)
+        for mean in self.answer.averages:
+            for row in averaged_rows([pair for pair in pairs if pair.name == mean.name]):
                 if plain(row.metric) in main:
-                    names = self.answer.label(pair.name), CodeText(plain(row.metric))
+                    names = self.answer.label(mean.name), CodeText(plain(row.metric))
                     found.setdefault(names, []).append(row)
         verdicts = ("lower", "higher", "same", "undecided")
         rows = []

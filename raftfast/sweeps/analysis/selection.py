@@ -4,19 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import compress
 
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._util.array_types import Floats
+from ..._util.array_types import Bools, Floats
 from ...errors import InputError
+from ...runs.meaning import inapplicability
+from ...statistics.metric import Metric
 from ..columns import SweepColumns
+from ..specs.axes import BASE_KEYS
 from ..specs.grid import Grid
 
 MISSING = -1
 """The placeholder point number for a point with no result."""
 FILTERED = -2
 """The placeholder point number for a point that was filtered out."""
+
+_KEYS_OF_MEANING = (*BASE_KEYS, "scenario.kind", "stop.", "clients.lease", "cluster.")
+"""The prefixes of the keys that decide whether a metric means something."""
 
 
 def ranked(
@@ -29,6 +36,31 @@ def ranked(
     points = result.ranked(metric, largest=largest, where=where)
     left_out = result.without_election(result.column(metric))
     return [point for point in points if point not in left_out] if left_out else points
+
+
+def means_nothing(result: SweepColumns, column: str) -> Bools:
+    """Return, for each finished point, whether its kind of trial cannot measure a column.
+
+    If no point can measure it, the result is all False, unless the column is an election time. The
+    user has then been warned, and gets the constant that was asked for.
+    """
+    points = result["point"].astype(np.int64)
+    metric = Metric.of(column)
+    lacks_election = np.isin(points, list(result.without_election(column)))
+    keys = [key for key in result.keys_swept if key.startswith(_KEYS_OF_MEANING)]
+    depends_on_values = metric.winner is not None or metric.over_ms is not None
+    depends_on_kind = any(inapplicability(column, kind) for kind in result.spec.kinds)
+    if lacks_election.any() or not keys or not (depends_on_values or depends_on_kind):
+        return lacks_election
+    kinds = list(map(repr, zip(*result.table.columns(keys), strict=True)))
+    examples = dict(zip(kinds, points.tolist(), strict=True))
+    is_inapplicable = {
+        kind: inapplicability(column, result.spec.simulated(point)) is not None
+        for kind, point in examples.items()
+    }
+    if all(is_inapplicable.values()):
+        return lacks_election
+    return np.array([is_inapplicable[kind] for kind in kinds])
 
 
 def numbers_of(result: SweepColumns, name: str, option: str = "by") -> Floats:
@@ -66,8 +98,8 @@ class GridColumn:
     ) -> GridColumn:
         """Read a column. The arguments are the same as for `selection.ranked`.
 
-        If the column has no intervals, `low` and `high` equal `value`. Raises InputError if the
-        column is not numeric.
+        Points at which the column means nothing count as filtered out. If the column has no
+        intervals, `low` and `high` equal `value`. Raises InputError if the column is not numeric.
         """
         grid = Grid(result.spec.parts.axes, result.spec.parts.excludes, None)
         total = grid.total + len(result.spec.parts.points)
@@ -76,6 +108,10 @@ class GridColumn:
             points_in_order = ranked(result, name, largest=largest, where=where)
             points = result["point"].astype(np.int64)
             columns = [numbers_of(result, column) for column in (name, *result.interval_of(name))]
+            meaningless = points[means_nothing(result, result.column(name))]
+        if meaningless.size:
+            is_kept = ~np.isin(points_in_order, meaningless)
+            points_in_order = list(compress(points_in_order, is_kept))
         is_ranked = np.zeros(result.spec.size, dtype=bool)
         is_ranked[points_in_order] = True
         meets = is_ranked[points]

@@ -52,6 +52,7 @@ from .statistics.columns import Columns as Columns
 from .statistics.estimate import Estimate as Estimate
 from .statistics.histograms.histograms import Histograms as Histograms
 from .sweeps.analysis.importance import Importance as Importance
+from .sweeps.analysis.recommendation import SweepRecommendation as SweepRecommendation
 from .sweeps.conditions import Condition as Condition
 from .sweeps.part import Part as Part
 from .sweeps.results import SweepResult as SweepResult

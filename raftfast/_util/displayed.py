@@ -125,6 +125,8 @@ class Displayed:
         for name, column in list(frame.items()):
             if column.dtype == object and column.notna().any():
                 frame[name] = column.map(_hashable)
+        if "under" in frame:  # Users call the key of a built-in fault "scenario".
+            frame["scenario"] = frame["under"]
         if drop_constant and len(frame) > 1:
             frame = frame.loc[:, frame.nunique(dropna=False) > 1]
         return frame

@@ -19,6 +19,7 @@ from .._util.error_messages import missing_item
 from ..errors import InputError, Notice, RaftfastError
 from ..runs import sample_files
 from ..runs.capacity import check_memory
+from ..runs.meaning import warn_of_inapplicable_metrics
 from ..scenarios.scenario import Scenario
 from ..scenarios.short_keys import key_among
 from ..statistics.columns import COLUMNS, Columns
@@ -33,6 +34,7 @@ from .storage.store import Store
 
 if TYPE_CHECKING:
     from .analysis.importance import Importance
+    from .analysis.recommendation import NoRecommendation, SweepRecommendation
 
 _SHORT_S = 1e-9  # A shorter session occurs only in a file that has been tampered with.
 
@@ -69,6 +71,15 @@ class SweepRow(dict[str, Any]):
         return f"{{{''.join(cells)}...}}"
 
 
+def _with_scenario(row: dict[str, Any]) -> dict[str, Any]:
+    """Add the name by which users know the key of a built-in fault."""
+    return {**row, "scenario": row["under"]} if "under" in row else row
+
+
+def _listed(keys: str | Sequence[str]) -> Sequence[str]:
+    return [key.strip() for key in keys.split(",")] if isinstance(keys, str) else keys
+
+
 class SweepResult(Displayed, SweepColumns):
     """The results of a sweep, as a mapping from column names to arrays.
 
@@ -87,7 +98,7 @@ class SweepResult(Displayed, SweepColumns):
         5
     """
 
-    _ATTRIBUTES = 'a column such as result["p99"], top(), rows()'
+    _ATTRIBUTES = 'a column such as result["p99"], recommend(), top(), rows()'
 
     def __repr__(self) -> str:
         """Return one line with the file name and the progress. `status` gives more detail."""
@@ -204,7 +215,8 @@ class SweepResult(Displayed, SweepColumns):
         Returns:
             One dict for each point. A group without such a point has None in all other columns.
             The rows accept short names such as "p99", unless `metric` is a full name and the
-            points are neither grouped nor on a frontier.
+            points are neither grouped nor on a frontier. A swept fault is in "scenario", and also
+            in "under".
 
         Raises:
             InputError: A column or a key is unknown, or a condition is invalid.
@@ -214,18 +226,69 @@ class SweepResult(Displayed, SweepColumns):
         # A full name alone gives plain dicts with the smallest value first, as it did in 0.4.0.
         has_options = per or frontier or worst
         if metric is None or has_options or self._expanded(metric) != metric:
-            keys = [key.strip() for key in per.split(",")] if isinstance(per, str) else per
+            keys = _listed(per)
             best = best_points(
                 self, metric, count, largest, (), where, per=keys, frontier=frontier, worst=worst
             )
             rows = [] if count == 0 else best.records([*self.columns, *best.shown])
-            return [SweepRow(row, best.shown, self.main_time) for row in rows]
+            shown = list(_with_scenario(dict.fromkeys(best.shown)))
+            return [SweepRow(_with_scenario(row), shown, self.main_time) for row in rows]
         if largest is None and Metric.of(self.column(metric)).is_better_if_larger:
             warnings.warn(f"the worst {metric} comes first; pass largest=True", Notice, 3)
         points = self.ranked(metric, largest=bool(largest), where=where)
         if count is None:
             count = 10
-        return self.rows_of(points[:count])
+        return [_with_scenario(row) for row in self.rows_of(points[:count])]
+
+    @naming_arguments()
+    def recommend(
+        self,
+        metric: str | None = None,
+        *,
+        where: str | Sequence[str] = (),
+        over: str | Sequence[str] | None = None,
+    ) -> SweepRecommendation | NoRecommendation:
+        """Recommend one setting for all conditions, as `raftfast sweep` and `raftfast top` do.
+
+        Among the settings that meet every limit in every condition, the best setting has the
+        smallest worst regret, which is its loss against the best setting of a condition.
+
+        Args:
+            metric: The metric to judge by. The default is that of `top`. With stalls and no fault
+                but a crash, it is "failover_tail_ms".
+            where: Conditions as for `ranked`. A condition on a key selects points, and a condition
+                on a result is a limit. With stalls, the limit "needless_per_month<=1" applies
+                unless `where` or `metric` names that column.
+            over: The keys that are conditions. All other keys are then choices. By default, the
+                conditions are the fault, the preset, the file, the seed, and the keys of the
+                tables network, node, cluster, clients, scenario and stop.
+
+        Returns:
+            An object that prints as the answer and its doubts. Its `setting` is a dict with the
+            value of each choice. It is None if no setting qualifies, if only conditions vary, or if
+            a sample draws choices and conditions together. `rows()` has a dict for each setting,
+            best first.
+
+        Raises:
+            InputError: The metric or a key is unknown, or a condition is invalid.
+
+        Example:
+            >>> vary = {"election-timeout": [500, 1000], "latency": [1, 50]}
+            >>> with sweep("etcd", vary=vary, trials=1000) as points:
+            ...     points.recommend("mean").setting
+            {'election-timeout': 500}
+        """
+        from .analysis.recommendation import NoRecommendation, NoSettingsError, recommend
+
+        keys = None if over is None else _listed(over)
+        try:
+            answer = recommend(self, metric, where=where, over=keys)
+        except NoSettingsError as error:
+            if error.key:
+                raise
+            return NoRecommendation(error.problem)
+        warn_of_inapplicable_metrics(answer.columns, self.spec.kinds)
+        return answer
 
     def importance(
         self,

@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 
 from raftfast.output.formats.table import text
-from raftfast.output.reports.best_points import facts, headline, sections
+from raftfast.output.reports.best_points import sections
 from raftfast.output.reports.document import Document, Report
+from raftfast.output.reports.sweep_facts import facts
 from raftfast.output.reports.words import WIDTH
 from raftfast.sweeps.analysis.best_points import BestPoints, Group, best_points
 from raftfast.sweeps.runner import sweep
@@ -119,7 +120,7 @@ def test_a_sweep_without_a_file_shows_its_best_points():
     done = raftfast("sweep", *VARIED)
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("2 of 2 points; 400 trials, ")
-    assert "Smallest election time (p99)" in done.stdout
+    assert "the fastest is election_ms = [150, 300]" in done.stdout
     assert "were not saved." in done.stdout
 
 
@@ -177,8 +178,11 @@ def test_top_lists_only_points_that_meet_every_condition(swept: str) -> None:
     assert found == expected
     assert 0 < len(found) < 9
     shown = raftfast("top", swept, "-n", "1", *conditions).stdout.splitlines()
-    assert shown[0] == f"The 1 of {len(found)} points with the smallest election_ms.p99"
-    assert shown[1] == f"among the points with rate.split_first_term <= 5% and messages<{limit}"
+    title = shown.index(f"The 1 of {len(found)} single points with the smallest election_ms.p99")
+    assert (
+        shown[title + 1]
+        == f"among the points with rate.split_first_term <= 5% and messages<{limit}"
+    )
     nothing = raftfast("top", swept, "--where", "cluster.nodes>11")
     assert (nothing.returncode, nothing.stdout) == (0, "No finished point has cluster.nodes>11.\n")
 
@@ -262,7 +266,9 @@ def test_a_table_has_the_columns_that_fit_the_terminal(
     for width in (50, 80, 120, 250):
         monkeypatch.setenv("COLUMNS", str(width))
         text = raftfast("top", swept, "--where", "network.loss<=0").stdout
-        table, _, left_out = text.partition("These columns are not shown:")
+        table, _, left_out = text.partition("single points")[2].partition(
+            "These columns are not shown:"
+        )
         assert max(map(len, table.splitlines()[3:])) <= width
         heads[width] = next(line for line in table.splitlines() if line.startswith("point")).split()
         assert ("messages.mean" in left_out) == (width < 250)
@@ -273,20 +279,3 @@ def test_a_table_has_the_columns_that_fit_the_terminal(
     text = raftfast("top", swept, "-c", asked).stdout
     assert all(name.partition(".")[2] in text for name in asked.split(","))
     assert "detect_ms" in text and "To see election_ms" not in text
-
-
-def test_a_sentence_describes_the_best_point():
-    best = "Smallest election time (p99): 100.0 ms, with key_0 = value 0, key_1 = value 0"
-    assert headline(ranking(100, 120, keys=2)) == f"{best}."
-    assert headline(ranking(100, 108, keys=2)) == f"{best}; others may be as small."
-    # With too few trials, the interval has no end.
-    few = ranking(100, 120, keys=2)
-    few.rows[0][f"{P99}.high"] = None  # type: ignore[index]
-    assert headline(few) == f"{best}; others may be as small."
-    assert headline(ranking(0.0125, by="rate.censored", keys=0, half=0.001)) == (
-        "Smallest share of censored trials: 1.2 %."
-    )
-    assert headline(ranking()) == "No point is finished."
-    unknown = ranking(100)
-    unknown.rows[0][P99] = None  # type: ignore[index]
-    assert headline(unknown) == "Election time (p99): not known for any point."

@@ -70,9 +70,10 @@ def test_the_best_settings_are_a_table_and_the_title_says_what_is_shown(tmp_path
     text = command("sweep", "etcd", *axes, "-oetcd.db", "--report=a.html", cwd=tmp_path).stdout
     lines = text.splitlines()
     assert len(lines) <= 40 and "network" not in text
-    assert lines[2] == "The point with the smallest election_ms.p99 for each latency_ms"
+    answer = "Among 4 settings, the best compromise is election-timeout = 500."
+    assert lines[2].startswith(answer) and "Election time (p99) in ms, by latency_ms:" in lines
     page = (tmp_path / "a.html").read_text(encoding="utf-8")
-    assert "<h1>Election time (p99) by election-timeout and latency_ms</h1>" in page
+    assert f"<h1>{answer}</h1>" in page
     command("sweep", "etcd.db", "--metrics=messages", "--report=a.html", cwd=tmp_path)
     assert "messages, mean" in (tmp_path / "a.html").read_text(encoding="utf-8")
 

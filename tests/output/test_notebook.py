@@ -133,7 +133,10 @@ def test_a_result_prints_what_the_command_prints(words: list[str]) -> None:
 
 def test_a_sweep_prints_its_best_points(tmp_path: Path) -> None:
     with raftfast.sweep(SWEEP, tmp_path / "sweep.db", jobs=1) as sweep:
-        assert command("top", "sweep.db", cwd=tmp_path).stdout.startswith(str(sweep))
+        printed = command("top", "sweep.db", cwd=tmp_path).stdout.split("\n\n")
+        answer, doubts, *tables = f"{sweep}\n".split("\n\n")
+        assert [answer, *tables] == [printed[0], *printed[2:]]
+        assert "raftfast.sweep(" in doubts and "raftfast sweep" in printed[1]
     assert str(sweep) == repr(sweep)
 
 

@@ -149,11 +149,11 @@ def test_an_html_report_of_many_points_lists_the_best_points(
 ) -> None:
     monkeypatch.setattr("raftfast.output.reports.sweep._ON_PAGE", 2)
     text = report(tmp_path, *PAGES["sweep"]).read_text(encoding="utf-8")
-    assert "The 2 of 6 points with the smallest election_ms.p99" in text
-    first, effects, best, _ = text.split("<h2>")
-    assert "<h1>Election time (p99) by " in first
-    assert "<svg" in first and effects.startswith("Effects of the keys")
-    assert [x.count("<tr>") for x in (first, effects, best)] == [3, 3, 3]
+    first, effects, points, *_ = text.split("<h2>")
+    assert "<h1>The election time (p99) ranges from " in first and "<svg" in first
+    assert effects.startswith("Effects of the keys")
+    assert "The 2 of 6 single points with the smallest election_ms.p99" in points
+    assert points.count("<tr>") == 3
 
 
 def test_the_command_that_repeats_a_sweep_over_seeds_adds_no_seed(tmp_path: Path) -> None:

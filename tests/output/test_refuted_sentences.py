@@ -63,9 +63,11 @@ def test_a_refused_value_is_not_suggested():
     Scenario.of("paper", event=[{**event, "groups": [["random"]]}])
 
 
-def test_a_key_that_decides_which_timeouts_are_allowed_cannot_be_ignored():
+def test_a_key_that_decides_which_timeouts_are_allowed_cannot_be_ignored(tmp_path):
     axes = ["-Lelection-timeout=300,500,1000,2000", "-Lheartbeat-interval=50,100", "-Lloss=0,1e-5"]
-    assert "you can ignore loss." in said("sweep", "etcd", *axes, "-n4000")
+    path = str(tmp_path / "a.db")
+    said("sweep", "etcd", *axes, "-n4000", "-o", path)
+    assert "you can ignore loss." in said("top", path, "--importance")
 
 
 def test_a_range_in_which_most_points_fail_is_not_shown(tmp_path):

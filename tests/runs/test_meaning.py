@@ -11,6 +11,7 @@ from raftfast.comparisons.metrics import names
 from raftfast.comparisons.sweep_points import averages
 from raftfast.runs.meaning import inapplicability
 from raftfast.scenarios import builtin
+from raftfast.sweeps.analysis.best_points import best_points
 
 from ..support.command import raftfast as command
 
@@ -131,3 +132,47 @@ def test_the_initial_leader_does_not_count_as_a_winner():
     assert (row["reference"], row["value"]) == (0, result["won_by_2"])
     with raftfast.sweep(returns, loss=[0], n=40, executor="threads") as points:
         assert points["won_by_2"][0] == result["won_by_2"]
+
+
+@pytest.fixture(scope="module")
+def mixed():
+    """A sweep with trials that begin with a crash, and trials that begin with a leader."""
+    vary = {"election-timeout": [1000, 2000], "scenario": ["leader-crash", "rejoin"]}
+    with raftfast.sweep("etcd-3.4", vary=vary, n=50, jobs=1, executor="threads") as points:
+        yield points
+
+
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
+@pytest.mark.parametrize(
+    ("metric", "fault"),
+    [("election_ms.mean", 0), ("leader_changes.mean", 1), ("needless_campaigns.mean", 1)],
+)
+def test_averages_leave_out_the_points_at_which_a_metric_means_nothing(mixed, metric, fault):
+    short, long = mixed[metric][fault::2]
+    (average,) = averages(raftfast.compare(mixed, by="election-timeout"))
+    row = next(row for row in average.rows if row.metric == metric)
+    assert (row.reference, row.value) == pytest.approx((short, long), rel=0.001)
+    effect = next(x for x in mixed.importance(metric).effects if "election-timeout" in x.keys)
+    assert effect.difference == pytest.approx(abs(long - short))
+
+
+def test_a_comparison_says_which_averages_lack_groups(mixed):
+    text = " ".join(str(raftfast.compare(mixed, by="election-timeout")).split())
+    assert "Groups that cannot measure election_ms.mean, leader_changes.mean or" in text
+    assert "unavailable_ms.mean 0 2 0 0" in text and "verdicts differ" not in text
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
+def test_ranges_leave_out_the_points_at_which_a_metric_means_nothing():
+    keys = {"election.low": {"low": 150, "high": 400}, "latency": {"choice": [1, 2]}}
+    tables = {"trials": 2, "sample": {"points": 200, "keys": keys}}
+    tables["sweep"] = {"under": ["leader-crash", "rejoin"]}
+    with raftfast.sweep(tables, jobs=1, executor="threads") as points:
+        for where in ((), "election_ms.p50<9s"):
+            found, expected = (
+                best_points(points, "election_ms.p50", per=["latency"], where=[*filter(None, own)])
+                for own in ([where], [where, "scenario=leader-crash"])
+            )
+            regions = [group.region for group in found.groups]
+            assert all(regions) and regions == [group.region for group in expected.groups]

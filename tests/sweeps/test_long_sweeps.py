@@ -74,13 +74,6 @@ def test_a_lucky_run_of_points_is_no_safe_range():
     assert real.values == {"key": pytest.approx((0.2, 0.6), abs=0.01), "other": 1}
 
 
-def test_a_grid_of_environments_gets_the_best_setting_for_each():
-    words = "sweep -L network.latency_ms=1,90 -L timeouts.election_ms.low=100,400 -n 200 -j 1"
-    text = " ".join(command(*words.split()).stdout.split())
-    assert " 1 [100, 200] " in text
-    assert " 90 [400, 800] " in text
-
-
 def test_exports_have_the_names_of_points(tmp_path):
     spec = {"trials": 5, "point": [{"name": "alpha", "strategy": "slots"}, {"name": "beta"}]}
     with raftfast.sweep(spec, tmp_path / "s.db", jobs=1) as result:

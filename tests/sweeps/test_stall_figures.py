@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import io
+import json
 import sqlite3
 from contextlib import closing
 from functools import partial
@@ -14,6 +15,9 @@ import pytest
 
 import raftfast
 from raftfast import InputError
+from raftfast.scenarios import builtin
+from raftfast.sweeps.storage.meta_table import FIGURES
+from raftfast.sweeps.storage.sql_schema import text_checksum
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as run_command
@@ -25,6 +29,7 @@ pytestmark = [
 ]
 
 SWEEP = ["sweep", "paper", "-L", "timeouts.scale=1,2,8", "-n", "10", "-j1"]
+ONE = {"jobs": 1, "executor": "threads"}
 STALLS = ["--stalls", "1/week", "--stall-ms", "{lognormal=[0.2s,0.5]}"]
 
 
@@ -32,7 +37,7 @@ def test_the_figures_can_be_filtered_ranked_exported_and_merged(tmp_path, monkey
     monkeypatch.chdir(tmp_path)
     for k in (1, 2):
         done = command(*SWEEP, *STALLS, "--shard", f"{k}/2", "-o", f"{k}.db")
-        assert done.returncode == 0 and "needless_per_month" in done.stdout
+        assert done.returncode == 0 and "needless election" in " ".join(done.stdout.split())
     command("merge", "all.db", "1.db", "2.db")
     rows = [*csv.DictReader(io.StringIO(command("export", "all.db").stdout))]
     needless = [float(row["needless_per_month"]) for row in rows]
@@ -92,3 +97,99 @@ def test_each_figure_has_its_own_columns_and_the_given_crashes(monkeypatch):
         for name, x in {**figures, "needless_per_month": 7}.items():
             assert [points[name + end][1] for end in ("", ".low", ".high")] == [x, x - 1, x + 2]
     assert [x.stalled for x in reports if x.stalled] == [(0, 2), (1, 2), (2, 2)]
+
+
+@pytest.fixture
+def simulated(monkeypatch):
+    """The scenarios whose stalls are simulated. Each figure is the number of its simulation."""
+    scenarios = []
+
+    def long_trials(scenario, stalls, crashes):
+        scenarios.append(scenario)
+        count = float(len(scenarios))
+        found = SimpleNamespace(**dict.fromkeys(FIGURES, count), interval=lambda _: (count, count))
+        return SimpleNamespace(expectation=lambda: found)
+
+    monkeypatch.setattr("raftfast.sweeps.stall_figures.LongTrials", long_trials)
+    return scenarios
+
+
+def stalled(tables, path=None, stalls=(1, 100), **options):
+    with raftfast.sweep({"trials": 1, **tables}, path, stalls=stalls, **ONE, **options) as points:
+        return points["needless_per_month"].tolist()
+
+
+@pytest.mark.parametrize("shares_numbers", [True, False])
+def test_all_faults_share_the_figures_of_a_cluster_without_a_fault(simulated, shares_numbers):
+    tables = {"common_random_numbers": shares_numbers, "sweep": {"cluster.nodes": [3, 5]}}
+    assert stalled(tables) == [1, 2]
+    tables["sweep"]["under"] = builtin.names()
+    assert stalled(tables) == [3] * len(builtin.names()) + [4] * len(builtin.names())
+    assert simulated[:2] == simulated[2:]
+
+
+def test_the_unit_of_a_fault_goes_with_it_and_the_users_keys_stay(simulated):
+    base = {"under": "slow-disk", "node.persist_ms": 7}
+    assert stalled({"base": base, "sweep": {"scenario.time_unit_ms": [50, 90]}}) == [1, 1]
+    assert simulated[0].value("node.persist_ms") == 7
+
+
+def test_own_stalls_may_come_from_the_fault(simulated):
+    stalled({"base": {"under": "member-down"}, "sweep": {"cluster.nodes": [3]}}, stalls="own")
+    assert [event.do for event in simulated[0].scenario.event] == ["pause"]
+
+
+def as_of_an_earlier_release(path, needless):
+    """Replace the figures as a release would that knows nothing of the corrected figures."""
+    with raftfast.SweepResult.open(path) as points:
+        meta = points._store.meta
+        rows = {f"figures of point {point}": needless[point] for point in meta.figures()}
+    with closing(sqlite3.connect(path)) as db, db:
+        for key, value in rows.items():
+            text = json.dumps([value] * 3 * len(FIGURES))
+            query = "UPDATE meta SET value = ?, checksum = ? WHERE key = ?"
+            db.execute(query, (text, text_checksum(key, text), key))
+
+
+FAULTS = {"sweep": {"timeouts.scale": [1, 2], "under": ["flaky-link", "leader-crash"]}}
+
+
+@pytest.mark.slow
+def test_earlier_figures_stay_until_a_sweep_computes_any(simulated, tmp_path):
+    whole, half = tmp_path / "whole.db", tmp_path / "half.db"
+    stalled(FAULTS, whole)
+    as_of_an_earlier_release(whole, [339, 2.7, 100, 0.5])
+    assert stalled(FAULTS, whole) == [339, 2.7, 100, 0.5]
+    with raftfast.SweepResult.open(whole) as points:
+        assert points.recommend().setting == {"timeouts.scale": 2}
+        assert "An earlier release" in " ".join(str(points.recommend()).split())
+    stalled(FAULTS, half, shard=(1, 2))
+    as_of_an_earlier_release(half, {0: 339, 2: 100})
+    assert stalled(FAULTS, half) == [5, 5, 6, 6]
+
+
+@pytest.mark.slow
+def test_a_merge_keeps_corrected_figures_and_a_resumed_sweep_reuses_them(simulated, tmp_path):
+    old, new, merged = (tmp_path / f"{name}.db" for name in ("old", "new", "merged"))
+    stalled(FAULTS, old)
+    as_of_an_earlier_release(old, [339, 2.7, 100, 0.5])
+    assert stalled(FAULTS, new, shard=(1, 2)) == [3, 4]
+    with raftfast.merge(merged, [new, old]) as points:
+        assert points["needless_per_month"].tolist() == [3, 2.7, 4, 0.5]
+    assert (stalled(FAULTS, merged), len(simulated)) == ([3, 3, 4, 4], 4)
+
+
+@pytest.mark.parametrize(
+    ("fault", "metric"),
+    [
+        ("leader-crash", "failover_tail_ms"),
+        ("slow-disk", "election_ms.p99"),
+        ("site-loss", "unavailable_ms.mean"),
+    ],
+)
+def test_the_failover_of_stalls_decides_only_if_no_other_fault_is_asked_for(
+    simulated, fault, metric
+):
+    tables = {"trials": 1, "base": {"under": fault}, "sweep": {"timeouts.scale": [1, 2]}}
+    with raftfast.sweep(tables, stalls=(1, 100), **ONE) as points:
+        assert points.recommend().by == metric

@@ -24,14 +24,16 @@ from ...errors import RaftfastError
 from ...runs.result import Result
 from ...runs.traces.trace import Transcript
 from ...sweeps.analysis.best_points import best_points
+from ...sweeps.analysis.recommendation import SweepRecommendation
 from ...sweeps.export import export
 from ...sweeps.results import SweepResult
 from ..formats import csv, table
 from ..reports.benchmarks import report_on_times
-from ..reports.best_points import BestPointsReport
+from ..reports.best_points import BestPointsReport, Question
 from ..reports.check import CheckReport
 from ..reports.comparison import ComparisonReport
 from ..reports.history import HistoryReport
+from ..reports.recommendation import RecommendationReport
 from ..reports.run import RunReport
 from ..reports.trace import TraceReport
 from .html import fragment
@@ -56,7 +58,9 @@ def report(result: Any) -> Report:
         is_simulated = all(side.times is None for side in result.sides)
         return ComparisonReport(result) if is_simulated else report_on_times(result)
     if isinstance(result, SweepResult):
-        return BestPointsReport(result, best_points(result))
+        return BestPointsReport(result, best_points(result), question=Question())
+    if isinstance(result, SweepRecommendation):
+        return RecommendationReport(result)
     for kind, report_of in _REPORTS.items():
         if isinstance(result, kind):
             return report_of(result)

@@ -53,6 +53,7 @@ function fitTables() {
 
 fitTables();
 addEventListener("resize", fitTables);
+addEventListener("toggle", fitTables, true); // A folded table has no width.
 
 // The plot: show the values of the point selected with the mouse or the arrow keys.
 

@@ -74,7 +74,8 @@ class Arrangement(NamedTuple):
 class Layout:
     """The assignment of swept keys to the axes and panels of a heat map.
 
-    Any key that is not assigned to an axis or to the panels is fixed at the best point's value.
+    Any key that is not assigned to an axis or to the panels is fixed at the value of the marked
+    point, or else of the best point.
 
     Attributes:
         x, y, facet: The keys that the user chose, or None.
@@ -169,19 +170,19 @@ def draw_heat_maps(
 ) -> Figure:
     """Draw a column over two axes, with one panel for each combination of the other axes.
 
-    The caption names the keys that are fixed at the best point's values.
+    The caption names the keys that are fixed, because the panels have no room for them.
     """
     shape = [len(axis) for axis in varying]
     dimensions = [Dimension.of(axis.keys, axis.columns) for axis in varying]
     widths = [max(map(len, dimension.labels)) for dimension in dimensions]
     across, up, others = layout.arrange(varying, widths)
-    best = [int(i) for i in np.unravel_index(max(0, column.best), shape)]
+    best = [int(i) for i in np.unravel_index(max(0, column.central), shape)]
     fixed = [
         f"{dimension.name} = {dimension.labels[best[i]]}"
         for i, dimension in enumerate(dimensions)
         if i not in (across, up, *others)
     ]
-    if fixed:
+    if fixed and column.marks is None:
         title += f", with {counted(len(fixed), 'key')} fixed at the outlined point"
     facts += "".join(f"; only {dimension}" for dimension in fixed)
 
@@ -227,8 +228,8 @@ class _Cells:
         norm = LogNorm if 0 < _LOG_RATIO * low < high else Normalize
         self.scale = ScalarMappable(norm(low, high), colormaps["Blues"])
         self.column = column
-        self.best = column.best if column.ranked else -1
-        self.unsure = column.may_be_best & column.has_intervals
+        self.is_outlined = column.is_marked & bool(column.ranked)
+        self.unsure = column.is_tied & ~self.is_outlined
         size = max(len(number(end)) for end in (low, high))
         self.has_text = width_in >= max(_TEXT_IN, _CHARACTER_IN * (size + 2)) and height_in >= 0.2
         interval_in = max(_INTERVAL_IN, _CHARACTER_IN * (2 * size + 3))
@@ -238,10 +239,10 @@ class _Cells:
     @property
     def explanation(self) -> str:
         text = "; with 95 % intervals" if self.has_intervals else ""
-        if self.best >= 0:
-            text += f"; outlined: the {'largest' if self.column.largest else 'smallest'} value"
-        if self.has_text and self.unsure.sum() > 1:
-            text += f"; {_UNSURE} may equal the outlined value"
+        if self.is_outlined.any():
+            text += f"; outlined: {self.column.meaning_of_marks}"
+        if self.has_text and self.unsure.any():
+            text += f"; {_UNSURE} may be as good"
         return text
 
     def draw(self, axes: Axes, places: NDArray[np.intp]) -> None:
@@ -256,7 +257,7 @@ class _Cells:
         axes.pcolormesh(colours, rasterized=self.column.value.size > _VECTORS_MAX, **lines)
         up, across = np.indices(places.shape) + 0.5
         self.column.at(places.ravel()).explain(axes, across.ravel(), up.ravel())
-        for y, x in np.argwhere(places == self.best):
+        for y, x in np.argwhere(self.is_outlined[places]):
             frame = Rectangle((x, y), 1, 1, fill=False, edgecolor=COLOURS[1], lw=2.5, zorder=3)
             axes.add_patch(frame).set_clip_on(False)
         if self.has_text:
@@ -268,7 +269,7 @@ class _Cells:
     def _write(self, axes: Axes, x: float, y: float, place: Any, colour: str) -> None:
         how: dict[str, Any] = {"ha": "center", "va": "center", "color": colour, "in_layout": False}
         value, *ends = self.column.texts(place, 3, 2)
-        unsure = _UNSURE if self.unsure[place] and place != self.best else ""
+        unsure = _UNSURE if self.unsure[place] else ""
         axes.text(x, y, f"{unsure}{value}", fontsize=9, **how)
         if self.has_intervals and ends[0] != ends[1]:
             below: dict[str, Any] = {"xytext": (0, -10), "textcoords": "offset points"}

@@ -23,7 +23,7 @@ from ...sweeps.specs.axes import Axis
 from .heat_map import Layout, draw_heat_maps, is_scattered
 from .readouts import explain
 from .style import COLOURS, FAINT, MISSING, new_figure, new_panels, plain_log_axis, style, with_unit
-from .sweep_columns import Dimension, PlottedColumn, label_of
+from .sweep_columns import Dimension, Marks, PlottedColumn, label_of
 
 ROWS_MAX = 30
 """The maximum number of points in a plot with one row for each point. The best points are shown."""
@@ -50,18 +50,22 @@ def draw_sweep(
     largest: bool = False,
     where: Sequence[str] = (),
     layout: Layout | None = None,
+    marks: Marks | None = None,
 ) -> Figure:
     """Draw a numeric column of the results, with its intervals, over the swept keys.
 
     One numeric key gives a line plot, and any other single key gives one row for each value. Two or
-    more keys give heat maps, and random points are put into bins.
+    more keys give heat maps, and random points are put into bins. Without `marks`, the best
+    value is marked.
     """
     layout = layout or Layout()
-    column = PlottedColumn.of(result, by, largest, where)
+    column = replace(PlottedColumn.of(result, by, largest, where), marks=marks)
     facts += "".join(f"; only {condition}" for condition in where)
     intervals = "; with 95 % intervals" if result.interval_of(by) else ""
     if intervals and np.isnan(column.high[column.is_done & ~column.is_beyond]).any():
         intervals += ", with arrows if trials are too few to know the end"
+    if marks and marks.points:
+        intervals += f"; orange: {marks.meaning}"
     first = result.spec.size - len(result.spec.parts.points)
     points = [name or f"point {first + i}" for i, (name, _) in enumerate(result.spec.parts.points)]
     varying = [axis for axis in result.spec.parts.axes if len(axis) > 1]
@@ -126,7 +130,7 @@ def _without_filtered(
 def _draw_rows(
     labels: Sequence[str], name: str, column: PlottedColumn, title: str, facts: str
 ) -> Figure:
-    order = np.argsort(-column.value if column.largest else column.value)
+    order = np.lexsort([-column.value if column.largest else column.value, ~column.is_marked])
     if column.is_done.any():
         order = order[column.point[order] != FILTERED]
     if order.size > ROWS_MAX:
@@ -289,7 +293,9 @@ def _draw_map(
     is_done = np.bincount(index[column.is_done], minlength=median.size) > 0
     # A cell is no point, so it has no interval and no tooltip.
     point = np.where(is_done, 0, FILTERED)
-    cells = replace(column, value=median, low=median, high=median, point=point, ranked=())
+    cells = replace(
+        column, value=median, low=median, high=median, point=point, ranked=(), marks=Marks()
+    )
     axes = [
         replace(like, keys=(key,), columns=(list(binned.values),)) for key, binned in bins.items()
     ]

@@ -6,7 +6,7 @@ import math
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -27,13 +27,33 @@ from .style import COLOURS, metric_name, plain_log_axis, with_unit
 _EXPLAINED_MAX = 1000
 
 
+class Marks(NamedTuple):
+    """The points that a plot singles out.
+
+    Attributes:
+        points: The marked points. A plot that must fix some keys takes them from the first point.
+        tied: The points that may be as good.
+        meaning: What the marked points are.
+    """
+
+    points: Sequence[int] = ()
+    tied: Sequence[int] = ()
+    meaning: str = ""
+
+
 @dataclass(frozen=True)
 class PlottedColumn(GridColumn):
-    """A named column of a sweep. `largest` is true if large values are best."""
+    """A named column of a sweep.
+
+    Attributes:
+        largest: Whether large values are best.
+        marks: The points to single out. By default, this is the point with the best value.
+    """
 
     name: str
     largest: bool
     spec: Spec
+    marks: Marks | None = None
 
     @classmethod
     def of(
@@ -79,6 +99,32 @@ class PlottedColumn(GridColumn):
         return int(np.nanargmax(self.value) if self.largest else np.nanargmin(self.value))
 
     @property
+    def central(self) -> int:
+        """The index of the first marked point, or else of the best value."""
+        first = self.marks.points[:1] if self.marks else ()
+        places = np.flatnonzero(np.isin(self.point, first))
+        return int(places[0]) if places.size else self.best
+
+    @property
+    def is_marked(self) -> NDArray[np.bool_]:
+        if self.marks is None:
+            return np.asarray(np.arange(self.value.size) == self.best)
+        return np.isin(self.point, self.marks.points)
+
+    @property
+    def meaning_of_marks(self) -> str:
+        if self.marks is None:
+            return f"the {'largest' if self.largest else 'smallest'} value"
+        return self.marks.meaning
+
+    @property
+    def is_tied(self) -> NDArray[np.bool_]:
+        """A mask of the points that may be as good as the marked points."""
+        if self.marks is None:
+            return self.may_be_best & self.has_intervals
+        return np.isin(self.point, self.marks.tied)
+
+    @property
     def may_be_best(self) -> NDArray[np.bool_]:
         """A mask of the points whose interval overlaps the interval of the best point."""
         low, high = self.low[self.best], self.high[self.best]
@@ -87,8 +133,8 @@ class PlottedColumn(GridColumn):
 
     @property
     def colours(self) -> NDArray[np.str_]:
-        """The colour of each point. The best point has a different colour."""
-        return np.where(np.arange(self.value.size) == self.best, COLOURS[1], COLOURS[0])
+        """The colour of each point. The marked points have a different colour."""
+        return np.where(self.is_marked, COLOURS[1], COLOURS[0])
 
     @property
     def has_intervals(self) -> bool:

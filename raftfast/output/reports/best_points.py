@@ -7,41 +7,35 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import accumulate, chain
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ..._util.wording import at_least, between, counted, decimals, joined, plural
+from ..._util.wording import at_least, between, counted, decimals, joined
 from ...comparisons.metrics import is_rate
 from ...scenarios.caveats import failover_notes
 from ...scenarios.range_parts import PART_KEYS
-from ...scenarios.round_trips import explanation
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow, bound_of
 from ...sweeps.analysis.bins import Span
+from ...sweeps.analysis.recommendation import NoRecommendation, NoSettingsError, recommend
 from ...sweeps.analysis.regions import RELIABLE, Region
 from ...sweeps.export import as_text
-from ...sweeps.round_trips import beyond_limit, named_points
 from . import importance
-from .document import CodeText, Document, Figure, Item, Report, Strong, Table, Topic
+from .document import CodeText, Document, Figure, FoldedTopic, Item, Report, Strong, Table, Topic
 from .metrics import listed
 from .point_cells import as_option, cells_of, column_width, heading, key_names, key_values, text
-from .rates import stalls_text
+from .recommendation import RecommendationReport
+from .sweep_facts import facts, facts_of_figures, faults, round_trip_notes, stalls_of
 from .table_width import visible_cells
-from .words import describe, fault_lines, without_stop_rule
 
 if TYPE_CHECKING:
-    from ...scenarios.scenario import Scenario
     from ...sweeps.analysis.importance import Importance
     from ...sweeps.results import SweepResult
-    from ...sweeps.specs.spec import Spec
     from ..plots.heat_map import Layout
 
 _FEW = 2
 """The number of extra statistics to show if the table is transposed, with a column for each
 point."""
-
-_DESCRIBED = 50
-"""The number of points that are compared to find out what all points have in common."""
 
 _UNSURE = "~"
 _UNKNOWN_NOTE = (
@@ -57,42 +51,6 @@ _EMPTY_SHOWN = 5
 _POINTS_ADVICE = "To see the best single point of each row, add --format md, csv or json."
 
 
-def headline(ranking: BestPoints) -> str:
-    """Return a sentence that names the best point, or describes the chosen points."""
-    if not ranking.rows:
-        return _nothing(ranking)
-    if ranking.regions:
-        return regions_sentence(ranking)
-    if ranking.per or ranking.frontier:
-        return f"{_title(ranking)}."
-    best = ranking.rows[0]
-    is_bound = bound_of(ranking.by) in best
-    if best[ranking.by] is None and not (is_bound and ranking.largest):
-        has_values = any(row[ranking.by] is not None for row in ranking.rows)
-        which = "the first" if has_values else "any"
-        return f"{listed([ranking.by]).capitalize()}: not known for {which} point."
-    return _best_point_sentence(ranking)
-
-
-def _best_point_sentence(ranking: BestPoints) -> str:
-    first = {name: texts[0] for name, texts in _columns(ranking)}
-    best = ranking.rows[0]
-    values = key_values({key: best[key] for key in ranking.settings if best[key] is not None})
-    order = "Largest" if ranking.largest else "Smallest"
-    sentence = f"{order} {_quantity(ranking.by)}: {first[ranking.by]}"
-    if Metric.of(ranking.by).is_time or ranking.by.startswith("failover"):
-        sentence += " ms"
-    if values:
-        sentence += f", with {values}"
-    if any(_unsure_rows(ranking)) or (ranking.total > 1 and _open_ends(ranking)):
-        alike = "large" if ranking.largest else "small"
-        sentence += f"; others may be as {alike}"
-    sentence += "."
-    if _NEEDLESS in first and ranking.by != _NEEDLESS:
-        sentence += f" That point has {first[_NEEDLESS]} needless elections a month."
-    return sentence
-
-
 def _quantity(column: str) -> str:
     if short_name(column) != column:
         return short_name(column)
@@ -100,14 +58,14 @@ def _quantity(column: str) -> str:
     return f"share of {listed([column])}" if is_share else listed([column])
 
 
-def _title(ranking: BestPoints) -> str:
+def _title(ranking: BestPoints, noun: str = "points") -> str:
     count = len(ranking.rows)
     order = "largest" if ranking.largest else "smallest"
     each = f" for each {key_names(ranking.per)}" if ranking.per else ""
     if ranking.frontier:
         points = f"The {count:,} of {counted(ranking.total, 'point')}"
         return f"{points} that no other point beats in {ranking.by} and {ranking.frontier}{each}"
-    some = f"{count:,} of {ranking.total:,} points" if count < ranking.total else "points"
+    some = f"{count:,} of {ranking.total:,} {noun}" if count < ranking.total else noun
     if ranking.per:
         most = max(len(group.rows) for group in ranking.groups)
         some = "point" if most == 1 else f"{most:,} points"
@@ -125,52 +83,11 @@ def _nothing(ranking: BestPoints) -> str:
     return "No point is finished."
 
 
-def facts(result: SweepResult) -> str:
-    """Return the name of the sweep, if it has one, and a description of what was simulated."""
-    spec = result.spec
-    more = " or more" if spec.adaptive else ""
-    trials = f"{spec.trials:,}{more} {plural('trial', spec.trials)} per point"
-    if "seed" not in spec.keys:
-        trials += f", seed {spec.seed}"
-    what = "; ".join(filter(None, [", ".join(_common(spec)), trials]))
-    return ": ".join(filter(None, [spec.name, what]))
-
-
-def facts_of_figures(result: SweepResult) -> str:
-    """Like `facts`, for the figures that come from long runs with stalls instead of trials."""
-    spec = result.spec
-    stalls = result._store.meta.stalls() or {}
-    conditions = [without_stop_rule(fact) for fact in _common(spec)]
-    if stalls.get("per_day") is None:
-        conditions.append("stalls as the scenario says")
-    else:
-        lengths = stalls["for_ms"]
-        conditions.append(stalls_text(stalls["per_day"], lengths.get("uniform", lengths)))
-    return ": ".join(filter(None, [spec.name, ", ".join(conditions)]))
-
-
-def faults(spec: Spec) -> list[str]:
-    """Describe the built-in faults of a sweep."""
-    if not fault_lines(spec.kinds):
-        return []
-    return fault_lines([*spec.kinds, *_some_scenarios(spec)])
-
-
-def _some_scenarios(spec: Spec) -> list[Scenario]:
-    # A key that varies in a grid differs between the first and the last point.
-    points = {*range(0, spec.size, math.ceil(spec.size / _DESCRIBED)), spec.size - 1}
-    return [spec.scenario(point) for point in sorted(points)]
-
-
-def _common(spec: Spec) -> list[str]:
-    """Describe what all points simulate, such as the system and the fault."""
-    first, *others = ([scenario.name, *describe(scenario)] for scenario in _some_scenarios(spec))
-    return [fact for fact in first if fact and all(fact in other for other in others)]
-
-
-def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
+def _notes(ranking: BestPoints, cells: Sequence[str], *, follows_answer: bool) -> list[str]:
     """Return notes on the marks in the visible cells, and on the points that are left out."""
-    notes = _few_trials(ranking) + _open_ends(ranking)
+    notes = _open_ends(ranking)
+    if not follows_answer:
+        notes = _few_trials(ranking) + notes
     empty = [key_values(group.values) for group in ranking.groups if not group.rows]
     if empty:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
@@ -182,7 +99,7 @@ def _notes(ranking: BestPoints, cells: Sequence[str]) -> list[str]:
         notes.append(f'"{_RIVALS}" counts the other points whose intervals overlap.')
     elif _has_rivals(ranking):
         notes.append("In some rows, other points may be as good: their intervals overlap.")
-    if not ranking.worst:
+    if not ranking.worst and not follows_answer:
         notes += doubts(ranking)
     notes += _bounds_note(ranking)
     if ranking.without_election:
@@ -209,7 +126,8 @@ def _with_bounds(column: str, texts: Sequence[str], rows: Sequence[PointRow]) ->
 
 
 def doubts(ranking: BestPoints) -> list[str]:
-    """Return the reasons why the first points may not be the best choice."""
+    """Return the reasons why the first points may not be the best choice, if no setting is
+    recommended."""
     if ranking.largest and Metric.of(ranking.by).is_time:
         return ["With --largest, the longest time counts as the best; --worst finds the worst."]
     notes = []
@@ -339,19 +257,53 @@ def _open_ends(ranking: BestPoints) -> list[str]:
     return [note]
 
 
+class Question(NamedTuple):
+    """What the user chose for the recommendation. None stands for the default."""
+
+    by: str | None = None
+    largest: bool | None = None
+
+
 @dataclass
 class BestPointsReport(Report):
-    """The report of `raftfast top`. It shows the best points and, in HTML, the effect of each key.
+    """The report of `raftfast top`: the answer, the best points and, in HTML, the effects of keys.
 
     Attributes:
         layout: The keys that the user chose for the axes and panels of the plot.
         unfinished: A note on the points that are not finished.
+        question: What to recommend a setting for, or None if the user asked only for points.
     """
 
     result: SweepResult
     ranking: BestPoints
     layout: Layout | None = None
     unfinished: Sequence[Item] = ()
+    question: Question | None = None
+
+    @cached_property
+    def _answer(self) -> RecommendationReport | NoSettingsError | None:
+        if self.question is None:
+            return None
+        by, largest = self.question
+        try:
+            answer = recommend(self.result, by, where=self.ranking.where, largest=largest)
+        except NoSettingsError as error:
+            return error
+        report = RecommendationReport(answer, self.layout)
+        report.command = self.command
+        return report
+
+    @property
+    def recommendation(self) -> RecommendationReport | None:
+        """The report on the recommended setting, if the sweep has settings to judge."""
+        return self._answer if isinstance(self._answer, RecommendationReport) else None
+
+    def _why_no_answer(self) -> list[Item]:
+        """Explain a missing answer, unless the user's options or an empty ranking explain it."""
+        error = self._answer
+        if not isinstance(error, NoSettingsError) or error.key or not self.ranking.rows:
+            return []
+        return [str(NoRecommendation(error.problem))]
 
     @cached_property
     def importance(self) -> Importance:
@@ -363,43 +315,45 @@ class BestPointsReport(Report):
         return find(self.result, ranking.by, largest=ranking.largest, where=ranking.where)
 
     def document(self, width: int | None = None) -> Document:
-        if width:
-            advice = "Widen the terminal, or choose columns with -c."
-            if self.ranking.regions and self.ranking.rows:
-                return Document([*regions(self.ranking), [_POINTS_ADVICE], self.unfinished])
-            parts = [*sections(self.ranking, width, advice), self.unfinished]
-            return Document([*parts, self.limits_of_model()], faults(self.result.spec))
-        return self._page()
+        if not width:
+            return self._page()
+        if self.ranking.regions and self.ranking.rows:
+            return Document([*regions(self.ranking), [_POINTS_ADVICE], self.unfinished])
+        recommendation = self.recommendation
+        advice = "Widen the terminal, or choose columns with -c."
+        points = sections(self.ranking, width, advice, follows_answer=recommendation is not None)
+        parts = [*points, self.unfinished, self.limits_of_model()]
+        if recommendation is None:
+            return Document([self._why_no_answer(), *parts], faults(self.result.spec))
+        first = recommendation.paragraphs(width)
+        # With one condition and no limit, the table of settings would repeat the single points.
+        if recommendation.answer.limits or recommendation.text.names.conditions:
+            first.append(recommendation.table(width))
+        return Document([*first, *parts, faults(self.result.spec)])
 
     def limits_of_model(self) -> list[str]:
         """Return notes on what the figures of the best points do not show."""
-        notes = self._round_trip_notes()
-        if any(name.startswith("failover") for name in self.ranking.shown):
-            notes += failover_notes(self.result.spec.kinds)
-        return notes
-
-    def _best_rows(self) -> Sequence[PointRow]:
-        return self.ranking.rows
-
-    def _round_trip_notes(self) -> list[str]:
         spec = self.result.spec
-        points = list(dict.fromkeys(row["point"] for row in self._best_rows()))
-        found = beyond_limit(spec, points)
-        if not found:
-            return []
-        first = next(iter(found))
-        which = named_points(list(found))
-        if first == points[0] and not (self.ranking.worst or self.ranking.per):
-            which += ", which is the best" if len(found) == 1 else ", including the best"
-        reason = explanation(found[first], spec.scenario(first))
-        return [Strong(f"The round trip is too long for the preset at {which}. {reason}")]
+        said = self.recommendation.limits_of_model if self.recommendation else []
+        notes = []
+        if not any(isinstance(note, Strong) for note in said):
+            notes = round_trip_notes(spec, self._listed_points())
+        if any(name.startswith("failover") for name in self.ranking.shown):
+            notes += failover_notes(spec.kinds)
+        return [note for note in notes if note not in said]
+
+    def _listed_points(self) -> list[int]:
+        return [row["point"] for row in self.ranking.rows]
+
+    def _facts(self) -> str:
+        return "; ".join([facts(self.result), *stalls_of(self.result._store.meta.stalls())])
 
     def _plot_facts(self) -> str:
         """Describe the numbers that the plot draws."""
         column, _ = self.plotted
         drawn = list(filter(None, [column, self.ranking.frontier]))
         from_stalls = [name for name in drawn if name in self.result.table.added]
-        text = facts_of_figures(self.result) if from_stalls == drawn else facts(self.result)
+        text = facts_of_figures(self.result) if from_stalls == drawn else self._facts()
         if any(name.startswith("failover") for name in drawn):
             return ". ".join([text, *failover_notes(self.result.spec.kinds)])
         return text
@@ -429,33 +383,34 @@ class BestPointsReport(Report):
             return title  # The name of a key or a metric keeps its case.
         return title[0].upper() + title[1:]
 
-    def answer(self) -> list[Item]:
-        """Return what follows the plot in an HTML report, unless that is the table of points."""
-        ranking = self.ranking
-        if ranking.regions and ranking.rows:
-            return list(chain(*regions(ranking)))
-        is_table = ranking.rows and (ranking.per or ranking.frontier)
-        return [] if is_table else [Strong(headline(ranking))]
+    def _regions(self) -> list[Item]:
+        """Return the table of ranges, which follows the plot in an HTML report."""
+        has_regions = self.ranking.regions and self.ranking.rows
+        return list(chain(*regions(self.ranking))) if has_regions else []
 
     def _page(self) -> Document:
         status = self.result.status()
-        about = [facts(self.result), f"{status['done']:,} of {status['points']:,} points are done"]
+        progress = [f"{status['done']:,} of {status['points']:,} points are done"]
         if status["failed"]:
-            about.append(f"{status['failed']:,} failed")
-        about += faults(self.result.spec)
-        points = [*sections(self.ranking), self.limits_of_model()] if self.ranking.rows else []
-        answer = self.answer()
-        parts: list[Sequence[Item]] = [[Strong(self.title())], answer]
+            progress.append(f"{status['failed']:,} failed")
+        recommendation = self.recommendation
+        listed = sections(self.ranking, follows_answer=recommendation is not None)
+        points = [*chain(*listed), *self.limits_of_model()]
+        if recommendation is not None:
+            single_points = [FoldedTopic("Single points"), *points]
+            return recommendation.page([self._effects(), single_points], progress)
+        about = [self._facts(), *progress, *faults(self.result.spec)]
+        title = [Strong(self.title()), *self._why_no_answer()]
         if self.ranking.worst:
-            return Document([*parts, *points], about)
+            return Document([title, points], about)
+        best = [Topic("Best points"), *points]
+        ranges = self._regions()
+        parts = [ranges, self._effects(), best] if ranges else [best, self._effects()]
+        return Document([title, *parts, self.repeat()], about)
+
+    def _effects(self) -> list[Item]:
         among = " among the points that qualify" if self.ranking.where else ""
-        effects = [
-            Topic(f"Effects of the keys{among}"),
-            *chain(*importance.sections(self.importance)),
-        ]
-        best = [Topic("Best points"), *chain(*points)]
-        parts += [effects, best] if answer else [best, effects]
-        return Document([*parts, self.repeat()], about)
+        return [Topic(f"Effects of the keys{among}"), *chain(*importance.sections(self.importance))]
 
     def json(self) -> object:
         return self.ranking.records(self.ranking.shown)
@@ -474,6 +429,8 @@ class BestPointsReport(Report):
         from ..plots.sweep import draw_sweep
 
         ranking = self.ranking
+        if self.recommendation is not None:
+            return self.recommendation.figure()
         if ranking.frontier:
             return draw_frontier(self.result, ranking, self.title(), self._plot_facts())
         if ranking.per:
@@ -491,6 +448,8 @@ class BestPointsReport(Report):
         )
 
     def files(self) -> Mapping[str, str]:
+        if self.recommendation is not None:
+            return self.recommendation.files()
         rows = [] if self.ranking.per or self.ranking.frontier else self.ranking.rows[:1]
         best = [row["point"] for row in rows if row[self.ranking.by] is not None]
         scenario = self.result.spec.scenario
@@ -582,16 +541,16 @@ def every_point(ranking: BestPoints, width: float) -> list[Item]:
 
 
 def sections(
-    ranking: BestPoints, width: float = math.inf, advice: str = ""
+    ranking: BestPoints, width: float = math.inf, advice: str = "", *, follows_answer: bool = False
 ) -> list[Sequence[Item]]:
     """Return the values that all shown points share, and a table of the points.
 
     The table is transposed if all points fit only in that way. If columns are left out, `advice` is
-    appended to the note that says so.
+    appended to the note that says so. If the table follows a recommendation, that has the doubts.
     """
     if not ranking.rows:
         return [[_nothing(ranking)]]
-    title: list[Item] = [Strong(_title(ranking))]
+    title: list[Item] = [Strong(_title(ranking, "single points" if follows_answer else "points"))]
     if ranking.where:
         title.append(f"among the points with {' and '.join(ranking.where)}")
     common = _common_settings(ranking)
@@ -616,7 +575,8 @@ def sections(
     note = []
     if advice and left_out:
         note.append(f"These columns are not shown: {left_out}. {advice}")
-    return [title, [table], note, _notes(ranking, visible_cells(table, width))]
+    notes = _notes(ranking, visible_cells(table, width), follows_answer=follows_answer)
+    return [title, [table], note, notes]
 
 
 def _common_settings(ranking: BestPoints) -> dict[str, Any]:

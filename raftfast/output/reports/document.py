@@ -27,6 +27,14 @@ class Topic(str):
     """The heading that a section has in an HTML report. It is dropped if the section is empty."""
 
 
+class FoldedTopic(Topic):
+    """A `Topic` whose section stays folded in an HTML report until the reader opens it."""
+
+
+class TwoLines(str):
+    """A heading that a terminal breaks near its middle, after a space, a hyphen or a dot."""
+
+
 class CodeText(str):
     """The name of a metric or key in a cell or heading, optionally followed by text in brackets."""
 

@@ -1,8 +1,7 @@
-"""The report on a finished sweep: the effects of its keys, and its best settings."""
+"""The report on a finished sweep: the recommended setting, or else its points and their effects."""
 
 from __future__ import annotations
 
-import math
 import shlex
 from collections.abc import Sequence
 from contextlib import suppress
@@ -15,27 +14,20 @@ from ..._util.printable import as_argument
 from ..._util.wording import amount
 from ...errors import InputError
 from ...statistics.metric import Metric
-from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, PointRow, best_points, spread
-from ...sweeps.analysis.bins import is_sampled
+from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points
+from ...sweeps.analysis.settings import has_mixed_sample
 from . import importance
-from .best_points import (
-    BestPointsReport,
-    doubts,
-    every_point,
-    faults,
-    headline,
-    regions,
-    sections,
-)
-from .document import Document, Item, Lines, Strong, Table
+from .best_points import BestPointsReport, Question, every_point, regions, sections
+from .document import Document, Figure, Item, Lines, Table
 from .point_cells import as_option
+from .sweep_facts import faults
 
 if TYPE_CHECKING:
     from ...sweeps.results import SweepResult
     from ..plots.heat_map import Layout
 
 _BEST = 3
-_ENVIRONMENTS_MAX = 12
+_HINTS_MAX = 2
 _LISTED_MAX = 40
 """The size of the largest sweep whose points are all printed."""
 _ON_PAGE = 100
@@ -59,34 +51,54 @@ class SweepReport(BestPointsReport):
     ) -> SweepReport:
         count = _BEST if layout is None and result.spec.size > _LISTED_MAX else _ON_PAGE
         ranking = best_points(result, count=count, more=metrics or None)
-        return cls(result, ranking, layout, path=path, metrics=metrics)
+        return cls(result, ranking, layout, question=Question(), path=path, metrics=metrics)
 
     def document(self, width: int | None = None) -> Document:
         if width is None:
             return self._page()
-        ranking = self.ranking
-        size = self.result.spec.size
-        done = self._progress()
-        parts = self._per_environment(width)
-        if size <= _LISTED_MAX and ranking.rows:
-            notes = [] if self._varied and not self.result.table.added else doubts(ranking)
-            points = [*every_point(ranking, width), *notes]
-            if not parts or self.result.table.added:
-                parts.insert(0, [Strong(headline(ranking))])
-            said = [item for item in chain(*parts) if isinstance(item, str)]
-            parts.append([item for item in points if item not in said])
-        elif not parts:
-            groups = [replace(group, rows=group.rows[:_BEST]) for group in ranking.groups]
-            parts = sections(replace(ranking, groups=groups), width)
-        # Without intervals, no interaction is found, so opposite effects would cancel unnoticed.
-        has_effects = size > _LISTED_MAX or importance.has_intervals(self.importance)
-        # The effects would call a timeout the best without regard to its needless elections.
-        if has_effects and len(self.importance.effects) > 1 and not self.result.table.added:
-            parts.append(list(chain(*importance.sections(self.importance))))
-        about = [f"{self.path}: {done}" if self.path else done, *faults(self.result.spec)]
+        recommendation = self.recommendation
+        parts: list[Sequence[Item]] = [self._why_no_answer()]
+        if recommendation is not None:
+            parts += [*recommendation.paragraphs(width), recommendation.table(width)]
+        elif self._ranges is not None:
+            parts += regions(self._ranges)
+        if self._lists_points:
+            parts += self._points(width)
+        if not self._has_choice:
+            parts.append(self._effects_of_keys())
         # The Markdown format of a sweep is an export, which lacks these tables.
         parts = [[_with_remedy(item, "widen the terminal") for item in part] for part in parts]
-        return Document([*parts, self.limits_of_model(), self._next()], about)
+        parts += [faults(self.result.spec), self.limits_of_model(), self._next()]
+        done = self._progress()
+        return Document(parts, [f"{self.path}: {done}" if self.path else done])
+
+    @property
+    def _has_choice(self) -> bool:
+        return self.recommendation is not None and self.recommendation.answer.has_choice
+
+    @property
+    def _lists_points(self) -> bool:
+        if self._has_choice:
+            return bool(self.metrics)
+        return self._ranges is None or self.result.spec.size <= _LISTED_MAX
+
+    def _points(self, width: int) -> list[Sequence[Item]]:
+        """Return a table of all points, or of the best points if there are many."""
+        ranking = self.ranking
+        if self.result.spec.size <= _LISTED_MAX and ranking.rows:
+            return [every_point(ranking, width)]
+        groups = [replace(group, rows=group.rows[:_BEST]) for group in ranking.groups]
+        follows_answer = self.recommendation is not None
+        return sections(replace(ranking, groups=groups), width, follows_answer=follows_answer)
+
+    def _effects_of_keys(self) -> list[Item]:
+        # The effects would call a timeout the best without regard to its needless elections.
+        if self.result.table.added or len(self.importance.effects) < 2:
+            return []
+        # Without intervals, no interaction is found, so opposite effects would cancel unnoticed.
+        if self.result.spec.size <= _LISTED_MAX and not importance.has_intervals(self.importance):
+            return []
+        return list(chain(*importance.sections(self.importance)))
 
     def _progress(self) -> str:
         status = self.result.status()
@@ -99,68 +111,40 @@ class SweepReport(BestPointsReport):
             done += f", {amount(status['trials_per_s'])}/s"
         return done
 
-    def _best_rows(self) -> Sequence[PointRow]:
-        """Return the best point, and the best point of each environment."""
-        rows = list(self.ranking.rows[:1])
-        if self._environments:
-            rows += self._environments.rows
-        return rows
+    def _listed_points(self) -> list[int]:
+        """Return the best point, and the best point of each range, unless a setting was judged."""
+        if self._has_choice:
+            return []
+        rows = [*self.ranking.rows[:1], *(self._ranges.rows if self._ranges else ())]
+        return [row["point"] for row in rows]
 
     @cached_property
-    def _varied(self) -> list[str]:
-        """The keys of the environment that vary, the most important first."""
+    def _environment(self) -> list[str]:
+        """The most important key of the environment, if a sample draws it with the choices."""
+        if not has_mixed_sample(self.result.spec, None):
+            return []
         axes = (axis for axis in self.result.spec.parts.axes if len(axis) > 1)
         varied = [key for axis in axes for key in axis.keys if key.startswith(ENVIRONMENT)]
-        keys = (key for effect in self.importance.effects for key in effect.keys)
-        return [key for key in dict.fromkeys((*keys, *varied)) if key in varied]
+        by_effect = [key for effect in self.importance.effects for key in effect.keys]
+        return [key for key in (*by_effect, *varied) if key in varied][:1]
 
     @cached_property
-    def _environments(self) -> BestPoints | None:
-        """The environments, with rows for as many as a terminal shows."""
-        return self._ranked_environments(_ENVIRONMENTS_MAX)
-
-    @cached_property
-    def _all_environments(self) -> BestPoints | None:
-        return self._ranked_environments(None)
-
-    def _ranked_environments(self, most: int | None) -> BestPoints | None:
-        """Return the best setting for each environment, if both vary independently."""
-        if not self._varied:
+    def _ranges(self) -> BestPoints | None:
+        """The best ranges of such a sample, which take the place of a recommendation."""
+        if not self._environment:
             return None
-        axes = [axis for axis in self.result.spec.parts.axes if len(axis) > 1]
-        has_sample = any(is_sampled(values) for axis in axes for values in axis.columns)
-        free = (axis for axis in axes if has_sample or set(axis.keys).isdisjoint(self._varied))
-        if all(key in self._varied for axis in free for key in axis.keys):
-            return None
-        per = self._varied[:1] if has_sample else list(self._varied)
-        default_metrics = None if self.result.table.added else ()
-        more = self.metrics or default_metrics
-        with suppress(InputError):  # There are too many environments.
-            ranking = best_points(self.result, per=per, groups_max=most, more=more)
-            return ranking if ranking.total else None
+        with suppress(InputError):  # The key has too many values.
+            ranking = best_points(self.result, per=self._environment, more=self.metrics)
+            return ranking if ranking.regions and ranking.total else None
         return None
 
-    def _per_environment(self, width: float) -> list[Sequence[Item]]:
-        ranking = self._all_environments if math.isinf(width) else self._environments
-        if ranking is None:
-            return []
-        if ranking.regions:
-            return regions(ranking)
-        groups = ranking.groups
-        most = _ON_PAGE if math.isinf(width) else _ENVIRONMENTS_MAX
-        shown = replace(ranking, groups=spread(groups, most))
-        items = list(chain(*sections(shown, width)))
-        if len(groups) > most:
-            items.append(
-                f"These are {most} of {len(groups):,} environments; `raftfast top --per` shows all."
-            )
-        return [items]
+    def _regions(self) -> list[Item]:
+        return list(chain(*regions(self._ranges))) if self._ranges else []
 
-    def answer(self) -> list[Item]:
-        table = list(chain(*self._per_environment(math.inf)))
-        if table and not self.result.table.added:
-            return table
-        return [*super().answer(), *table]
+    def figure(self) -> Figure:
+        if self.recommendation is None or not self.metrics:
+            return super().figure()
+        return self.recommendation.figure_of(self.metrics[0], self.title())
 
     @property
     def plotted(self) -> tuple[str, bool]:
@@ -182,18 +166,26 @@ class SweepReport(BestPointsReport):
         """Return suggestions for the commands to run next."""
         if self.path is None:
             return ["The results were not saved. To keep them, add -o results.db."]
+        recommendation = self.recommendation
+        if recommendation is not None and self._has_choice:
+            per = recommendation.text.names.conditions
+            keys = list(recommendation.answer.choices)
+        else:
+            per = self._environment
+            keys = [key for effect in self.importance.effects for key in effect.keys]
         axes = self.result.spec.parts.axes
         together = {key for axis in axes if len(axis.keys) > 1 for key in axis.keys}
-        keys = [key for effect in self.importance.effects for key in effect.keys]
+        together |= {axis.keys[0] for axis in axes if len(axis) == 1}
         # Points can be compared only if they differ in a single key.
         alone = [key for key in keys or self.result.keys_swept if key not in together]
         path = shlex.quote(as_argument(self.path))
         lines = [f"raftfast top {path}"]
-        if self._environments:
-            lines[0] += f" --per {as_option(self._environments.per)}"
+        if per:
+            lines[0] += f" --per {as_option(per)}"
         if alone:
             lines.append(f"raftfast compare {path} --by {as_option(alone[:1])}")
-        return ["Next:", Lines(lines)]
+        room = _HINTS_MAX - (recommendation.hints if recommendation else 0)
+        return ["Next:", Lines(lines[:room])] if room > 0 else []
 
 
 def _with_remedy(item: Item, remedy: str) -> Item:

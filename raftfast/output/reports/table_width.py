@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterable
 
 from ..._util.printable import in_line
 from ..._util.wording import shorten_all
-from .document import CodeText, Table
+from .document import CodeText, Table, TwoLines
 
 PROSE_MIN = 15
 _NAME_MIN = 12
+_BREAK = re.compile(r" (?!/)|(?<=[a-z])[.-]")
 
 
 def visible_cells(table: Table, width: float | None) -> list[str]:
@@ -29,7 +31,11 @@ def columns_of(table: Table) -> tuple[list[list[str]], int]:
 
 
 def _heading_lines(heading: str) -> tuple[str, str]:
-    """Break the name of a metric at its first dot. Other headings take only the lower line."""
+    """Break the name of a metric at its first dot. Plain headings take only the lower line."""
+    if type(heading) is TwoLines:
+        breaks = [0, *(match.end() for match in _BREAK.finditer(heading))]
+        end = min(breaks, key=lambda end: max(end, len(heading) - end))
+        return heading[:end].rstrip(), heading[end:]
     if type(heading) is CodeText:
         upper, dot, lower = heading.partition(".")
         return (upper, lower) if dot else ("", str(heading))

@@ -22,7 +22,7 @@ from ..specs.axes import are_numbers
 from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
-from .selection import numbers_of, ranked
+from .selection import means_nothing, numbers_of, ranked
 
 ENVIRONMENT = ("network.", "node.", "scenario.", "under")
 """The prefixes of keys that describe what happens to a cluster, not how it is configured."""
@@ -221,22 +221,19 @@ def best_points(
     *,
     per: Sequence[str] = (),
     frontier: str | None = None,
-    groups_max: int | None = None,
     worst: bool = False,
 ) -> BestPoints:
     """Rank the points of a sweep by a column, as `raftfast top` does with the same options.
 
     `count` applies to each group. By default, it is the whole frontier, one if only `per` is set,
-    and otherwise ten. `more` are further columns to display. With `groups_max`, only the groups
-    that `spread` selects get their rows and rivals.
+    and otherwise ten. `more` are further columns to display.
     """
-    statistic = "mean" if result.main_time == "unavailable_ms" else "p99"
-    by = result.sort_column(by or f"{result.main_time}.{statistic}")
+    by = result.sort_column(by or usual_metric(result))
     largest = Metric.of(by).is_better_if_larger if largest is None else largest
     if worst:
         refuse_given("applies only to the best points", frontier=frontier)
         largest = not largest
-    per = list(dict.fromkeys(_swept(result, key) for key in per))
+    per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
     frontier = None if frontier is None else _second_column(result, frontier, by)
     compared = [condition.column for condition in result.conditions(where)]
     named = (by, *filter(None, [frontier]), *compared, *map(result.column, more or ()))
@@ -258,31 +255,31 @@ def best_points(
     ]
     has_limits = len(on_keys) < len(compared)
     timeouts = [key for key in swept if key.startswith("timeouts.") and key not in per]
-    environment = [key for key in swept if key.startswith(ENVIRONMENT)]
+    ends = [end for name in (by, *compared) for end in result.interval_of(name)]
     with result.unchanging():
-        # Read all columns in one pass over the file, with those that a report groups by next.
-        result.table.columns(
-            [by, *per, *compared, *timeouts], also=[*result.interval_of(by), *environment]
-        )
+        # Read all columns in one pass over the file, with those that a recommendation needs.
+        result.table.columns([by, *per, *compared, *timeouts], also=ends)
         points = ranked(result, by, largest=largest, where=where)
         groups, places = _groups(result, points, per, on_keys)
         wants_regions = per and not (frontier or worst)
         regions = _sampled_settings(result, per) if wants_regions else []
+        if regions:
+            is_meaningless = np.any([means_nothing(result, name) for name in (by, *compared)], 0)
+            places = [rows[~is_meaningless[rows]] for rows in places]
         if regions and has_limits:
             _add_safest_regions(result, regions, zip(groups, places, strict=True), points)
         elif regions:
             _add_best_regions(result, regions, zip(groups, places, strict=True), by, largest)
-        filled = spread(groups, groups_max or len(groups))
-        chosen = [group.points for group in filled]
+        chosen = [group.points for group in groups]
         if frontier is not None:
             chosen = _frontiers(result, chosen, (by, largest), frontier)
         elif per and not worst:
-            _count_rivals(result, filled, by)
+            _count_rivals(result, groups, by)
         count = count or _default_count(per, frontier)
         displayed = [point for points in chosen for point in points[:count]]
         rows = _rows_with_bounds(result, displayed, derived, filter(None, (by, frontier, *others)))
         left_out = len(result.without_election(by))
-    for group, points in zip(filled, chosen, strict=True):
+    for group, points in zip(groups, chosen, strict=True):
         group.rows = [rows[point] for point in points[:count]]
     keys = _displayed_keys(swept, per, by, rows.values())
     displayed_timeouts = [key for key in keys if key in timeouts]
@@ -307,6 +304,11 @@ def best_points(
         regions=regions if any(group.region for group in groups) else (),
         edges={} if frontier else _edges(result, groups, displayed_timeouts),
     )
+
+
+def usual_metric(result: SweepColumns) -> str:
+    statistic = "mean" if result.main_time == "unavailable_ms" else "p99"
+    return f"{result.main_time}.{statistic}"
 
 
 def _usual_columns(main_time: str) -> list[str]:
@@ -373,13 +375,6 @@ def _add_best_regions(
         group.region = best_bins(bins, places, values, largest)
 
 
-def spread(groups: Sequence[Group], most: int) -> Sequence[Group]:
-    """Return at most `most` groups at equal distances, with the first and the last."""
-    if len(groups) <= most:
-        return groups
-    return [groups[i * (len(groups) - 1) // (most - 1)] for i in range(most)]
-
-
 def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
     """With fewer trials, even a point without any slow trial may be above a limit on their
     share."""
@@ -414,11 +409,12 @@ def _edges(result: SweepColumns, groups: Sequence[Group], keys: Sequence[str]) -
     return edges
 
 
-def _swept(result: SweepColumns, key: str) -> str:
+def swept_key(result: SweepColumns, key: str, option: str, others: Sequence[str] = ()) -> str:
+    """Return the full name of a swept key or of one of the `others`, or raise InputError."""
     keys = result.keys_swept
-    key = key_among(key, keys) or key_among(key, DERIVED) or key
-    if key not in keys and key not in DERIVED:
-        raise Origin("per").wrong(key, f"is not swept; {hint(key, keys)} keys: {', '.join(keys)}")
+    key = key_among(key, keys) or key_among(key, others) or key
+    if key not in keys and key not in others:
+        raise Origin(option).wrong(key, f"is not swept; {hint(key, keys)} keys: {', '.join(keys)}")
     return key
 
 

@@ -1,0 +1,214 @@
+"""The plot of a recommendation with limits: a row for each setting, and a panel for each limit."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from textwrap import fill
+from typing import Any, NamedTuple
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from ..._util.array_types import Floats
+from ..._util.wording import number
+from ...scenarios.short_keys import short_name
+from ...statistics.metric import Metric
+from ...sweeps.analysis.cells import is_time
+from ...sweeps.analysis.recommendation import SweepRecommendation
+from ...sweeps.analysis.regret import Limit
+from .readouts import explain
+from .style import (
+    COLOURS,
+    FAINT,
+    INK,
+    WIDTH_IN,
+    has_given_axes,
+    new_figure,
+    new_panels,
+    plain_log_axis,
+    style,
+)
+
+_LIMIT_COLOUR = COLOURS[1]
+_SERIES = list(zip((COLOURS[0], *COLOURS[2:]), "osD^vP", strict=True))
+"""The colour and the marker of each condition. With more conditions, only their range is drawn."""
+_PALE = 0.35
+_LOG_RATIO = 10
+_LEGEND_CHARACTERS = 64
+_CHARACTER_IN = 0.085
+_CAPTION_PER_IN = 16
+_PANEL_IN = 2.0
+_LABEL_MAX = 20
+"""Longer labels of settings make the figure wider."""
+
+
+class Labels(NamedTuple):
+    """The words of the plot.
+
+    Attributes:
+        choices: The keys of a setting.
+        settings: The label of each setting to draw, by its row in the recommendation.
+        conditions: The names of the keys in which the conditions differ.
+        condition: A function that returns the label of a condition.
+        quantity: A function that returns the name of a metric.
+    """
+
+    choices: Sequence[str]
+    settings: Mapping[int, str]
+    conditions: str
+    condition: Callable[[int], str]
+    quantity: Callable[[str], str]
+
+
+@style()
+def draw_settings(answer: SweepRecommendation, labels: Labels, title: str, facts: str) -> Figure:
+    """Draw each setting's values in all conditions, and its worst value for each limit."""
+    rows = list(labels.settings)
+    limits = [] if has_given_axes() else answer.limits
+    figure = new_figure(title, facts, 2.7 + 0.26 * max(4, len(rows)))
+    if not has_given_axes():
+        longest = max(map(len, labels.settings.values()))
+        label_in = _CHARACTER_IN * max(0, longest - _LABEL_MAX)
+        figure.set_figwidth(WIDTH_IN + label_in + _PANEL_IN * (len(limits) - 1))
+        # Left to itself, matplotlib wraps the caption without any margin.
+        caption = figure.texts[-1]
+        characters = int(_CAPTION_PER_IN * figure.get_figwidth())
+        caption.set_text(_wrapped(caption.get_text(), characters))
+    ratios = [2] + [1] * len(limits)
+    panels = new_panels(figure, 1, len(ratios), sharey=True, squeeze=False, width_ratios=ratios)[0]
+    main, *others = panels
+    main.set_ylim(len(rows) - 0.5, -0.5)
+    main.set_yticks(range(len(rows)), list(labels.settings.values()))
+    main.set_ylabel(_wrapped(" / ".join(map(short_name, labels.choices)), 16 + 3 * len(rows)))
+    _draw_metric(main, answer, labels)
+    for axes, limit in zip(others, limits, strict=True):
+        _draw_limit(axes, answer, limit, labels)
+
+    for label, row in zip(main.get_yticklabels(), rows, strict=True):
+        label.set_color(INK if answer.decision.qualifies[row] else FAINT)
+        if row == answer.decision.order[0]:
+            label.set_fontweight("bold")
+    for axes in panels:
+        axes.grid(False, axis="y")
+        axes.tick_params(axis="y", length=0)
+        if answer.winner is not None:
+            y = rows.index(answer.winner)
+            axes.axhspan(y - 0.5, y + 0.5, color=COLOURS[4], alpha=0.2, lw=0, zorder=0)
+    return figure
+
+
+def _draw_metric(axes: Axes, answer: SweepRecommendation, labels: Labels) -> None:
+    rows = list(labels.settings)
+    values = _factor(answer.by) * answer.estimates.value[rows]
+    ys = np.arange(len(rows))
+    alphas = np.where(answer.decision.qualifies[rows], 1.0, _PALE)
+    ends = np.fmin.reduce(values, axis=1), np.fmax.reduce(values, axis=1)
+    axes.hlines(ys, *ends, color=FAINT, lw=0.8, alpha=_PALE)
+    count = values.shape[1]
+    if count <= len(_SERIES):
+        series = [(labels.condition(column), values[:, column]) for column in range(count)]
+    else:
+        series = [("smallest", ends[0]), ("largest", ends[1])]
+    handles = []
+    for (name, xs), (colour, marker) in zip(series, _SERIES, strict=False):
+        _scatter(axes, xs, ys, alphas, color=colour, marker=marker)
+        handles += axes.plot([], [], marker, color=colour, markersize=5, label=name)
+        _explain(axes, xs, labels, f"{name}\n{_axis_label(labels, answer.by)}".strip())
+    if count > 1:
+        heading = labels.conditions if len(series) == count else f"of {count:,} conditions"
+        sizes = [len(name) + 4 for name, _ in series]
+        fits = sum(sizes) <= _LEGEND_CHARACTERS
+        columns = len(series) if fits else max(1, _LEGEND_CHARACTERS // max(sizes))
+        place: dict[str, Any] = {"loc": "lower left", "bbox_to_anchor": (0, 1), "alignment": "left"}
+        spacing: dict[str, Any] = {"handletextpad": 0, "columnspacing": 0.4, "borderpad": 0}
+        fonts: dict[str, Any] = {"fontsize": 8, "title_fontsize": 8}
+        axes.legend(handles=handles, title=heading, ncols=columns, **fonts, **place, **spacing)
+    _scale(axes, values)
+    axes.set_xlabel(_axis_label(labels, answer.by))
+    first = rows.index(answer.decision.order[0])
+    worst = values[first, answer.worst_condition(rows[first])]
+    if np.isfinite(worst):
+        look: dict[str, Any] = {"va": "center", "weight": "bold", "fontsize": 8, "in_layout": False}
+        offset = (-7, 0) if answer.largest else (7, 0)
+        look["ha"] = "right" if answer.largest else "left"
+        axes.annotate(number(worst), (worst, first), offset, textcoords="offset points", **look)
+
+
+def _draw_limit(axes: Axes, answer: SweepRecommendation, limit: Limit, labels: Labels) -> None:
+    rows = list(labels.settings)
+    column = limit.rule.column
+    worst = [limit.worst(row) for row in rows]
+    value, low, high = (_factor(column) * figures[rows, worst] for figures in limit.estimates)
+    ys = np.arange(len(rows))
+    bounds = [limit.rule.operand] if limit.rule.is_order else sorted(limit.rule.operand)
+    bounds = [_factor(column) * bound for bound in bounds]
+    for bound in bounds:
+        axes.axvline(bound, color=_LIMIT_COLOUR, lw=1.2)
+    alphas = np.where(answer.decision.qualifies[rows], 1.0, _PALE)
+    _scatter(axes, value, ys, alphas, color=INK)
+    _scale(axes, np.append(value, bounds))
+    axes.set_xlim(axes.get_xlim())  # A wide interval must not decide the scale.
+    axes.hlines(ys, low, high, color=INK, lw=1, alpha=alphas.tolist())
+    _explain(axes, value, labels, _axis_label(labels, column))
+    first = rows.index(answer.decision.order[0])
+    unit = _unit(column)
+    title = f"limit: {', '.join(map(number, bounds))}{unit}"
+    if np.isfinite(value[first]):
+        noun = "closest" if answer.winner is None else "answer"
+        title += f"\n{noun}: {number(value[first], 2 if value[first] < 0.995 else 3)}{unit}"
+    axes.set_title(title, color=_LIMIT_COLOUR, fontsize=9)
+    name = _axis_label(labels, column).removeprefix("number of ")
+    axes.set_xlabel(_wrapped(f"worst {name}" if _varies(limit, rows) else name, 22))
+
+
+def _varies(limit: Limit, rows: Sequence[int]) -> bool:
+    values = limit.estimates.value[rows]
+    return bool((np.fmin.reduce(values, axis=1) < np.fmax.reduce(values, axis=1)).any())
+
+
+def _scatter(axes: Axes, xs: Floats, ys: Any, alphas: Floats, **look: Any) -> None:
+    for alpha in (_PALE, 1.0):
+        own = alphas == alpha
+        axes.scatter(xs[own], ys[own], 28, alpha=alpha, linewidths=0, zorder=3, **look)
+
+
+def _scale(axes: Axes, values: Floats) -> None:
+    """Make the axis logarithmic if the values span a wide range. Zero then gets a linear part."""
+    known = values[np.isfinite(values)]
+    positive = known[known > 0]
+    if positive.size and positive.max() > _LOG_RATIO * positive.min():
+        if positive.size == known.size:
+            plain_log_axis(axes)
+        else:
+            axes.set_xscale("symlog", linthresh=10 ** np.floor(np.log10(positive.min())))
+            axes.xaxis.set_major_formatter(lambda tick, _: f"{tick:g}")
+    else:
+        axes.locator_params(axis="x", nbins=5)
+    axes.margins(x=0.12)
+    axes.autoscale_view(scaley=False)
+
+
+def _explain(axes: Axes, xs: Floats, labels: Labels, what: str) -> None:
+    known = np.flatnonzero(np.isfinite(xs)).tolist()
+    settings = list(labels.settings.values())
+    explain(axes, xs[known], known, [f"{settings[i]}\n{what}: {number(xs[i], 4)}" for i in known])
+
+
+def _wrapped(text: str, characters: int) -> str:
+    return fill(text, characters, break_long_words=False, break_on_hyphens=False)
+
+
+def _factor(column: str) -> int:
+    return 100 if Metric.of(column).is_share else 1
+
+
+def _axis_label(labels: Labels, column: str) -> str:
+    name = labels.quantity(column)
+    return f"{name} in{_unit(column)}" if _unit(column) else name
+
+
+def _unit(column: str) -> str:
+    if Metric.of(column).is_share:
+        return " %"
+    return " ms" if is_time(column) else ""

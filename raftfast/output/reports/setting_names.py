@@ -1,0 +1,162 @@
+"""Names the settings, the conditions and the figures of a sweep's recommendation."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from functools import cached_property
+from typing import Any
+
+from ..._util.wording import joined, number, plural, time_text
+from ...scenarios.range_parts import PART_KEYS, range_of
+from ...scenarios.short_keys import short_name
+from ...statistics.metric import Metric
+from ...sweeps.analysis.cells import NEEDLESS, is_time
+from ...sweeps.analysis.recommendation import SweepRecommendation
+from ...sweeps.analysis.regret import Limit
+from ...sweeps.analysis.settings import is_condition
+from .metrics import listed
+from .point_cells import text
+
+_QUANTITIES = {
+    "unavailable_ms.mean": "time without a leader",
+    "failover_ms": "mean failover",
+    "failover_tail_ms": "failover (slowest tenth)",
+    "failover_p99_ms": "failover (p99)",
+    "rate.availability": "availability",
+    NEEDLESS: "number of needless elections a month",
+}
+_CONDITIONS_COMPARED = 100
+_DIGITS_MAX = 6
+
+
+class SettingNames:
+    """The names of the rows and the columns of a recommendation."""
+
+    def __init__(self, answer: SweepRecommendation) -> None:
+        self.answer = answer
+
+    @cached_property
+    def choices(self) -> list[str]:
+        """The keys that a reader must configure. A range replaces its parts, unless the range also
+        depends on the condition."""
+        answer = self.answer
+        if any(key in ("preset", "file") or not is_condition(key) for key in answer.conditions):
+            return list(answer.choices)
+        keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in answer.choices)
+        return list(dict.fromkeys(keys))
+
+    @cached_property
+    def conditions(self) -> list[str]:
+        """The keys in which the conditions differ."""
+        answer = self.answer
+        count = answer.points.shape[1]
+        if count > _CONDITIONS_COMPARED:
+            return list(answer.conditions)
+        first, *others = map(answer.condition_at, range(count))
+        return [key for key in first if any(other[key] != first[key] for other in others)]
+
+    @property
+    def are_faults(self) -> bool:
+        return self.conditions == ["under"]
+
+    def values(self, row: int) -> dict[str, Any]:
+        """Return the value of each of the `choices` in a setting."""
+        answer = self.answer
+        swept = answer.setting_at(row)
+        if all(key in swept for key in self.choices):
+            return {key: swept[key] for key in self.choices}
+        timeouts = answer.spec.table("timeouts", answer.point_of(row))
+        for key in set(self.choices) - set(swept):
+            swept[key] = [int(end) if end % 1 == 0 else end for end in range_of(timeouts, key)]
+        return {key: swept[key] for key in self.choices}
+
+    def setting(self, row: int) -> str:
+        """Return words such as "election-timeout = 1500 and heartbeat-interval = 100"."""
+        return assignments(self.values(row))
+
+    def label(self, row: int) -> str:
+        """Return a label such as "1500 / 100"."""
+        return " / ".join(map(text, self.values(row).values()))
+
+    def brief(self, row: int) -> str:
+        """Name a setting in a text that has already named the keys."""
+        return self.label(row) if len(self.choices) > 1 else self.setting(row)
+
+    def condition_label(self, column: int) -> str:
+        values = self.answer.condition_at(column)
+        return " / ".join(text(values[key]) for key in self.conditions)
+
+    def condition(self, column: int) -> str:
+        """Return words such as "site-loss" or "latency_ms = 50"."""
+        values = self.answer.condition_at(column)
+        return condition_words({key: values[key] for key in self.conditions})
+
+    def within(self, column: int) -> str:
+        """Return words such as " under site-loss", or nothing if there is a single condition."""
+        if not self.conditions:
+            return ""
+        return f" {'under' if self.are_faults else 'at'} {self.condition(column)}"
+
+
+def assignments(values: Mapping[str, Any]) -> str:
+    known = {key: value for key, value in values.items() if value is not None}
+    words = [f"{short_name(key)} = {text(value)}" for key, value in known.items()]
+    return joined(words) if words else "the base scenario"
+
+
+def condition_words(values: Mapping[str, Any]) -> str:
+    if list(values) == ["under"] and values["under"]:
+        return str(values["under"])
+    return assignments(values)
+
+
+def quantity(column: str) -> str:
+    """Return the name of a metric for a sentence, such as "election time (p99)"."""
+    if column in _QUANTITIES:
+        return _QUANTITIES[column]
+    metric = Metric.of(column)
+    name = listed([column])
+    if metric.end or "_" in name:
+        return column.removeprefix("rate.")
+    if metric.is_share:
+        return f"share of {name}"
+    return f"mean number of {name}" if metric.statistic == "mean" and not metric.is_time else name
+
+
+def figure(value: float, column: str, *, has_unit: bool = True) -> str:
+    """Format a result. A time without its unit is in ms, and an unknown value is "?"."""
+    if math.isnan(value):
+        return "?"
+    if Metric.of(column).is_share:
+        return text(float(value), column)
+    if not is_time(column):
+        return number(value, 2 if column.startswith(NEEDLESS) else 3)
+    if not has_unit:
+        return number(value)
+    return time_text(value) if value else "0 ms"
+
+
+def limited_figure(value: float, limit: Limit, *, has_unit: bool = True) -> str:
+    """Like `figure`, but a count that is close to its limit gets the digits that show its side."""
+    column = limit.rule.column
+    written = figure(value, column, has_unit=has_unit)
+    if is_time(column) or Metric.of(column).is_share or math.isnan(value):
+        return written
+    for digits in range(3, _DIGITS_MAX):
+        if float(written) == limit.bound:
+            written = number(value, digits)
+    return written
+
+
+def limit_words(limit: Limit) -> str:
+    """Return words such as "at most 1 needless election a month" or "p99<1s"."""
+    rule = limit.rule
+    if rule.column != NEEDLESS or rule.sign not in ("<", "<="):
+        return rule.text
+    bound = "at most" if rule.sign == "<=" else "less than"
+    return f"{bound} {rule.operand:g} {plural('needless election', rule.operand)} a month"
+
+
+def percent(share: float) -> str:
+    return f"{100 * share:.0f} %"

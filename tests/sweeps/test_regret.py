@@ -1,0 +1,109 @@
+"""The rule that recommends a setting, for figures that are written by hand."""
+
+import math
+
+import numpy as np
+import pytest
+
+from raftfast.sweeps.analysis.regret import Estimates, Limit, decide
+from raftfast.sweeps.conditions import Condition
+
+from ..support.examples import seeds
+
+NAN = math.nan
+
+
+def estimates(values, half=0.0):
+    value = np.array(values, dtype=float)
+    return Estimates(value, value - half, value + half)
+
+
+def limit(values, sign="<=", bound=1.0, half=0.0):
+    rule = Condition(f"x{sign}{bound}", "x", sign, bound)
+    return Limit(rule, estimates(values, half), np.array([rule.holds(row) for row in values]))
+
+
+def decided(values, *limits, half=0.0, is_safe=None, is_time=True, largest=False):
+    is_safe = np.array(is_safe or [True] * len(values))
+    return decide(estimates(values, half), limits, is_safe, is_time=is_time, largest=largest)
+
+
+def test_the_smallest_worst_regret_wins():
+    """The first setting has the best mean, and the last has the best worst case."""
+    decision = decided([[100, 100, 100, 1600], [120, 120, 120, 1200], [300, 300, 300, 1000]])
+    assert decision.order.tolist() == [1, 0, 2]
+    assert np.exp(decision.regrets.max(axis=1)) == pytest.approx([1.6, 1.2, 3])
+    assert decision.leaders.tolist() == [0, 0, 0, 2]
+
+
+def test_the_mean_regret_breaks_an_exact_tie():
+    assert decided([[100, 150, 200], [200, 100, 100]]).winner == 1
+
+
+def test_times_far_below_the_others_count_as_equal():
+    assert decided([[0, 1100], [40, 1000]]).winner == 1
+    assert decided([[0, 1100], [60, 1000]]).winner == 0
+
+
+def test_shares_are_compared_by_their_differences():
+    shares = [[0.001, 0.5], [0.01, 0.4]]
+    assert decided(shares, is_time=False).winner == 1
+    assert decided(shares, is_time=False, largest=True).winner == 0
+
+
+def test_a_setting_that_does_not_qualify_sets_no_standard():
+    values = [[10, 500], [100, 130], [120, 100]]
+    assert decided(values).winner == 0
+    assert decided(values, limit([[0, 2], [0, 1], [0, 0]])).winner == 2
+    assert decided(values, is_safe=[False, True, True]).winner == 2
+    assert decided([[10, NAN], *values[1:]]).winner == 2
+
+
+def test_the_closest_setting_fails_least_often_and_then_by_the_least():
+    decision = decided([[1, 1], [2, 2], [3, 3]], limit([[1.1, 1.1], [0, 9], [3, 0]]))
+    assert (decision.winner, decision.order.tolist()) == (None, [2, 1, 0])
+
+
+@pytest.mark.parametrize(
+    ("rival", "half", "is_tied", "needs_trials"),
+    [
+        (101.9, 0, True, False),
+        (102.1, 0, False, False),
+        (110, 10, True, True),
+        (110, 7, False, False),
+    ],
+)
+def test_a_rival_is_tied_within_the_band_or_within_the_noise(rival, half, is_tied, needs_trials):
+    decision = decided([[100], [rival]], half=half)
+    assert (list(decision.tied) == [1], decision.tie_narrowing > 1) == (is_tied, needs_trials)
+
+
+def test_the_bound_on_the_gain_of_a_rival():
+    margin = 1.6448536 * math.hypot(10 / 100, 10 / 110) / 1.959964
+    decision = decided([[100], [110]], half=10)
+    assert decision.possible_gain == pytest.approx(margin - math.log(1.1))
+    assert decision.tie_narrowing == pytest.approx(margin / math.log(1.1))
+
+
+@pytest.mark.parametrize(("sign", "side"), [("<=", 1), (">=", -1)])
+def test_an_interval_that_crosses_a_limit_is_a_close_call(sign, side):
+    figures = [[1 + side * distance] for distance in (0.3, 0.05, -0.1, -0.15, -0.5)]
+    times = [[100], [200], [300], [400], [500]]
+    decision = decided(times, limit(figures, sign, half=0.2))
+    assert (decision.winner, decision.safe) == (2, 4)
+    assert decision.lucky == (2, 0, 0, pytest.approx(2))
+    assert decision.unlucky == (1, 0, 0, pytest.approx(4))
+    sure = decided(times, limit(figures, sign, half=0.04))
+    assert (sure.winner, sure.safe, sure.lucky, sure.unlucky) == (2, 2, None, None)
+
+
+def test_a_slower_setting_that_just_misses_a_limit_is_no_doubt():
+    assert decided([[100], [200]], limit([[0], [1.05]], half=0.2)).unlucky is None
+
+
+def test_repeating_a_condition_changes_no_regret():
+    for seed in seeds(30):
+        rng = np.random.default_rng(seed)
+        values = rng.lognormal(0, 0.3, (4, 3)) * [0.01, 1, 10]
+        repeated = values[:, [0, 1, 2, *rng.integers(3, size=4)]]
+        assert decided(repeated).regrets[:, :3] == pytest.approx(decided(values).regrets)

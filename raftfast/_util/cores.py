@@ -28,7 +28,9 @@ def usable() -> int:
     machine's cores. A container's CPU quota counts as the number of cores that can use it up.
     """
     allowed = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
-    return min([allowed or 1, *_quotas()])
+    if not allowed or allowed == 1:
+        return 1
+    return min([allowed, *_quotas()])
 
 
 def _quotas() -> Iterator[int]:
@@ -58,8 +60,11 @@ def map_on_cores(
 
     `work` should release the GIL. After an exception or Ctrl-C, no further task is started.
     """
+    # Counting the cores reads several files, which can take longer than a small task.
+    if len(tasks) <= 1:
+        return list(map(work, tasks))
     count = min(workers(jobs), len(tasks))
-    if count <= 1:
+    if count == 1:
         return list(map(work, tasks))
     waiting = deque(enumerate(tasks))
     outcomes: dict[int, Returned] = {}

@@ -26,3 +26,10 @@ jobs:
       - run: pytest --slow
       - run: python -m tests.support.shortcuts election 100000 "$RAFTFAST_TEST_SEED"
       - run: python -m tests.support.shortcuts any_cluster 40000 "$RAFTFAST_TEST_SEED"
+      - run: sudo apt-get update && sudo apt-get install -y golang-go golang-etcd-server-dev
+      - run: python -m validation.twins etcd --first 2000 --scripts 30
+      - run: RAFTFAST_SANITIZE=1 python setup.py -q build_ext --inplace
+      - run: >
+          LD_PRELOAD="$(gcc -print-file-name=libasan.so) $(gcc -print-file-name=libubsan.so)"
+          PYTHONMALLOC=malloc ASAN_OPTIONS=detect_leaks=0 UBSAN_OPTIONS=halt_on_error=1
+          pytest -n "$(nproc)" tests/core/sanitized.py

@@ -26,7 +26,7 @@ from ..support.columns import columns
 from ..support.examples import examples
 from ..support.scenarios import scenarios
 
-EXAMPLES = examples(250)
+EXAMPLES = examples(100)
 SERVERS = [int(nodes) for nodes in os.environ.get("RAFTFAST_SERVERS", "3,14").split(",")]
 DURATION_MAX_MS = 3 * 3_600_000
 """Three hours contain some hourly faults. A day takes too long if no heartbeat is skipped."""

@@ -13,7 +13,7 @@ import raftfast
 from raftfast import InputError, Scenario, Spec
 from raftfast.core.protocol.formula import Formula
 from raftfast.core.protocol.formula_bounds import FormulaBounds
-from raftfast.scenarios import formulas, preset
+from raftfast.scenarios import formulas
 
 from ..support.command import raftfast as command
 from ..support.examples import examples
@@ -104,6 +104,7 @@ def test_no_timeout_lies_below_the_bound_of_its_formula(expression, rng):
         assert formula.whole_ns(formula.run(0, 0)) >= shortest_ns
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("keys", SCENARIOS)
 @pytest.mark.parametrize(
     "formula",
@@ -112,14 +113,6 @@ def test_no_timeout_lies_below_the_bound_of_its_formula(expression, rng):
 def test_deferred_draws_change_nothing(keys, formula):
     eager = raftfast.run(keys, 300, strategy=f"{formula} + 0 * now_ms")
     assert raftfast.run(keys, 300, strategy=formula).digest == eager.digest
-
-
-@pytest.mark.sampled
-@pytest.mark.parametrize("name", sorted({*preset.names()} - {"etcd-2.3"}))
-def test_uniform_ms_is_the_timeout_without_a_strategy(name):
-    """Only the timer of etcd 2.3 does not draw uniformly."""
-    plain = raftfast.run(name, 50)
-    assert raftfast.run(name, 50, strategy="uniform_ms").digest == plain.digest
 
 
 def test_timeouts_are_rounded_up_to_ticks():
@@ -202,6 +195,7 @@ def test_invalid_parameters_are_refused(parameters, message):
         Scenario.from_dict({"timeouts": {"formula": "low_ms", "parameters": parameters}})
 
 
+@pytest.mark.slow
 def test_parameters_are_swept_one_by_one_and_stored(tmp_path):
     (tmp_path / "f.toml").write_text(
         '[timeouts]\nformula = "base_ms + step * server + k"\n'

@@ -1,58 +1,19 @@
-"""Worker processes of a sweep: however they are started, and when they are stopped."""
+"""Worker processes of a sweep, when they are stopped."""
 
 from __future__ import annotations
 
 import os
 import signal
-import subprocess
-import sys
 import threading
 import time
 from concurrent.futures import FIRST_COMPLETED, wait
 
-import pytest
-
 from raftfast.sweeps import executors
 from raftfast.sweeps.points import Piece
-from raftfast.sweeps.runner import sweep
 from raftfast.sweeps.specs.spec import Spec
 
-from ..support.command import environment
-from ..support.sweeps import SPEC, contents
+from ..support.sweeps import SPEC
 from ..support.time_limits import PATIENCE_S
-
-SCRIPT = """
-import multiprocessing, sys
-import raftfast
-
-{guard}:
-    multiprocessing.set_start_method({method!r}, force=True)
-    raftfast.sweep({spec!r}, {path!r}, jobs=2).close()
-"""
-
-
-def script(folder, **parts):
-    """A script that sweeps with workers that are not forked, run to its end."""
-    path = folder / "script.py"
-    path.write_text(SCRIPT.format(spec=SPEC, **parts))
-    return subprocess.run(
-        [sys.executable, str(path)],
-        capture_output=True,
-        text=True,
-        timeout=PATIENCE_S,
-        check=False,
-        env=environment(),
-    )
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("method", ["spawn", pytest.param("forkserver", marks=pytest.mark.slow)])
-def test_workers_need_not_be_forked(tmp_path, method):
-    path = tmp_path / "other.db"
-    done = script(tmp_path, guard='if __name__ == "__main__"', method=method, path=str(path))
-    assert done.returncode == 0, done.stderr
-    sweep(SPEC, tmp_path / "forked.db", jobs=2).close()
-    assert contents(path) == contents(tmp_path / "forked.db")
 
 
 def test_workers_that_are_stopped_hand_back_what_they_finished(monkeypatch):

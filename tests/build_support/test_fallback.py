@@ -23,8 +23,7 @@ def clone(tmp_path):
         shutil.copy(ROOT / name, tmp_path)
     (tmp_path / "Cython/Compiler").mkdir(parents=True)
     (tmp_path / "Cython/__init__.py").write_text("__version__ = '3.99'")
-    crash = "def compile(*paths, **options): raise TypeError('a new rule')"
-    (tmp_path / "Cython/Compiler/Main.py").write_text(crash)
+    (tmp_path / "Cython/Compiler/Main.py").write_text("raise TypeError('a new rule')")
     return tmp_path
 
 
@@ -72,6 +71,7 @@ def test_the_build_of_a_contributor_fails(clone):
 
 
 def test_an_editable_installation_of_refused_code_fails(clone):
+    (clone / "Cython/Compiler/Main.py").write_text("")
     (clone / "raftfast/core/world/rng.py").write_text("SIZE = 3")
     done = install(clone, "editable")
     assert done.returncode != 0 and "rng.py:1: a module has only imports" in done.stderr

@@ -10,11 +10,11 @@ import pytest
 from build_support.c_types import INT
 from build_support.refusal import RefusalError
 
-from ..support.examples import SEED
+from ..support.examples import SEED, examples
 from .random_methods import CLASS, Writer
 from .small_builds import checked, compiled, interpreted
 
-METHODS = 500
+METHODS = examples(50)
 ARGUMENTS = [
     (n, m, x, b, 0)
     for n, m in [(0, 1), (-7, 2), (5, -3), (1 << 32, 40), ((1 << 53) + 1, 3), (-(1 << 31), -1)]

@@ -9,12 +9,13 @@ import pytest
 from raftfast import check
 
 from ..support.benchmark_files import pytest_json, write_run
+from ..support.examples import seeds
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
 
 THRESHOLDS = (None, "mean<=+15%", "p50<=+15%", "p95<=+15%", "max<=14ms", "min<=12ms", "min<=+2ms")
 SIZES = (3, 3), (5, 5), (5, 5), (8, 7), (10, 10)
-SEEDS = [*range(14), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(14, 42))]
+SEEDS = seeds(14)
 
 
 def a_run(rng, level_ms, outlier=1):
@@ -72,6 +73,7 @@ def slower_run_is_added(rng, runs):
     runs.append([[3 * ms, 0] for ms, _ in max(runs)])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_laws_of_folders(seed):
     rng, old, new, threshold = drawn(seed)
@@ -97,6 +99,7 @@ def stated(name, runs, commit="a", is_dirty=False, processor="P"):
     return name
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(len(THRESHOLDS)))
 @pytest.mark.parametrize("origin", [{"commit": "b"}, {"is_dirty": True}, {"processor": "Q"}])
 def test_a_run_of_another_origin_never_lifts_a_breach(seed, origin):

@@ -21,7 +21,7 @@ STABLE_MS = 300
 PERCENTILES = ("p10", "p50", "p75", "p90", "p99")
 STATISTICS = ("mean", *PERCENTILES, "max", "over_180ms", "over_260ms")
 BIN = 1e-3
-each_seed = pytest.mark.parametrize("seed", seeds(20))
+each_seed = pytest.mark.parametrize("seed", seeds(len(RULES)))
 
 
 @pytest.fixture

@@ -196,9 +196,9 @@ def rows(*, is_strict):
 class Gate:
     """Runs the check of one row in the current folder."""
 
-    def __init__(self, row):
+    def __init__(self, row, baselines):
         self.row = row
-        self.has_baseline = False
+        self.baselines = baselines
 
     def run(self, number, *options):
         """Return the exit code, and the status of the row's first threshold."""
@@ -206,10 +206,7 @@ class Gate:
         old, new = getattr(gate_inputs, self.row.source)(argument)
         words = ["check", *shlex.split(new), "--format=csv", *options]
         if "alone" not in self.row.mode:
-            # The baselines of strict rows have the size of their input.
-            if not self.has_baseline or "strict" in self.row.mode:
-                raftfast("check", *shlex.split(old), "--save=b.json", cwd=Path.cwd())
-                self.has_baseline = True
+            self.write_baseline(old, number)
             words += ["--against=b.json", "--allow-changed"]
         if "default" not in self.row.mode:
             words += ["--threshold", self.row.thresholds]
@@ -218,10 +215,25 @@ class Gate:
         statuses = {f"{x['metric']} {x['threshold']}": x["status"] for x in results}
         return done.returncode, statuses[re.split(", | and ", self.row.thresholds)[0]]
 
+    def write_baseline(self, old, number):
+        # The baselines of strict rows have the size of their input.
+        key = self.row.source, number if "strict" in self.row.mode else None
+        path = Path("b.json")
+        if key not in self.baselines:
+            raftfast("check", *shlex.split(old), "--save", path.name, cwd=Path.cwd())
+            self.baselines[key] = path.read_bytes()
+        path.write_bytes(self.baselines[key])
+
+
+@pytest.fixture(scope="module")
+def baselines():
+    """The baseline of each input, which several rows share."""
+    return {}
+
 
 @pytest.fixture
-def gate(row):
-    return Gate(row)
+def gate(row, baselines):
+    return Gate(row, baselines)
 
 
 @rows(is_strict=False)
@@ -246,6 +258,7 @@ def test_strict_fails_at_the_first_input_that_could_hide_a_regression(gate, row)
     assert gate.run(fails) == (0, status)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("rate", ["multi_term", "split_first_term", "contested_first_term"])
 @pytest.mark.parametrize("limit", ["<= +0.02", "<= 0.5"])
 def test_a_strict_check_does_not_pass_a_rate_that_censored_trials_hide(rate, limit):

@@ -15,7 +15,9 @@ COMMANDS = group.list_commands(CONTEXT)
 
 
 def help_of(command, option):
-    return raftfast(command, option, env={"COLUMNS": "80"}).stdout
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("COLUMNS", "80")
+        return raftfast(command, option).stdout
 
 
 @pytest.mark.follows("For all options, run")

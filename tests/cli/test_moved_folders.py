@@ -24,7 +24,7 @@ KEYS = [
     },
 ]
 STALLS = ["--stalls", "1/day", "--stall-ms", "200..2000"]
-RANK = ["--strategy", "uniform", "--fixed-parameters", "--no-verify"]
+RANK = ["--strategy", "uniform", "--fixed-parameters", "--no-verify", "-n", "50"]
 WRITERS = {
     "init": lambda _: ["init", "given.toml", "-o"],
     "init -p": lambda options: ["init", "etcd", *options, "-o"],
@@ -35,7 +35,9 @@ WRITERS = {
 
 
 @pytest.mark.parametrize("keys", KEYS, ids=["one way", "round trips", "distributions"])
-@pytest.mark.parametrize("writer", WRITERS)
+@pytest.mark.parametrize(
+    "writer", [x if "init" in x else pytest.param(x, marks=pytest.mark.slow) for x in WRITERS]
+)
 def test_a_saved_scenario_moves_with_its_folder(tmp_path, rough_rates, writer, keys):
     folder = tmp_path / "before"
     (folder / "data").mkdir(parents=True)

@@ -7,6 +7,7 @@ import pytest
 import raftfast
 
 from ..support.command import raftfast as command
+from ..support.examples import examples
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
@@ -46,8 +47,9 @@ def drawn(rng):
     return words, options, keys
 
 
-@pytest.mark.parametrize("count", [20, pytest.param(200, marks=pytest.mark.slow)])
-def test_random_comparisons_have_the_same_names_and_figures(tmp_path, monkeypatch, count):
+@pytest.mark.slow
+def test_random_comparisons_have_the_same_names_and_figures(tmp_path, monkeypatch):
+    count = examples(20)
     monkeypatch.chdir(tmp_path)
     write_files(tmp_path)
     rng, valid = random.Random(count), 0

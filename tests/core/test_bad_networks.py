@@ -1,5 +1,7 @@
 """Availability, connections and logs under heavy loss and long cuts."""
 
+from itertools import cycle
+
 import numpy as np
 import pytest
 
@@ -24,9 +26,8 @@ def block(sender, to, at_ms=0, **more):
     return {"do": "block", "from": sender, "to": to, "at_ms": at_ms, **more}
 
 
-@pytest.mark.sampled
-@pytest.mark.parametrize("nodes", [3, pytest.param(5, marks=pytest.mark.slow)])
-@pytest.mark.parametrize("name", preset.names())
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "nodes"), list(zip(preset.names(), cycle((3, 5)))))
 def test_a_cluster_is_available_without_loss_and_not_with_heavy_loss(name, nodes):
     duration_ms = 200 * Scenario.preset(name).timeouts.election_ms[1]
 
@@ -76,6 +77,7 @@ def test_a_connection_cannot_close_before_its_first_retransmission():
         Scenario.preset("etcd-3.5", ["network.connection_timeout_ms=0"])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("timer", ["redraw", "keep"])
 def test_servers_that_have_fallen_behind_wait_longer(timer):
     def campaigners(strategy):

@@ -21,6 +21,7 @@ from raftfast.output.pages.notebook import report
 from raftfast.readers.method import RESTARTS, Method
 
 from ..support.command import raftfast as command
+from ..support.examples import examples
 from ..support.figures import assert_fits
 
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
@@ -49,6 +50,7 @@ def with_writes(name, committed_ms, **method):
     return variant(name, method={"write_ms": 100.0, **method}, committed_ms=committed_ms)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("committed_ms", [2400, math.inf])
 def test_late_or_missing_writes_fail_against_every_kind_of_baseline(committed_ms):
     old, new = with_writes("old", 400), with_writes("new", committed_ms)
@@ -65,6 +67,7 @@ def test_writes_that_were_not_timed_alike_are_left_unchecked():
         assert raftfast.check(measured=new, against=old, strict=True).exit_code == 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["kill", "isolate"])
 def test_a_scenario_that_commits_is_compared_with_the_writes(fault):
     keys = {"stop.on": "committed", "trials": 50, "latency": 50}
@@ -83,7 +86,7 @@ def said(*words):
     return done.returncode, " ".join(done.stdout.split())
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cells", "metric", "words"),
     [
@@ -143,6 +146,7 @@ def test_a_column_with_another_definition_is_not_compared():
     assert "are not compared" in said("compare", "old.csv", "new.csv")[1]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "fact",
     [
@@ -184,6 +188,7 @@ def test_the_output_of_a_benchmark_tool_serves_as_a_baseline_but_a_damaged_one_d
         raftfast.check(measured="new.csv", against="new.json")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("method", "low_ms", "high_ms"),
     [
@@ -214,7 +219,7 @@ def test_the_simulator_shows_whether_a_cut_costs_the_leadership(fault):
     assert [(x["measured"], x["simulated"]) for x in shares] == [(0, 0), (0, 1)]
 
 
-def false_alarms(size, bursts, stay, checks=1000):
+def false_alarms(size, bursts, stay, checks):
     """A burst begins in a share `bursts` of rows, and reaches the next row with chance `stay`."""
     generator, template = np.random.default_rng(size), variant("any")
 
@@ -232,7 +237,8 @@ def false_alarms(size, bursts, stay, checks=1000):
 
 @pytest.mark.slow
 def test_bursts_on_both_sides_rarely_fail_the_gate():
-    assert false_alarms(100, 0.15, 0.5) <= 40
+    checks = examples(100)
+    assert false_alarms(100, 0.15, 0.5, checks) <= 0.04 * checks
 
 
 @pytest.mark.parametrize(
@@ -247,6 +253,7 @@ def test_a_burst_is_less_evidence_than_scattered_or_lasting_incidents(hit, passe
     assert raftfast.check(measured=new, against=old).passed == passes
 
 
+@pytest.mark.slow
 def test_the_gate_of_measure_takes_thresholds_and_can_be_strict(monkeypatch):
     old, new = variant("old"), variant("new")
     new = replace(new, failovers=(*new.failovers, Failover(math.inf, failover_ms=math.inf)))
@@ -299,6 +306,7 @@ def test_the_simulator_refuses_a_fault_that_it_cannot_repeat(fault):
     assert said("compare", "etcd", "real.csv")[0] == 2
 
 
+@pytest.mark.slow
 def test_one_variant_has_a_table_and_a_plot():
     measured = variant("old")
     assert "election_ms,p50,309.5" in measured.to_csv()

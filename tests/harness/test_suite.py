@@ -17,6 +17,7 @@ from raftfast.harness.cluster import SafetyError
 from raftfast.harness.session import WorseVariantError
 
 from ..support.command import ROOT, raftfast as command
+from ..support.examples import examples
 from ..support.fake_system import SERVER, write_system
 from ..support.namespaces import network_or_skip
 
@@ -99,7 +100,7 @@ def measured(**options):
     return raftfast.measure("fake.toml", vary={"habit": ["old", "new"]}, suite=True, **options)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", suite.FAULTS)
 def test_a_breach_ends_the_gate_and_its_command_repeats_the_same_experiment(rows, fault):
     rows[1, fault] = worse
@@ -122,6 +123,7 @@ def test_without_the_gate_every_fault_runs_and_every_format_has_the_verdict(rows
     assert "kill,habit=new,election_ms.p50,breached" in measured().to_csv()
 
 
+@pytest.mark.slow
 def test_only_a_fault_that_looks_worse_gets_further_rounds(rows, monkeypatch):
     assert said(f"{GATE} --strict")[0] == 0
     rows[1, "restart"] = lambda x, number: (sound if number % 6 else worse)(x, number)
@@ -133,7 +135,7 @@ def test_only_a_fault_that_looks_worse_gets_further_rounds(rows, monkeypatch):
     assert measured().passed
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "make", "words"),
     [
@@ -151,6 +153,7 @@ def test_what_cannot_be_compared_is_reported_and_fails_only_a_strict_gate(rows, 
     assert said(f"{GATE} --strict")[0] == 4
 
 
+@pytest.mark.slow
 @pytest.mark.follows("shown a doubling; raise -n")
 def test_more_rows_can_show_a_doubling(rows):
     def scattered(_, number):
@@ -161,6 +164,7 @@ def test_more_rows_can_show_a_doubling(rows):
     assert "raise -n" not in said(f"{GATE} -n 200")[1]
 
 
+@pytest.mark.slow
 def test_a_breakdown_is_never_a_success(rows):
     rows[1, "overlap"] = raising(WorseVariantError("habit=new", SafetyError("twins")))
     assert [said(line)[0] for line in (GATE, GATE.removesuffix("--check"))] == [3, 1]
@@ -192,6 +196,7 @@ def test_the_options_of_a_single_fault_are_refused(rows, option):
     assert said(f"{GATE} {option}")[0] == 2
 
 
+@pytest.mark.slow
 def test_the_recipe_of_the_guide_gates_a_pull_request(rows):
     guide = (ROOT / "docs/guides/checks-in-ci.md").read_text()
     recipe = guide.partition("## From a Raft binary to a gate")[2].partition("\n## ")[0]
@@ -223,9 +228,9 @@ def test_equal_variants_rarely_fail_the_whole_suite(rows):
         return row._replace(unplanned=int(is_in_burst), leader_changed=generator.random() < 0.3)
 
     rows |= {(place, fault): noisy for place in (0, 1) for fault in suite.FAULTS}
-    alarms = sum(not measured(check=True) for _ in range(200))
-    print(f"{alarms} of 200 suites failed")  # noqa: T201
-    assert alarms < 10
+    suites = examples(25)
+    alarms = sum(not measured(check=True) for _ in range(suites))
+    assert alarms < 0.05 * suites
 
 
 @pytest.mark.slow

@@ -47,7 +47,10 @@ COMMANDS = {
         "check --measured long_name_long_name_long_name_long_name_long_name_1.csv --against b.json"
     ),
     "history": f"history {FILES}",
-    "rank": "rank paper --strategy slots --strategy uniform --strategy by-log --fixed-parameters",
+    "rank": (
+        "rank paper --strategy slots --strategy uniform --strategy by-log --fixed-parameters "
+        "--no-verify -n 200"
+    ),
 }
 
 
@@ -63,7 +66,7 @@ def grid(tmp_path_factory):
     return path
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 @pytest.mark.parametrize("words", COMMANDS.values(), ids=COMMANDS)
 def test_plot_labels_do_not_overlap(words, grid, tmp_path, monkeypatch):
@@ -80,7 +83,7 @@ def test_plot_labels_do_not_overlap(words, grid, tmp_path, monkeypatch):
     assert_fits(figures[0])
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "layout",
     [

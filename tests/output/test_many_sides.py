@@ -9,12 +9,6 @@ pyplot = pytest.importorskip("matplotlib.pyplot")
 pytestmark = pytest.mark.filterwarnings("ignore::raftfast.Notice")
 
 
-@pytest.fixture(autouse=True)
-def _close_figures():
-    yield
-    pyplot.close("all")
-
-
 def labels(axes):
     return [label.get_text() for label in axes.get_yticklabels()]
 
@@ -24,6 +18,7 @@ def values(axes):
     return dict(zip(labels(axes), labels(beside), strict=True))
 
 
+@pytest.mark.slow
 def test_every_strategy_has_a_row_and_one_without_a_leader_does_not_set_the_scale():
     compared = raftfast.compare("paper", strategies="all", trials=100)
     mean, p99, curves = compared.plot()
@@ -37,6 +32,7 @@ def test_every_strategy_has_a_row_and_one_without_a_leader_does_not_set_the_scal
     assert len(curves.get_legend().texts) == 4
 
 
+@pytest.mark.slow
 def test_of_too_many_sides_the_best_and_the_reference_are_drawn():
     compared = raftfast.compare("paper", vary={"latency": list(range(50, 0, -1))}, trials=20)
     names = labels(compared.plot()[0])
@@ -44,6 +40,7 @@ def test_of_too_many_sides_the_best_and_the_reference_are_drawn():
     assert (names[0], names[-1]) == ("latency_ms=50 (reference)", "latency_ms=1")
 
 
+@pytest.mark.slow
 def test_measured_times_are_sorted_and_those_without_a_leader_come_last():
     times = [np.arange(30.0) + ms for ms in (300, 100, np.inf, 500, 200, 400)]
     mean, _, _ = raftfast.compare(*times, names=list("abcdef")).plot()
@@ -51,6 +48,7 @@ def test_measured_times_are_sorted_and_those_without_a_leader_come_last():
     assert values(mean)["c"] == "no leader"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "make",
     [

@@ -1,11 +1,16 @@
 """A looser limit on needless elections never gives a worse result."""
 
+from itertools import product
+
 import pytest
 
 import raftfast
 from raftfast.scenarios.named_strategies import named
 
+from ..support.examples import some
+
 TAIL = "failover_tail_ms"
+SCALED = [name for name in named() if name != "dynatune"]  # Dynatune has no factor.
 
 
 def ranked(strategy, latency, limit):
@@ -19,8 +24,7 @@ def only_fit(board):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("latency", ["20..40", "60..100"])
-@pytest.mark.parametrize("strategy", [x for x in named() if x != "dynatune"])  # It has no factor.
+@pytest.mark.parametrize(("strategy", "latency"), some(product(SCALED, ["20..40", "60..100"]), 3))
 def test_a_looser_limit_is_never_worse(strategy, latency):
     tight, loose = (only_fit(ranked(strategy, latency, limit)) for limit in (0.3, 4))
     if not tight.problem:
@@ -28,6 +32,7 @@ def test_a_looser_limit_is_never_worse(strategy, latency):
         assert loose.expectation.interval(TAIL)[0] <= tight.expectation.interval(TAIL)[1]
 
 
+@pytest.mark.slow
 def test_a_strategy_that_elects_nobody_at_the_smallest_factor_gets_a_larger_one():
     board = ranked("quick-retry", "20..40", 4)
     fit = only_fit(board)

@@ -77,18 +77,33 @@ TINY_TICKS = Scenario.from_dict({"timeouts": {"tick_ms": 1e-6}, "node": {"drift_
 
 @settings(max_examples=EXAMPLES)
 @given(scenarios(large=False), st.integers(0, 2**64 - 1))
-@example(SATURATED, 2**64 - 1)
-@example(many_events("bridge", 14), 1)
-@example(many_events("deaf", 65), 1)
-@example(many_events("rolling-restart", 33), 1)
-@example(PAUSES, 1)
-@example(BUSY_DISKS, 1)
-@example(TINY_TICKS, 1)
-# 2^63 ns are 9224 times the longest backoff_ms.
-@example(losing(9500, backoff="lost-elections", backoff_ms=1e9), 1)
-@example(losing(500, backoff="kafka-2024", backoff_ms=1e9), 1)
-@example(losing(500, backoff="failures", backoff_factor=1000), 1)
 def test_both_backends_agree_and_safety_holds(both, scenario, seed):
+    assert_agreement_and_safety(both, scenario, seed)
+
+
+EXTREMES = {
+    "tiny ticks": TINY_TICKS,
+    "saturated": SATURATED,
+    "bridge": many_events("bridge", 14),
+    "deaf": many_events("deaf", 65),
+    "rolling restart": many_events("rolling-restart", 33),
+    "pauses": PAUSES,
+    "busy disks": BUSY_DISKS,
+    "backoff of Kafka": losing(500, backoff="kafka-2024", backoff_ms=1e9),
+    # 2^63 ns are 9224 times the longest backoff_ms.
+    "lost elections": losing(9500, backoff="lost-elections", backoff_ms=1e9),
+    "failures": losing(500, backoff="failures", backoff_factor=1000),
+}
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("name", EXTREMES)
+def test_both_backends_agree_and_safety_holds_in_extreme_scenarios(both, name):
+    seed = 2**64 - 1 if name == "saturated" else 1
+    assert_agreement_and_safety(both, EXTREMES[name], seed)
+
+
+def assert_agreement_and_safety(both, scenario, seed):
     trials = 3 if scenario.cluster.nodes < 10 else 1
     python, compiled = (
         raftfast.run(scenario, trials, seed, jobs=1, engine=engine) for engine in both
@@ -153,7 +168,7 @@ def test_workers_do_not_change_the_result(engine, monkeypatch):
     assert one.events == two.events == three.events
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("chunk", [1, 7, 100_000])
 def test_the_chunk_size_does_not_change_the_result(engine, chunk, monkeypatch):
     scenario = Scenario.from_dict({"protocol": {"pre_vote": "on"}})
@@ -170,6 +185,7 @@ def test_a_shorter_run_is_a_prefix_of_a_longer_one(engine):
     assert short.digest != long.digest
 
 
+@pytest.mark.slow
 def test_every_seed_gives_another_result(engine):
     scenario = Scenario.from_dict({})
     digests = {raftfast.run(scenario, 50, seed, engine=engine).digest for seed in range(20)}
@@ -208,6 +224,7 @@ TRANSFERS = Scenario.from_dict(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=EXAMPLES // 2)
 @given(scenarios(), st.integers(0, 2**64 - 1))
 @example(TRANSFERS, 1)
@@ -268,6 +285,7 @@ def test_exceeding_a_capacity_limit_is_reported(engine, limit, monkeypatch):
         raftfast.run(split, 3, jobs=1, engine=engine)
 
 
+@pytest.mark.slow
 def test_a_trace_with_too_many_events_is_refused(engine, monkeypatch):
     monkeypatch.setattr(worker, "TRACE_LIMIT", 5000)
     steady = {"scenario": {"kind": "steady"}, "stop": {"on": "duration", "duration_ms": 1e5}}

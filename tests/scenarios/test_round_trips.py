@@ -77,6 +77,7 @@ def test_python_warns_once_and_the_result_stays():
     assert result.digest.startswith("204e6a370738fd94")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "command",
     [
@@ -96,7 +97,7 @@ def test_each_command_warns_once(rough_rates, tmp_path, command):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(LIMITS_MS.keys() - {"braft", "rabbitmq-ra"}))
-def test_the_advice_of_tune_keeps_a_margin(name):
+def test_the_advice_of_tune_keeps_a_margin(rough_rates, name):
     scenario = at(name, 0.8 * limit_ms(name))
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", raftfast.Notice)

@@ -9,13 +9,14 @@ import numpy as np
 import pytest
 
 from raftfast import engine as engines
+from raftfast.core.constants import HISTOGRAM_BLOCK
 from raftfast.statistics.columns import COLUMNS, Columns
 from raftfast.statistics.constant_columns import ConstantColumns
 from raftfast.statistics.histograms.counted import CountedTrials
 
 from ..support.columns import CENSORED, TOP
 
-SIZE = 4301
+SIZE = HISTOGRAM_BLOCK + 205
 VARYING = 3
 """The number of columns, from the first, that are not constant."""
 
@@ -35,6 +36,7 @@ def chunk_with(exceptions, is_censored):
     return values, ConstantColumns((1 << len(COLUMNS)) - (1 << VARYING), array("q", usual), rows)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_censored", [False, True])
 @pytest.mark.parametrize("exceptions", [[], [0, 1, 2, 4], [SIZE - 1], range(0, SIZE, 7)], ids=str)
 def test_the_exceptions_are_counted_and_stored(engine, monkeypatch, exceptions, is_censored):

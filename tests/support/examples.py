@@ -5,6 +5,7 @@ default, every run tries the same examples, or a change would be blamed for a ra
 """
 
 import os
+import random
 
 FACTOR = float(os.environ.get("RAFTFAST_TEST_FACTOR", "1"))
 SEED = int(os.environ.get("RAFTFAST_TEST_SEED", "0"))
@@ -16,3 +17,9 @@ def examples(count):
 
 def seeds(count):
     return range(SEED << 32, (SEED << 32) + examples(count))
+
+
+def some(cases, count, salt=""):
+    """Return a random choice of `count` expensive cases. A large FACTOR selects all of them."""
+    cases = list(cases)
+    return random.Random(f"{SEED} {salt}").sample(cases, min(len(cases), examples(count)))

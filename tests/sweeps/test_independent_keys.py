@@ -12,6 +12,8 @@ from raftfast.statistics.columns import digest_of
 from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.specs.shared_tables import TABLES
 
+from ..support.examples import seeds
+
 FORMULA = "uniform_ms + k*server + rtt_ms"
 KEYS = {
     "timeouts.election_ms": [[150, 300], 2500, [1000, 1010], [3000, 9000]],
@@ -51,10 +53,9 @@ def random_sweep(rng):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seeds", [40, pytest.param(500, marks=pytest.mark.slow)])
-def test_independent_keys_give_the_same_tables_errors_and_configurations_as_whole_scenarios(seeds):
+def test_independent_keys_give_the_same_tables_errors_and_configurations_as_whole_scenarios():
     compared = 0
-    for rng in map(random.Random, range(seeds)):
+    for rng in map(random.Random, seeds(60)):
         try:
             spec, valid = Spec.from_dict(tables := random_sweep(rng)), []
         except InputError:
@@ -74,7 +75,7 @@ def test_independent_keys_give_the_same_tables_errors_and_configurations_as_whol
             for _, scenario, config in group:
                 assert repr(config) == repr(engine_config(scenario)), tables
                 compared += 1
-    assert compared > 3 * seeds
+    assert compared > 3 * len(seeds(60))
 
 
 def test_numeric_axes_share_one_scenario_and_one_group(monkeypatch):

@@ -19,7 +19,7 @@ from raftfast.sweeps import executors, plan, session
 from raftfast.sweeps.storage.results_file import ResultsFile
 
 from ..support.command import raftfast as command
-from ..support.examples import seeds
+from ..support.examples import seeds, some
 
 pytestmark = pytest.mark.usefixtures("both", "rough_rates")
 
@@ -91,10 +91,8 @@ def contents(path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "kind", [x if x == "short points" else pytest.param(x, marks=pytest.mark.slow) for x in KINDS]
-)
-@pytest.mark.parametrize("seed", seeds(2))
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("seed", seeds(1))
 def test_every_stored_state_is_resumed_to_the_same_results(tmp_path, kind, seed):
     spec, options = KINDS[kind]
     raftfast.sweep(spec, tmp_path / "undisturbed.db", jobs=1, **options).close()
@@ -106,10 +104,12 @@ def test_every_stored_state_is_resumed_to_the_same_results(tmp_path, kind, seed)
         if (key := contents(state)) not in seen:
             seen.add(key)
             later = stored_states(spec, state, options, rng)
-            waiting += later if state.stem.count("-") == 1 else []
+            if state.stem.count("-") == 1:
+                waiting += some(later, 1, state.name)
             assert contents(state) == expected, state.name
 
 
+@pytest.mark.slow
 def test_a_results_file_can_be_resumed_without_its_sweep_file(tmp_path):
     options = {**STALLS, "samples": True}
     *states, whole = stored_states(SHORT, tmp_path / "state.db", options, random.Random(0))
@@ -125,6 +125,7 @@ def test_a_results_file_can_be_resumed_without_its_sweep_file(tmp_path):
     assert contents(states[0]) == contents(whole)
 
 
+@pytest.mark.slow
 def test_interrupted_stalls_say_how_to_resume(tmp_path):
     def interrupt(progress):
         if progress.stalled == (1, 4):

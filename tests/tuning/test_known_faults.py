@@ -13,6 +13,7 @@ from validation.known_faults.judge import VIEWS, is_harmful, judged, paired
 from validation.known_faults.recording import MEMBERS, RECORDINGS, STAMP, Change, Recording, shifted
 
 from ..support.command import raftfast as command
+from ..support.examples import some
 
 NAMES = sorted(path.name for path in RECORDINGS.iterdir())
 MIXED = ["etcd34-mixed-1", "etcd35-prevote-mixed-1", "nomad-mixed-1", "consul-once-1"]
@@ -39,24 +40,26 @@ def report(*files):
     return " ".join(done.stdout.split())
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_no_cause_and_no_count_is_wrong(tmp_path, name):
     for layout in recorded(name).layouts():
         files = logs(tmp_path, name, layout)
-        for view in VIEWS:
+        for view in some(VIEWS, 2, f"{name} {layout}"):
             found = verdicts(name, [files[member - 1] for member in view], layout, view)
             assert found.keys() <= {"right", "unknown", "unseen"}, (layout, view)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("family", "share"), [("etcd", 0.85), ("hashicorp/raft", 0.5)])
 def test_all_logs_of_a_month_name_most_causes(tmp_path, family, share):
     names = [name for name in NAMES if recorded(name).family == family]
     found = sum((verdicts(name, logs(tmp_path, name)) for name in names), Counter())
+    assert found.keys() <= {"right", "unknown", "unseen"}
     assert found["right"] >= share * found.total() > 0
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.usefixtures("rough_rates")
 def test_needless_elections_never_lead_to_a_shorter_timeout(tmp_path, name):
@@ -101,7 +104,7 @@ FORMS = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize("name", MIXED)
 def test_other_forms_of_the_logs_give_no_wrong_answer(tmp_path, name, form):
@@ -114,6 +117,7 @@ def test_other_forms_of_the_logs_give_no_wrong_answer(tmp_path, name, form):
     assert found.keys() <= {"right", "unknown"} and found["right"] > found["unknown"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", ["consul-pauses-1", "nomad-mixed-1"])
 def test_interleaved_logs_without_host_names_give_no_wrong_answer(tmp_path, name):
     (text,) = in_one_file([path.read_text() for path in logs(tmp_path, name)])
@@ -121,6 +125,7 @@ def test_interleaved_logs_without_host_names_give_no_wrong_answer(tmp_path, name
     assert verdicts(name, [tmp_path / "all"]).keys() <= {"right", "unknown"}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_rebooting_followers_are_not_blamed_on_the_leader(tmp_path):
     text = report(*logs(tmp_path, "etcd34-reboots-1"))
@@ -128,6 +133,7 @@ def test_rebooting_followers_are_not_blamed_on_the_leader(tmp_path):
     assert "crash" not in text and "Keep 1000 ms" in text
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_transfers_of_nomad_are_no_reason_to_upgrade(tmp_path):
     text = report(*logs(tmp_path, "nomad-mixed-1"))
@@ -135,6 +141,7 @@ def test_transfers_of_nomad_are_no_reason_to_upgrade(tmp_path):
     assert "In 4 unexplained changes, the leader may have been paused or cut off" in text
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "winner"), [("etcd35-mixed-1", 2), ("nomad-mixed-1", 3)])
 @pytest.mark.usefixtures("rough_rates")
 def test_the_report_names_the_member_whose_log_is_missing(tmp_path, name, winner):
@@ -143,6 +150,7 @@ def test_the_report_names_the_member_whose_log_is_missing(tmp_path, name, winner
     assert "once for an unknown reason" in text and f"add the complete log of {old_leader} " in text
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", MIXED)
 def test_a_log_without_raft_lines_is_refused_only_if_it_is_alone(tmp_path, name):
     files, quiet = logs(tmp_path, name, "excerpt-1"), tmp_path / "quiet.log"

@@ -75,6 +75,7 @@ class UntilStopped:
         return self.stopped.wait(PATIENCE_S)
 
 
+@pytest.mark.slow
 def test_a_stopped_worker_returns_its_result_even_if_terminating_kills(spawned, monkeypatch):
     monkeypatch.setattr(processes.BaseProcess, "terminate", processes.BaseProcess.kill)
     with closing(processes.Pool(UntilStopped(), 1)) as pool:
@@ -83,12 +84,14 @@ def test_a_stopped_worker_returns_its_result_even_if_terminating_kills(spawned, 
         assert future.result(PATIENCE_S)
 
 
+@pytest.mark.slow
 def test_results_can_keep_the_order_of_their_tasks():
     tasks = [range(3_000_000), *map(range, range(20))]
     results = processes.each_result(sum, iter(tasks), 2, in_order=True)
     assert [*results] == [(task, sum(task)) for task in tasks]
 
 
+@pytest.mark.slow
 def test_a_dead_worker_is_reported():
     with pytest.raises(raftfast.RunError, match="a worker process died"):
         dict(processes.each_result(os._exit, [1, 2], 2))
@@ -101,6 +104,7 @@ def test_unpicklable_work_runs_in_the_calling_process(spawned):
     assert all(map(runs_here, [lambda: 0, threading.Lock(), bound]))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("obstacle", ["daemon", "semaphores", "processes"])
 def test_work_runs_in_the_calling_process_if_no_worker_can_start(monkeypatch, obstacle):
     def refuse(*_, **__):
@@ -210,12 +214,13 @@ def test_any_program_can_use_workers(tmp_path, start, method, is_guarded, calls,
         "tune --demo",
         "tune --preset etcd-3.5 --stalls 1/day --stall-ms 200..2000",
         "run -n 2000 --strategy mine.py:Mine",
-        "rank paper --strategy uniform --strategy mine.py:Mine -n 50 --fixed-parameters",
+        "rank paper --strategy uniform --strategy mine.py:Mine -n 50 --fixed-parameters"
+        " --servers 3",
         "compare paper default -n 50 --stalls 1/day --stall-ms 200..400",
         "sweep -L cluster.nodes=3,5 -n 50 --stalls 1/day --stall-ms 200..400",
     ],
 )
-def test_every_command_can_spawn_its_workers(spawned, monkeypatch, tmp_path, line):
+def test_every_command_can_spawn_its_workers(spawned, rough_rates, monkeypatch, tmp_path, line):
     source = "class Mine:\n    def timeout_ms(self, draw):\n        return draw.uniform_ms\n"
     (tmp_path / "mine.py").write_text(source)
     monkeypatch.setattr(processes.NoProcessesError, "__init__", lambda _: pytest.fail("fell back"))

@@ -8,12 +8,14 @@ from raftfast.scenarios import preset
 from validation import convergence, real_cuts
 
 from ..conftest import HAS_COMPILED
+from ..support.examples import some
 
 pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes without the compiler")
 
 MEASURED = real_cuts.measured()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "which",
     [
@@ -33,8 +35,13 @@ def test_the_table_of_real_cuts_is_current():
     assert "\n".join(rows) in Path(real_cuts.__file__).with_name("RESULTS.md").read_text("utf-8")
 
 
+def test_the_table_of_convergence_lists_every_preset():
+    page = convergence.PAGE.read_text("utf-8")
+    assert [name for name in preset.names() if f"`{name}`" not in page] == []
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("name", preset.names())
+@pytest.mark.parametrize("name", some(preset.names(), 6))
 def test_the_table_of_convergence_is_current(name):
     finding, entry = convergence.outcome(name)
     lines = convergence.PAGE.read_text("utf-8").splitlines()

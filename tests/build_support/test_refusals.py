@@ -41,6 +41,7 @@ def check(tmp_path):
     return check
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("place", "code", "problem"),
     [

@@ -35,6 +35,7 @@ def rounds(**levels_ms):
     return {f"Benchmark{name}": [ms * x for x in shape] for name, ms in levels_ms.items()}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("tool", TOOLS)
 @pytest.mark.parametrize("write", [file, folder])
 @pytest.mark.parametrize("names", ["A", "AB"])

@@ -29,6 +29,7 @@ def unpacked(name):
     return content
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("threshold", "code"),
     [
@@ -50,6 +51,7 @@ def test_an_absolute_limit_is_decided_by_the_bound(threshold, code):
     assert verdict.exit_code == code
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("metric", ["p99", "unavailable.p99", "mean", "over_1s", "terms.p99"])
 @pytest.mark.parametrize(("loss", "limit_ms"), [(0.7, 400), (0.0, 60_000)])
 def test_no_relative_limit_holds_while_failures_multiply(metric, loss, limit_ms):
@@ -59,6 +61,7 @@ def test_no_relative_limit_holds_while_failures_multiply(metric, loss, limit_ms)
     assert not verdict and verdict.results[0].status != "ok"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("column", ["election_ms", "unavailable_ms", "longest_outage_ms"])
 def test_censored_trials_miss_a_deadline_at_their_limit_also_in_histograms(column):
     keys = {"n": 300, "limit": 400, "thresholds": f"{column}.over_400ms<=+5%"}
@@ -106,6 +109,7 @@ def test_top_ranks_censored_points_by_their_lower_bounds(tmp_path):
     assert "> 400" in command("top", "s.db", cwd=tmp_path).stdout
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("metric", ["p10", "p95", "p99", "mean", "max", "over_1s", "terms.p99"])
 def test_history_leads_with_a_collapse(metric):
     for scale in 1, 3:

@@ -41,6 +41,7 @@ def estimated(metric, result):
     return Evaluation(entry, result, record, None)._shown(metric)[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_estimates_and_intervals_equal_the_summary(name: str) -> None:
     result = run(Scenario.from_dict(SCENARIOS[name]), 500)
@@ -95,6 +96,7 @@ def test_the_time_limit_is_the_lower_bound_of_a_censored_quantile() -> None:
     assert estimated("followed_ms.p50", hopeless).value is None
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize("paired", [True, False])
 def test_a_difference_is_found_by_its_name(name: str, paired: bool) -> None:

@@ -145,6 +145,7 @@ def test_steps_are_found_and_noise_is_ignored():
     assert steps_found(1, 0.02, 40) <= 0.05
 
 
+@pytest.mark.slow
 def test_the_metrics_of_a_history_share_the_significance_level(creeping, monkeypatch):
     levels = []
     monkeypatch.setattr(

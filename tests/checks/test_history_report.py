@@ -90,6 +90,7 @@ def test_a_step_of_measured_times_lies_between_the_averages_of_the_files(tmp_pat
     assert p90.total.difference == pytest.approx(204)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [4, 6, 9, 30])
 @pytest.mark.parametrize("is_drift", [False, True])
 def test_a_drift_is_neither_missed_nor_blamed_on_one_version(tmp_path, size, is_drift):
@@ -115,6 +116,7 @@ def test_an_earlier_value_is_not_passed_off_as_the_last(tmp_path):
     assert mean.total.difference == pytest.approx(last.value - first.value)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("body", [0.8, 1])
 def test_a_new_tail_is_the_headline_whatever_the_median_does(tmp_path, body):
     rng = np.random.default_rng(1)
@@ -129,6 +131,7 @@ def test_a_new_tail_is_the_headline_whatever_the_median_does(tmp_path, body):
     assert "p95 of measured elections rose" in headline and "step at 07.csv" in headline
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(6))
 def test_a_sudden_increase_in_spread_is_not_reported_as_drift(tmp_path, seed):
     rng = np.random.default_rng(seed)

@@ -92,6 +92,7 @@ def test_help_lists_every_command() -> None:
     assert all(len(line.split()) > 2 for line in listed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [80, 120])
 def test_the_help_of_every_command_fits_the_terminal(width, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", str(width))
@@ -264,6 +265,7 @@ def test_shell_completion_offers_the_matching_words(
     assert {line.partition(",")[2] for line in capsys.readouterr().out.splitlines()} == wanted
 
 
+@pytest.mark.slow
 def test_shell_completion_works_in_a_new_process() -> None:
     out = raftfast(env=completing("raftfast run -p cluster.n")).stdout
     assert [line.partition(",")[2] for line in out.splitlines()] == ["cluster.nodes="]
@@ -288,6 +290,7 @@ def test_info_reports_the_version_and_backend_in_json() -> None:
     assert "Cython" in built if facts["backend"] == "compiled" else built is None
 
 
+@pytest.mark.slow
 def test_info_says_why_the_backend_is_interpreted() -> None:
     done = raftfast("info", env={"RAFTFAST_PURE": "1"})
     facts = dict(line.split(maxsplit=1) for line in done.stdout.splitlines())
@@ -425,6 +428,7 @@ def test_live_ends_after_the_given_time() -> None:
     assert "stopped after" in done.stdout
 
 
+@pytest.mark.slow
 def test_live_elects_a_leader_and_ends_cleanly_at_an_interrupt() -> None:
     arguments = [*COMMAND, "live", "-p", "timeouts.election_ms=[100, 200]"]
     pipe = subprocess.PIPE

@@ -73,6 +73,7 @@ def options_of(name):
     return group.get_command(click.Context(group), name).params
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", INPUTS)
 def test_no_option_writes_over_an_input(folder, line):
     before = contents(folder)
@@ -100,6 +101,7 @@ def test_every_option_that_names_a_file_is_a_known_input_or_a_declared_output():
     assert others <= {"--against", "--measured", "--file", "--checks", "--out"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "line",
     [
@@ -119,6 +121,7 @@ def test_a_command_that_fails_leaves_all_files_as_they_were(folder, line):
     assert contents(folder) == before
 
 
+@pytest.mark.slow
 def test_no_function_writes_over_an_input(folder):
     for call in (
         lambda: raftfast.check(measured="times.csv", save=folder / "times.csv"),
@@ -130,6 +133,7 @@ def test_no_function_writes_over_an_input(folder):
             call()
 
 
+@pytest.mark.slow
 def test_the_first_row_replaces_earlier_measurements(folder):
     write_system(folder)
     done = command("measure", "fake.toml", "-n", "2", "-o", "times.csv", cwd=folder)

@@ -34,6 +34,7 @@ COMMANDS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["step", "base", "width", "every"])
 def test_a_parameter_is_known_by_its_name(name, tmp_path):
     formula = FORMULA.replace("NAME", name)

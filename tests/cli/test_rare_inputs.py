@@ -82,6 +82,7 @@ def prepared(tmp_path_factory):
     return folder
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ANSWERS)
 def test_unusual_command_lines_give_the_expected_answer(prepared, tmp_path, rough_rates, line):
     done = raftfast(*shlex.split(line), cwd=shutil.copytree(prepared, tmp_path / "copy"))

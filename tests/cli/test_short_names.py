@@ -64,7 +64,7 @@ def outputs(folder, commands, spell):
     return re.sub(r'"\w+_s": ?[\d.e+-]+', "", done.stdout)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "commands",
     [
@@ -149,6 +149,7 @@ def test_python_takes_the_parameters_of_strategies():
     assert own.replace(width=7).parameters == {"width": 7}
 
 
+@pytest.mark.slow
 def test_python_takes_short_names():
     scenario = api.Scenario.preset("etcd").replace(nodes=3, timeouts={"heartbeat": 200})
     assert (scenario.value("nodes"), scenario.timeouts.heartbeat_ms) == (3, 200)

@@ -102,6 +102,7 @@ def test_an_unknown_end_is_a_question_mark() -> None:
     assert wording.between(None, 1) == ""
 
 
+@pytest.mark.slow
 @given(WORDS)
 def test_a_command_can_be_pasted(words: list[str]) -> None:
     lines = show.shell(words)

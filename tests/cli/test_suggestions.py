@@ -65,7 +65,7 @@ def test_a_repeated_command_gives_the_same_result(follow, commands):
     assert before == after or "--format" in commands
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "commands",
     [
@@ -98,7 +98,7 @@ def test_a_system_file_can_be_measured_once_it_is_edited(follow, tmp_path):
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("system", ["paper", "etcd", "consul", "kafka", "jraft", "nats"])
 @pytest.mark.parametrize("strategy", ["slots", "escape", "mine=low_ms+9*server", "low_ms+90*u"])
 def test_the_command_for_a_fault_of_rank_repeats_the_scenario(system, strategy):
@@ -108,6 +108,7 @@ def test_the_command_for_a_fault_of_rank_repeats_the_scenario(system, strategy):
     assert simulate(scenario).digest in done.stdout, done.stderr
 
 
+@pytest.mark.slow
 def test_a_violation_can_be_replayed(follow):
     _, (*_, traced) = follow("run --servers 4 --latency-ms 80 -p quorum=2 -n 200")
     assert traced.args[0] == "trace"

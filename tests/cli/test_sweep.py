@@ -36,6 +36,7 @@ def digests(text: str) -> list[str]:
     return [row["digest"] for row in csv.DictReader(text.splitlines())]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("varied", "options"),
     [
@@ -64,6 +65,7 @@ def test_the_preset_option_applies_to_a_scenario_without_a_preset(folder: Path) 
     assert digests(swept.stdout)[1] == json.loads(run.stdout)["digest"]
 
 
+@pytest.mark.slow
 def test_only_a_sweep_from_a_file_is_saved_by_default(folder: Path) -> None:
     varied = ("-L", "cluster.nodes=3,5", *QUICK)
     assert "were not saved." in raftfast("sweep", "cluster.toml", *varied, cwd=folder).stdout
@@ -74,6 +76,7 @@ def test_only_a_sweep_from_a_file_is_saved_by_default(folder: Path) -> None:
     assert (folder / "sweep.db").exists()
 
 
+@pytest.mark.slow
 def test_refused_combinations_of_options_are_left_out(folder: Path) -> None:
     varied = ("-L", "election-timeout=500,900", "-L", "heartbeat-interval=100,150")
     for _ in range(2):  # The second time, nothing is left to do.
@@ -86,6 +89,7 @@ def test_refused_combinations_of_options_are_left_out(folder: Path) -> None:
         )
 
 
+@pytest.mark.slow
 def test_a_results_file_is_resumed_without_its_spec(folder: Path) -> None:
     """Its content says what it is, and it has all that the sweep needs."""
     varied = ("-L", "cluster.nodes=3,5,7", "-L", "network.loss=0,0.1", *QUICK, "--samples")
@@ -109,6 +113,7 @@ def test_a_results_file_is_resumed_without_its_spec(folder: Path) -> None:
     assert contents(folder / "copy.db") == contents(folder / "whole.db")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [

@@ -124,6 +124,7 @@ def test_a_sweep_without_a_file_shows_its_best_points():
     assert "were not saved." in done.stdout
 
 
+@pytest.mark.slow
 def test_a_sweep_prints_its_points_in_every_format(tmp_path: Path):
     out = str(tmp_path / "out.db")
     rows = raftfast("sweep", *VARIED, "-o", out, "--format", "csv").stdout
@@ -153,6 +154,7 @@ def top(file: str, *arguments: str) -> list[dict[str, Any]]:
     return rows
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["--smallest", "--largest"])
 @pytest.mark.parametrize(
     ("key", "values"),
@@ -202,6 +204,7 @@ def test_points_can_be_filtered_by_value(swept: str, condition: str, points: int
     assert len(top(swept, "--where", condition)) == points
 
 
+@pytest.mark.slow
 def test_conditions_also_filter_plots_and_importance(swept: str, tmp_path: Path) -> None:
     where = ("--where", "cluster.nodes=3", "--where", "election_ms.p99<1e9")
     found = raftfast("top", swept, "--importance", *where).stdout
@@ -229,6 +232,7 @@ def test_importance_names_the_key_with_the_largest_effect(swept: str) -> None:
     assert nothing.stdout.startswith("Nothing can be said about election_ms.p99: no finished point")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("condition", "says"),
     [

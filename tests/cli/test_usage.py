@@ -85,6 +85,7 @@ def test_the_quiet_option_does_not_change_a_listing(capsys: pytest.CaptureFixtur
     assert out[: len(out) // 2] == out[len(out) // 2 :]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unbuffered", ["", "1"])
 def test_a_full_disk_is_an_error(unbuffered: str, tmp_path: Path) -> None:
     # As on a full disk, a write stores what fits, and the next one fails.
@@ -105,6 +106,7 @@ def test_a_full_disk_is_an_error(unbuffered: str, tmp_path: Path) -> None:
     assert (tmp_path / "cut.json").stat().st_size == 4096
 
 
+@pytest.mark.slow
 def test_a_preset_can_be_the_first_argument_and_json_is_a_format():
     def digest(*words):
         return json.loads(command_line("run", *words, "-n", "50", "--json").stdout)["digest"]
@@ -122,6 +124,7 @@ def test_a_file_may_be_named_like_the_label_of_a_preset(tmp_path):
     assert command_line("run", "preset a.toml", cwd=tmp_path).returncode == 0
 
 
+@pytest.mark.slow
 def test_stalls_can_be_added_to_a_preset_that_states_its_stop_rule():
     stalls = ["--stalls", "1/month", "--stall-ms", "100..1500"]
     assert command_line("compare", "default", "paper", *stalls, "-n", "50").returncode == 0

@@ -33,6 +33,7 @@ def shell(line):
     return command(*shlex.split(line), cwd=Path.cwd())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("name", "values", "key", "second"),
     [
@@ -58,6 +59,7 @@ def test_a_measurement_keeps_its_full_name_unless_that_name_was_swept():
             points.top(where="election>=300")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", commands.list_commands(None))
 def test_every_repeated_option_uses_both_values_or_is_reported(name):
     called = commands.get_command(None, name)
@@ -120,6 +122,7 @@ def test_a_fault_from_the_command_line_replaces_the_fault_of_an_entry():
     assert raftfast.run("rejoin", 5).digest in Path("b.json").read_text(encoding="utf-8")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("function", "arguments"),
     [
@@ -179,6 +182,7 @@ def test_ratis_has_a_setting_for_the_maximum_timeout():
         Scenario.of("openraft", election_timeout_max=900)
 
 
+@pytest.mark.slow
 def test_the_valid_points_of_a_grid_run_and_the_others_are_named():
     done = shell("sweep etcd -L election-timeout=500,2000 -L heartbeat-interval=100,500 -n5 -j1")
     assert (done.returncode, done.stderr.count("heartbeat-interval = 500")) == (0, 2)
@@ -197,6 +201,7 @@ def test_the_heartbeat_can_follow_the_timeout(axis):
     assert [spec.simulated(i).timeouts.heartbeat_ms for i in range(2)] == [4, 10]
 
 
+@pytest.mark.slow
 def test_a_small_sweep_and_top_print_a_row_for_each_point():
     metrics = "p50,p90,over_200ms,terms.mean,contested_first_term"
     line = f"sweep -P nodes=1..8 -P election.low=150..350:50 -n20 -j1 -o r.db --metrics {metrics}"

@@ -55,6 +55,7 @@ def test_scenarios_have_stalls_of_their_own():
         prices(FAST, SLOW, stalls="own")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not HAS_COMPILED, reason="a compiled function")
 def test_prices_use_the_strategy_function_of_the_run(rough_rates):
     @ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)
@@ -88,6 +89,7 @@ def test_a_new_strategy_is_shown_before_it_has_a_price(monkeypatch):
     assert "What it costs: not simulated yet." in run_command("strategies", "poll").stdout
 
 
+@pytest.mark.slow
 def test_the_stored_prices_are_up_to_date(capsys):
     """A few of them: all take minutes."""
     from validation import strategy_prices

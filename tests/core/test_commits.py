@@ -81,6 +81,7 @@ def test_a_change_of_the_commit_alone_changes_the_digest():
     assert old.digest != new.digest
 
 
+@pytest.mark.slow
 def test_the_commit_is_the_main_time():
     old, new = (raftfast.run("etcd", trials=300, latency=ms, **COMMITTED) for ms in (5, 50))
     assert new["p50"] == new["committed_ms.p50"]

@@ -78,6 +78,7 @@ DISTRIBUTIONS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", DISTRIBUTIONS)
 def test_samples_follow_the_distribution(name):
     distribution, cdf = DISTRIBUTIONS[name]
@@ -85,12 +86,14 @@ def test_samples_follow_the_distribution(name):
     assert stats.kstest(sampled(engines.name(), distribution), cdf).pvalue > 1e-4
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("distribution", DISTRIBUTIONS)
 def test_both_backends_sample_the_same(distribution, both):
     python, compiled = (sampled(engine, DISTRIBUTIONS[distribution][0], 3000) for engine in both)
     assert (python == compiled).all()
 
 
+@pytest.mark.slow
 def test_a_clamped_normal_has_the_excess_at_zero(engine):
     x = sampled(engine, Distribution("normal", (1.0, 1.0), below="clamp"))
     share = stats.norm(1, 1).cdf(0)
@@ -131,6 +134,7 @@ def test_the_normal_quantile_is_symmetric(u):
     )
 
 
+@pytest.mark.slow
 def test_a_mixture_can_have_zeros() -> None:
     """Half of the values of a normal distribution around 0 are 0, if they are clamped."""
     zero, nine = Distribution("constant", (0.0,)), Distribution("constant", (9.0,))

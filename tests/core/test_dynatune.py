@@ -180,6 +180,7 @@ def test_a_reset_follower_needs_ten_new_measurements(engine: str) -> None:
 # A cluster without faults.
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("start", [STEADY, {"kind": "cold-start"}], ids=["steady", "cold start"])
 def test_with_constant_latency_the_timeout_is_the_round_trip(
     engine: str, start: dict[str, str]
@@ -209,6 +210,7 @@ def test_loss_makes_heartbeats_more_frequent(engine: str) -> None:
     assert abs(row["messages"] - 8000 * 1.861) < 4 * 31 + 100
 
 
+@pytest.mark.slow
 def test_every_follower_has_its_own_interval(engine: str) -> None:
     link = {"from": [0, 1, 2, 3], "to": 4, "latency_ms": 40}
     of = scenario(10, network={"link": [link]}, scenario=STEADY)
@@ -221,6 +223,7 @@ def leader_of(of: Scenario, trial: int) -> int:
     return int(raftfast.run(of, trial + 1, jobs=1).samples["leader"][trial])
 
 
+@pytest.mark.slow
 def test_without_latency_a_heartbeat_comes_every_millisecond(engine: str) -> None:
     row, dynatune = run_trial(scenario(0, 1000, scenario=STEADY), engine)
     assert of_followers(row, dynatune.timeout) == [1.0] * 4
@@ -323,6 +326,7 @@ def test_followers_fall_back_when_the_latency_rises(engine: str) -> None:
     assert late["needless_campaigns"] == 2
 
 
+@pytest.mark.slow
 def test_jitter_alone_causes_needless_campaigns() -> None:
     """Without loss there is one heartbeat per timeout, so a small delay makes the timer expire."""
     calm, nervous = (
@@ -369,6 +373,7 @@ def test_both_backends_agree(both: tuple[str, str], drawn: dict[str, Any], seed:
     assert python.violations == 0
 
 
+@pytest.mark.slow
 def test_a_growing_queue_changes_nothing(engine: str, monkeypatch: pytest.MonkeyPatch) -> None:
     of = scenario({"pareto": [2.0, 1.1]}, 300, scenario=STEADY)
     expected = raftfast.run(of, 3, engine=engine).digest

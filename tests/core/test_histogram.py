@@ -36,6 +36,7 @@ def expected_bin(value: int) -> int:
     return 1 + 1024 * (len(digits) - 10) + int(digits[1:11], 2)
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(15))
 @given(columns(most=100))
 def test_bins_and_sums_equal_plain_counting(both, values):
@@ -43,7 +44,7 @@ def test_bins_and_sums_equal_plain_counting(both, values):
         assert_counted(counted(new_builder(engine), values), values)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("share", [0.0, 0.3])
 @pytest.mark.parametrize("path", VECTOR_WIDTHS)
 def test_every_vector_path_counts_and_stores_columns_that_change(both, monkeypatch, path, share):
@@ -117,7 +118,7 @@ def test_the_histogram_does_not_depend_on_chunks(engine, values, cuts, before):
     assert Histograms.from_builder(builder) == whole
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("share", "again"), [(0.0, 1.0), (0.5, 0.7), (0.5, 0.0), (1.0, 1.0)])
 def test_the_histogram_does_not_depend_on_blocks(both, share, again):
     kinds = ["top", "tail", "times", "counts", "some", "anything", *["top"] * (len(COLUMNS) - 6)]

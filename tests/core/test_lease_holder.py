@@ -118,6 +118,7 @@ def running(preset, lease, *events, **keys):
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("preset", "lease", "event", "share", "away_s"),
     [
@@ -177,6 +178,7 @@ def test_the_longest_of_nine_crashes_of_cockroachdb(preset, lease, metric, low_s
     assert ((low_s <= longest_s) & (longest_s <= high_s)).mean() > 0.95
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("lease", LEASES)
 def test_backends_and_shortcuts_agree_and_a_lease_changes_no_digest(both, lease, monkeypatch):
     faults = [
@@ -209,6 +211,7 @@ scenario.event = [{{ who = "leader", every_ms = "1 day", {stall} }}]
     return " ".join(run_command("tune", str(path), *options).stdout.split())
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_tune_says_when_the_disk_matters_and_the_timeout_does_not(tmp_path):
     stall = 'do = "disk-stall", for_ms = 15_000'
@@ -218,6 +221,7 @@ def test_tune_says_when_the_disk_matters_and_the_timeout_does_not(tmp_path):
     assert lost and all(300 < number < 430 for number in lost)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_tune_lengthens_the_timeout_for_a_lease_that_goes_with_the_leadership(tmp_path):
     options = ["--needless", "2/day", "--lost-leases", "2/month"]
@@ -229,6 +233,7 @@ def test_tune_lengthens_the_timeout_for_a_lease_that_goes_with_the_leadership(tm
 STALLS = ["--stalls", "1/day", "--stall-ms", "200..20000", "-p", "heartbeat-interval=250"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_tune_keeps_lost_leases_rare():
     command = ["tune", "--preset", "etcd-3.5", "-p", "election-timeout=7500", *STALLS]
@@ -243,6 +248,7 @@ def test_tune_keeps_lost_leases_rare():
     assert "with at most 1 lost lease a year" in rare["finding"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_tune_says_nothing_of_leases_unless_asked():
     found = run_command("tune", "--preset", "etcd-3.5", "-p", "election-timeout=2500", *STALLS)
@@ -256,6 +262,7 @@ def test_run_says_what_outages_cost_a_client():
     assert "lease" not in run_command(*command).stdout
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("options", "says"),
     [
@@ -285,6 +292,7 @@ def test_comparisons_show_lost_leases_if_there_are_any():
     assert "lost_leases" not in run_command(*command).stdout
 
 
+@pytest.mark.slow
 def test_a_check_sees_leases_although_digests_do_not(tmp_path, monkeypatch, capsys):
     here = Folder(tmp_path, monkeypatch, capsys)
     text = LAN.replace('"paper"', '"etcd-3.5"\nelection-timeout = 7500')

@@ -44,12 +44,14 @@ def check_order(engine: str, steps, capacity: int = 4096) -> None:
     assert not queue.overflowed
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(50))
 @given(steps)
 def test_deliveries_are_ordered_by_time_then_by_sequence(engine, steps):
     check_order(engine, steps)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("spans", [[1], [3000], [10**7], [40, 40, 10**6], [10**4] * 30 + [10**9]])
 def test_a_long_burst_stays_in_order(engine, spans):
     """The times go round the calendar, crowd into one of its lists, or lie beyond it."""

@@ -43,6 +43,7 @@ def draws_along(walk: str) -> np.ndarray:
     return draws("python", WALKS[walk])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("walk", WALKS)
 def test_draws_are_uniform_along_every_walk(walk):
     # Each test has a false alarm rate of one in 10,000.
@@ -52,6 +53,7 @@ def test_draws_are_uniform_along_every_walk(walk):
     assert stats.chisquare(cells).pvalue > 1e-4
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("walk", WALKS)
 @pytest.mark.parametrize("lag", [1, 2, 16])
 def test_neighbouring_draws_are_independent(walk, lag):

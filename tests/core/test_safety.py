@@ -82,7 +82,7 @@ def command(path: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("mutant", MUTANTS)
 def test_a_violation_is_reported_with_a_command_to_replay_it(mutant, broken_raftfast):
     old, new, invariant = MUTANTS[mutant]
@@ -176,6 +176,7 @@ def test_a_minority_quorum_is_caught_on_both_backends(engine):
     assert "a leader without a majority of votes" in result.broken
 
 
+@pytest.mark.slow
 def test_two_leaders_in_one_term_are_caught_on_both_backends(engine):
     scenario = Scenario.from_dict(
         {

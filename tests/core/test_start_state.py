@@ -46,6 +46,7 @@ def test_a_server_learns_a_higher_term_from_a_refused_pre_vote():
     assert [state.term for state in next(server_states(transcript))[1]] == [3, 6, 3]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", ["cold-start", "leader-crash", "steady"])
 def test_equal_terms_change_no_result(engine, kind):
     keys = {
@@ -110,7 +111,7 @@ def test_both_ends_of_a_link_can_be_random(do, more, one_way):
     assert max(counts.values()) < 1.6 * min(counts.values())
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["site-loss", "rolling-upgrade"])
 @pytest.mark.parametrize("keys", [[], ["cluster.leader=2"], ["cluster.log=[1,2,1,2,1]"]])
 def test_built_in_scenarios_have_one_change_of_leader(name, keys):

@@ -74,7 +74,7 @@ def test_each_fault_is_timed(tmp_path, fault, habit, keys):
     assert ("A probe looked" in str(measured)) == ("probe" in keys)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keys", "habit", "said"),
     [
@@ -98,7 +98,7 @@ def test_a_failure_names_the_key_and_shows_the_log(tmp_path, keys, habit, said):
     assert re.search(said, done.stderr), done.stderr
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("habits", "options", "code"),
     [
@@ -115,6 +115,7 @@ def test_a_breakdown_of_only_a_later_variant_fails_the_gate(tmp_path, habits, op
     assert "see its log" not in done.stderr
 
 
+@pytest.mark.slow
 def test_a_failover_without_a_leader_is_a_row_and_the_cluster_starts_anew(tmp_path, monkeypatch):
     wait = RealCluster.wait  # Shorten only the wait that is meant to fail.
     monkeypatch.setattr(
@@ -162,7 +163,7 @@ def test_stalls_are_reported_and_compared(tmp_path):
     assert raftfast.compare(old, new).pairs[0].rows[0].metric == "rate.leader_changed"
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 @pytest.mark.parametrize("moment", range(examples(1)))
 def test_a_signal_leaves_no_server_and_loses_no_row(tmp_path, number, moment):
@@ -187,6 +188,7 @@ def test_a_signal_leaves_no_server_and_loses_no_row(tmp_path, number, moment):
         assert len(rows) == (json.loads(printed)["trials"] if printed else 0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("limit", [[], ["--threshold", "censored <= 0"], ["--threshold=max<=1h"]])
 def test_a_certain_breach_stops_the_measurement_early(tmp_path, monkeypatch, limit):
     def trial(injector, _seed):
@@ -199,6 +201,7 @@ def test_a_certain_breach_stops_the_measurement_early(tmp_path, monkeypatch, lim
     assert (done.returncode, "20,000 faults in" in done.stderr) == (3, False)
 
 
+@pytest.mark.slow
 def test_all_variants_get_the_same_schedule(tmp_path, monkeypatch):
     lengths_s = {"5": [], "6": []}
 
@@ -218,6 +221,7 @@ def test_a_server_in_a_process_group_of_its_own_is_killed(tmp_path):
     assert raftfast.measure(system, trials=1).failovers[0].new_leader
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["cluster1-server1.log", "cluster1-history.jsonl", "times.csv"])
 def test_a_full_disk_is_not_blamed_on_a_server(tmp_path, name):
     (tmp_path / name).symlink_to("/dev/full")

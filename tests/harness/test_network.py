@@ -61,6 +61,7 @@ def test_the_links_of_one_server_can_be_slowed():
         network.connect(3, server.getsockname(), PATIENCE_S).close()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_user_namespace", [False, True])
 def test_a_server_can_resolve_its_peers(monkeypatch, has_user_namespace):
     if has_user_namespace:
@@ -79,12 +80,14 @@ def test_root_keeps_its_access_to_the_files_of_other_users(tmp_path):
         subprocess.run([*network.prefix(1), "ls", home], check=True)
 
 
+@pytest.mark.slow
 def test_servers_that_bypass_the_switch_are_refused(tmp_path):
     network_or_skip(2).close()
     with pytest.raises(raftfast.RunError, match=r"no packet passed.*\{port\}"):
         raftfast.measure(write_system(tmp_path), latency_ms=5)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 def test_refused_namespaces_matter_only_if_an_option_needs_them(tmp_path, monkeypatch):
     for name in ("unshare", "nsenter", "ip"):

@@ -50,6 +50,7 @@ def etcd(seed, **keys):
     return raftfast.run(scenario, 300, seed).samples["election_ms"].round(2).tolist()
 
 
+@pytest.mark.slow
 def test_a_scenario_takes_the_size_and_the_start_from_the_file(tmp_path):
     for fault, kind in (("kill", "leader crash"), ("start", "cold start")):
         times_ms = etcd(2, **{"scenario.kind": kind.replace(" ", "-")})
@@ -96,6 +97,7 @@ def test_stalls_are_counted_by_length():
     assert sum(part["stalls"] for part in parts) == 100
 
 
+@pytest.mark.slow
 def test_different_experiments_are_neither_pooled_nor_gated(tmp_path):
     save(tmp_path / "three.csv", variant(etcd(1)))
     save(tmp_path / "five.csv", variant(etcd(1), Method(servers=5, fault="kill")))

@@ -26,7 +26,7 @@ pytestmark = [
 WRITE = "test -e {dir}/writable"
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["kill", "freeze", "pause", "start", "overlap", "restart-all"])
 def test_each_fault_has_a_write_and_no_attempt_is_left(tmp_path, fault):
     hanging = f"sh -c 'test -e writable || sleep 999; exit' {SERVER} {{here}}"

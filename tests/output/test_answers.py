@@ -25,6 +25,7 @@ def answer(result):
     return " ".join(str(result).split("\n\n")[1].split())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["cold-start", "leader-crash", "steady"])
 def test_trials_of_a_fixed_duration_lead_with_the_unavailable_time(kind):
     short = lasting(kind)
@@ -42,6 +43,7 @@ def test_trials_of_a_fixed_duration_lead_with_the_unavailable_time(kind):
     assert "without a leader" in run.plot().get_xlabel()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("rule", get_args(KEYS["stop.on"].kind))
 def test_every_stop_rule_compares_its_main_time_first(rule):
     near = lasting("leader-crash").replace(stop={"on": rule}, latency=1)
@@ -65,6 +67,7 @@ def test_a_measurement_alone_stands_for_its_mean(words):
     assert all(f"{name}.mean" in done.stdout.replace("\\", "") for name in METRICS), done.stderr
 
 
+@pytest.mark.slow
 def test_the_best_settings_are_a_table_and_the_title_says_what_is_shown(tmp_path):
     axes = "-Lelection-timeout=500,1000,2000,4000", "-Llatency=1,50,150,300"
     text = command("sweep", "etcd", *axes, "-oetcd.db", "--report=a.html", cwd=tmp_path).stdout

@@ -77,6 +77,7 @@ def test_a_result_draws_itself_where_notebooks_see_it(found: tuple[Any, str, int
     pyplot.close()
 
 
+@pytest.mark.slow
 def test_a_result_becomes_a_data_frame(found: tuple[Any, str, int]) -> None:
     result, column, rows = found
     frame = result.to_pandas()
@@ -86,6 +87,7 @@ def test_a_result_becomes_a_data_frame(found: tuple[Any, str, int]) -> None:
         assert other.DataFrame(data).shape == frame.shape
 
 
+@pytest.mark.slow
 def test_points_of_a_sweep_are_compared() -> None:
     sweep = raftfast.sweep(SWEEP, jobs=1)
     compared = raftfast.compare(sweep, by="cluster.nodes", metrics=METRICS)
@@ -131,6 +133,7 @@ def test_a_result_prints_what_the_command_prints(words: list[str]) -> None:
     assert [line for line in shown if line not in printed and "trials in" not in line] == []
 
 
+@pytest.mark.slow
 def test_a_sweep_prints_its_best_points(tmp_path: Path) -> None:
     with raftfast.sweep(SWEEP, tmp_path / "sweep.db", jobs=1) as sweep:
         printed = command("top", "sweep.db", cwd=tmp_path).stdout.split("\n\n")
@@ -140,6 +143,7 @@ def test_a_sweep_prints_its_best_points(tmp_path: Path) -> None:
     assert str(sweep) == repr(sweep)
 
 
+@pytest.mark.slow
 def test_lists_and_tables_of_a_sweep_can_be_grouped() -> None:
     keys = {
         "timeouts.election_ms": [[150, 300], [300, 600]],

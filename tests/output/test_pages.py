@@ -135,6 +135,7 @@ def read_values_and_sort(page: Page) -> None:
     assert cells.all_inner_texts() == ascending[::-1]
 
 
+@pytest.mark.slow
 def test_an_html_report_has_the_finding_the_scenario_and_the_command(tmp_path: Path) -> None:
     text = report(tmp_path, *PAGES["run"]).read_text(encoding="utf-8")
     assert re.search(r"<h1>The median election takes [\d.]+\sms", text)
@@ -144,6 +145,7 @@ def test_an_html_report_has_the_finding_the_scenario_and_the_command(tmp_path: P
     assert "&lt;/script&gt;&lt;b&gt;&quot;$x&quot; &amp;amp; *y*, 5 servers" in text
 
 
+@pytest.mark.slow
 def test_an_html_report_of_many_points_lists_the_best_points(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -156,6 +158,7 @@ def test_an_html_report_of_many_points_lists_the_best_points(
     assert points.count("<tr>") == 3
 
 
+@pytest.mark.slow
 def test_the_command_that_repeats_a_sweep_over_seeds_adds_no_seed(tmp_path: Path) -> None:
     text = report(tmp_path, "sweep", "-L", "seed=1,2", "-n", "9").read_text(encoding="utf-8")
     assert "<code>raftfast sweep -L seed=1,2 -n 9\n</code>" in text

@@ -10,7 +10,7 @@ import pytest
 from ..support.command import raftfast as command
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["::error::zone", "x " * 36 + "::error::b", "a ##[error]b"])
 @pytest.mark.parametrize("form", ["table", "md", "csv", "json"])
 def test_a_name_cannot_inject_a_github_workflow_command(tmp_path, monkeypatch, name, form):

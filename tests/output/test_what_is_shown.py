@@ -30,6 +30,7 @@ def test_a_run_names_the_heartbeat_that_it_simulates():
     assert "heartbeat every 100 ms" in str(result)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("line", ["run", "check", "compare -Lnodes=3,5", "sweep -Lnodes=3,5 -j1"])
 def test_every_command_says_that_ticks_round_the_heartbeat(line):
     for key, is_rounded in ("heartbeat", True), ("heartbeat-interval", False):
@@ -37,6 +38,7 @@ def test_every_command_says_that_ticks_round_the_heartbeat(line):
         assert ("rounded up" in done.stdout + done.stderr) == is_rounded
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("more", [None, ["messages"]])
 def test_no_width_hides_a_column_that_sorts_or_filters(more):
     axes = {"latency": [*range(1, 13)], "nodes": [3, 5], "heartbeat": [20, 50], "timer": ["keep"]}
@@ -50,6 +52,7 @@ def test_no_width_hides_a_column_that_sorts_or_filters(more):
         assert ("as good" in cells) == any(str(x).startswith('"as good"') for x in items)
 
 
+@pytest.mark.slow
 def test_verdicts_are_explained_only_beside_their_table():
     sides = [{"name": f"{n} servers", "nodes": n} for n in range(3, 12)]
     assert "The verdicts" in str(raftfast.compare(*sides[:2], trials=50))
@@ -65,6 +68,7 @@ def test_a_doubtful_row_of_latencies_can_be_counted(tmp_path):
     assert "1.25 to 23.75 ms as measured" in str(result)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", ["cold-start", "leader-crash"])
 @pytest.mark.parametrize(
     "keys", [{"nodes": 2}, {"down": [3, 4]}, {"down": [1, 2], "learners": [0]}]

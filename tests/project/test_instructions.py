@@ -278,6 +278,7 @@ def test_the_stored_baseline_has_every_workload():
     assert kept.to_json() == path.read_text(encoding="utf-8")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", [n for n, w in workloads.WORKLOADS.items() if w.prepare])
 def test_a_workload_runs_the_requested_units(name, both):
     run = workloads.WORKLOADS[name].prepare()

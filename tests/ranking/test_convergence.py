@@ -37,6 +37,7 @@ def test_five_servers_fail_in_the_known_ways(scenario, failures):
     assert all(found.smallest(name).fault.size <= 3 for name in failures)
 
 
+@pytest.mark.slow
 def test_a_quick_screen_changes_only_negligible_shares():
     judge = Judge(paper())
     faults = [forms[0] for forms in judge.faults(1)[0]]
@@ -45,7 +46,7 @@ def test_a_quick_screen_changes_only_negligible_shares():
     assert any(quick < full for full, quick in shares)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", preset.names())
 def test_a_screen_runs_the_scenario_of_the_verdict(name):
     scenario = Scenario.preset(name)
@@ -69,6 +70,7 @@ def test_timeouts_that_go_wrong_late_are_found():
     assert Judge(drifting)(Fault()).outcome == FLAPS
 
 
+@pytest.mark.slow
 def test_the_faults_and_losses_of_the_scenario_are_left_out():
     own = "cluster.down=[2] cluster.log=[3,1,2] cluster.terms=[1,9,1] network.loss=0.5 "
     own += "network.link=[{from=0,to=1,loss=1}] scenario.event=[{do=crash,who=0,at_ms=9}]"
@@ -94,6 +96,7 @@ def test_numberings_are_sampled_only_if_the_servers_differ(difference):
     assert any(x.fault.leader for x in found.findings) or "cluster" not in difference
 
 
+@pytest.mark.slow
 def test_another_numbering_finds_what_the_first_one_misses():
     shy = paper("cluster.nodes=3").with_strategy("1e6 if server == 0 else uniform_ms")
     assert [bool(search(shy, count).counts[NO_LEADER]) for count in (1, 6)] == [False, True]

@@ -39,6 +39,7 @@ class OwnMemory:
         return draw.uniform_ms + self.calls % 3
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("strategy", "shares"),
     [(Telepathic, True), (Disguised, True), (OwnGenerator, False), (OwnMemory, False)],

@@ -18,6 +18,7 @@ from ..support.command import raftfast as command
 compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
 
 
+@pytest.mark.sampled
 @compiled
 @pytest.mark.parametrize("jobs", [1, 3])
 @pytest.mark.parametrize("keys", [{}, {"stop.limit_ms": 1700}])
@@ -65,6 +66,7 @@ def test_an_interruption_keeps_the_trials_without_a_gap(monkeypatch, memory_byte
     assert caught.value.result.digest == expected
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_an_interruption_while_a_chunk_is_counted_keeps_the_trials(monkeypatch, jobs):
     slowest_in = CountedTrials._slowest_in
@@ -99,6 +101,7 @@ def test_samples_can_be_encoded_as_json():
     assert decoded["election_ms"] == samples["election_ms"].tolist()
 
 
+@pytest.mark.slow
 def test_a_sweep_accepts_a_scenario_ranges_and_numpy_values():
     base = raftfast.Scenario.preset("etcd-3.5")
     lists = {"cluster.nodes": range(3, 6), "network.loss": np.array([0, 0.1])}

@@ -28,6 +28,7 @@ def test_a_live_cluster_runs_in_real_time_without_busy_waiting() -> None:
 # With a simulated clock.
 
 
+@pytest.mark.slow
 def test_without_kills_one_leader_stays(engine: str, clock: Clock) -> None:
     result, lines = run(quick(), engine, 10)
     [[term, winner]] = result["leaders"]
@@ -44,6 +45,7 @@ def test_without_kills_one_leader_stays(engine: str, clock: Clock) -> None:
     assert len(clock.naps) <= 2 * result["heartbeats_followed"] + 50 * 10 + 50
 
 
+@pytest.mark.slow
 def test_after_each_kill_another_leader_is_elected(engine: str, clock: Clock) -> None:
     result, lines = run(quick(), engine, 20, 1)
     terms = [term for term, _ in result["leaders"]]
@@ -77,6 +79,7 @@ def test_a_restarted_server_keeps_its_vote(engine: str, clock: Clock) -> None:
     assert said(lines, "ends its campaign for term") > 0
 
 
+@pytest.mark.slow
 def test_killed_leaders_restart_in_their_term(engine: str, clock: Clock) -> None:
     """Once the next leader is elected, or after 120 ms at the latest."""
     for tight in ("[]", "[2]"):
@@ -94,6 +97,7 @@ def test_killed_leaders_restart_in_their_term(engine: str, clock: Clock) -> None
             assert back_ms - crashed_ms <= 120
 
 
+@pytest.mark.slow
 def test_a_second_crash_does_not_end_with_the_first(engine: str, clock: Clock) -> None:
     """Leaders that fall at once, under timeouts that differ much: some fall twice in 200 ms."""
     scenario = quick("timeouts.election_ms=[5, 200]", "timeouts.heartbeat_ms=4")
@@ -120,6 +124,7 @@ def test_a_restarted_server_draws_new_timeouts(engine: str, clock: Clock) -> Non
     assert len(set(waits)) > 10
 
 
+@pytest.mark.slow
 def test_a_scheduled_kill_applies_only_to_its_own_term(engine: str, clock: Clock) -> None:
     """With many lost messages, leaders step down before they are killed."""
     scenario = quick("network.loss=0.4", "timeouts.heartbeat_ms=30", "network.latency_ms=2")
@@ -129,6 +134,7 @@ def test_a_scheduled_kill_applies_only_to_its_own_term(engine: str, clock: Clock
     assert result["kills"] == said(lines, "crashes after 0.2 s") > 20
 
 
+@pytest.mark.slow
 def test_servers_that_are_down_never_run(engine: str, clock: Clock) -> None:
     """Three of five are left, none to spare: each kill waits for the killed to come back."""
     result, lines = run(quick("cluster.nodes=5", "cluster.down=[0, 3]"), engine, 10, 1)

@@ -15,6 +15,7 @@ from raftfast.scenarios.scenario import Scenario
 from ..support.clocks import ELECTED, FOLLOWS, VOTE, Clock, at_ms, found, quick, run, said, when
 
 
+@pytest.mark.slow
 def test_a_pre_vote_precedes_the_vote(engine: str, clock: Clock) -> None:
     result, lines = run(quick("protocol.pre_vote=on"), engine, 5, 1)
     assert said(lines, "timed out, asks for pre-votes for term") >= result["elections"] >= 4
@@ -96,7 +97,7 @@ def test_messages_overtake_each_other_unless_ordered(engine: str, ordered: bool)
     assert links.arrivals(1, 0, 0)[0] < 50_000_000
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("ordered", ["true", "false"])
 def test_messages_can_be_lost_and_duplicated(engine: str, clock: Clock, ordered: str) -> None:
     """Of 2 * 50 heartbeats a second 0.3 are lost, and 0.5 of the others come twice: 105."""
@@ -114,6 +115,7 @@ def test_messages_can_be_lost_and_duplicated(engine: str, clock: Clock, ordered:
     assert abs(result["heartbeats_followed"] - 12 * 105) < 5 * 0.79 * 1200**0.5 + 53
 
 
+@pytest.mark.slow
 def test_only_the_longest_log_can_lead(engine: str, clock: Clock) -> None:
     """The paper, section 5.4.1: of 0, 1 and 2 entries, the shortest has no majority."""
     result, _ = run(quick("cluster.log=[5, 9, 9]"), engine, 20, 0.5)
@@ -121,6 +123,7 @@ def test_only_the_longest_log_can_lead(engine: str, clock: Clock) -> None:
     assert {leader for _, leader in result["leaders"]} == {1, 2}
 
 
+@pytest.mark.slow
 def test_distinct_logs_are_a_permutation(engine: str, clock: Clock) -> None:
     """The server with the shortest log never leads; the seed determines which one it is."""
     never = set()
@@ -159,6 +162,7 @@ def test_a_quorum_that_is_too_small_is_reported(engine: str, clock: Clock) -> No
     assert [term for term, _ in result["leaders"]] == [1, 1]
 
 
+@pytest.mark.slow
 def test_the_seed_and_the_clock_determine_the_run(
     both: tuple[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -172,6 +176,7 @@ def test_the_seed_and_the_clock_determine_the_run(
     assert runs[0] == runs[1] != runs[2]
 
 
+@pytest.mark.slow
 def test_the_loop_of_the_gist_is_the_same_on_both_engines(both, clock):
     gist = Scenario.preset("gist-2015")
     python, compiled = (run(gist, engine, 1000)[0]["leaders"] for engine in both)

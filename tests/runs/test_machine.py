@@ -192,6 +192,7 @@ STEPS = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(25))
 @given(
     steps=STEPS,

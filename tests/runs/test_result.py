@@ -26,6 +26,7 @@ def test_an_unknown_memory_size_is_no_limit(
     assert run(Scenario.from_dict({}), trials=11).trials == 11
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("first", "then"), [(7, 23), (600, 601), (5000, 7000)])
 def test_an_extended_run_equals_the_longer_run(engine: str, first: int, then: int) -> None:
     scenario = Scenario.from_dict({"cluster": {"nodes": 3}})
@@ -75,6 +76,7 @@ def test_every_column_is_a_metric():
     ]
 
 
+@pytest.mark.slow
 def test_the_progress_of_a_long_trial_is_reported(both):
     running = {"kind": "steady"}
     stop = {"on": "duration", "duration_ms": 5e7}

@@ -88,7 +88,7 @@ def assert_legible(figure: Figure) -> None:
         assert min(width, height) < 3, (one, other)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("preset", "keys", "scenario", "trial", "finding"),
     [
@@ -122,7 +122,7 @@ def test_the_timeline_of_any_election_is_legible(
     assert_legible(figure)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "trial"), [("partition-heal", 0), ("rejoin", 0), ("rolling-restart", 1)]
 )
@@ -165,6 +165,7 @@ def test_axis_ticks_are_placed_at_their_times() -> None:
         assert position(at_ms - 0.5) <= x <= position(at_ms + 0.5)
 
 
+@pytest.mark.slow
 def test_trace_prints_the_same_with_a_plot(tmp_path: Path) -> None:
     picture = tmp_path / "a.svg"
     done = raftfast("trace", "--trial", "0", "--plot", str(picture))

@@ -204,6 +204,7 @@ JUNK = st.recursive(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(50))
 @given(JUNK)
 @example(7)
@@ -253,6 +254,7 @@ def test_unusable_files_of_latencies_are_refused(
     assert error.problem.startswith(f"{tmp_path / 'data'}: ") and says in error.problem
 
 
+@pytest.mark.slow
 def test_oversized_files_are_refused(tmp_path: Path) -> None:
     with (tmp_path / "large").open("wb") as sparse:
         sparse.truncate(2**26 + 1)

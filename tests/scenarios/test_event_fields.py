@@ -52,6 +52,7 @@ def shell(*words):
     return done.stdout
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", FIELDS)
 def test_each_field_is_a_key(name):
     (index, text, value), events = CHANGES[name], [PAUSE, SLOW, SPLIT]
@@ -118,6 +119,7 @@ def test_both_spellings_are_one_key_of_a_sweep(other):
     assert done.returncode == InputError.exit_code
 
 
+@pytest.mark.slow
 def test_points_equal_runs_after_sharding_and_resuming():
     axes = "-Pevent[0].for=1s..2s", "-Lelection-timeout=500,1500", "--executor=threads"
     for k in (1, 2):

@@ -46,6 +46,7 @@ def test_every_strategy_runs_with_every_preset_and_says_what_it_changes(name, ch
             assert is_changed == (f"timeouts.{key} = " in (scenario.strategy_note or ""))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["paper", "etcd-3.5", "consul"])
 def test_all_strategies_differ_and_scale_with_the_preset(name):
     rough = Scenario.preset(name, ["network.loss=0.4", "network.transport=datagram"])
@@ -105,7 +106,7 @@ def test_a_timer_that_ignores_heartbeats_gets_a_note():
     )
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("strategy", ["slots", "low_ms + max(20*server, 9*u)", "mine.py:Slots"])
 def test_every_command_simulates_a_named_strategy_identically(tmp_path, monkeypatch, strategy):
     (tmp_path / "mine.py").write_text(
@@ -135,6 +136,7 @@ def test_every_command_simulates_a_named_strategy_identically(tmp_path, monkeypa
     assert command("check", "--against", "b.json", "-n30", **here).returncode == 4
 
 
+@pytest.mark.slow
 def test_a_strategy_that_elects_no_leader_is_ranked_last():
     text = command(
         "compare", "paper", "--strategy", "all", "-n50", "--metrics", "election_ms.mean"
@@ -158,6 +160,7 @@ def test_a_scenario_with_a_formula_is_compared_with_the_strategies():
     assert [side["strategy"] for side in sides] == ["low_ms+20*server", "slots", "uniform"]
 
 
+@pytest.mark.slow
 def test_a_strategy_without_leaders_is_beaten_when_leaders_stall():
     stalls = "--stalls", "1/day", "--stall-ms", "100..400", "-n5", "-p", "stop.limit_ms=1000"
     done = command("compare", "paper", "--strategy", "fixed", *stalls, "--progress", "plain")
@@ -183,6 +186,7 @@ def test_invalid_uses_of_a_strategy_are_refused_in_one_line(options, message):
     assert message in done.stderr
 
 
+@pytest.mark.slow
 def test_named_strategies_are_listed_first_and_beside_older_names():
     assert command("strategies").stdout.split()[5] == "uniform"
     both = json_of("strategies", "fixed")

@@ -50,7 +50,7 @@ def test_every_preset_campaigns_within_its_longest_timeout(name):
     assert run(name, **cold)["detect_ms.max"] <= latest_ms
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", preset.names())
 def test_the_formula_uniform_ms_reproduces_every_preset(name):
     timeouts, cold = raftfast.Scenario.preset(name).timeouts, cold_start(name)
@@ -69,6 +69,7 @@ def test_every_preset_runs_a_steady_scenario_for_a_fixed_duration(name):
     assert run(name, 1, **{"scenario.kind": "steady"}).scenario.stop.on == "duration"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("backoff", ["failures", "rejections", "lost-elections"])
 def test_a_running_timer_keeps_its_backoff(backoff):
     keys = {"cluster.log": "distinct", "timeouts.backoff": backoff, "network.latency_ms": 30}
@@ -103,6 +104,7 @@ def test_jraft_lowers_its_target_at_every_second_timeout(low, timeouts):
     assert round(result["detect_ms.mean"] / 1000) == timeouts
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("words", "text", "is_said"),
     [

@@ -86,6 +86,7 @@ def test_impossible_range_parts_are_refused(parts, says):
         ends(*(f"{KEY}.{part}" for part in parts))
 
 
+@pytest.mark.slow
 def test_a_sweep_of_parts_equals_a_sweep_of_ranges(tmp_path):
     path = str(tmp_path / "parts.db")
     axes = ["-P", f"{KEY}.low=100ms..0.2s:100ms", "-L", f"{KEY}.ratio=1.5,2"]

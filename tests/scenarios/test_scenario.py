@@ -471,6 +471,7 @@ def test_overrides_cannot_be_one_string() -> None:
         Scenario.from_dict({}, overrides="seed=1")
 
 
+@pytest.mark.slow
 def test_importing_scenarios_loads_no_heavy_library() -> None:
     code = "import sys; from raftfast import Scenario; "
     code += "print('numpy' in sys.modules, 'scipy' in sys.modules)"

@@ -53,6 +53,7 @@ def test_the_report_names_the_place_and_the_risk(keys, tmp_path, leader, sentenc
     assert all(sentence in text for sentence in sentences)
 
 
+@pytest.mark.slow
 def test_each_point_of_a_sweep_loses_its_own_place(keys):
     vary = {"places": [keys.pop("places"), ["east", "east", "west", "north", "west"]]}
     with raftfast.sweep("etcd", under="site-loss", vary=vary, trials=5, jobs=1, **keys) as points:
@@ -60,6 +61,7 @@ def test_each_point_of_a_sweep_loses_its_own_place(keys):
     assert lost == [(0, 2, 4), (0, 1)]
 
 
+@pytest.mark.slow
 def test_a_sweep_of_an_earlier_release_continues_as_it_began(keys):
     options = {"under": "site-loss", "vary": {"election-timeout": [1000, 2000]}, "jobs": 1, **keys}
     with raftfast.sweep("etcd", trials=5, **options) as today:

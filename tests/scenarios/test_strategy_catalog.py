@@ -53,7 +53,7 @@ def test_the_toml_is_a_valid_scenario_with_this_value(entry: CatalogEntry) -> No
     assert (scenario == DEFAULT) == is_default
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @every_entry
 def test_the_value_changes_the_results(entry: CatalogEntry) -> None:
     low, high = Scenario.from_dict(_tables(entry)).timeouts.election_ms

@@ -235,6 +235,7 @@ def check_quantiles(found, expected, share):
         assert all(near(*pair, share) for pair in zip(ends, others, strict=True)), name
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(10))
 @given(columns(shares=(0.0,)))
 def test_histograms_and_samples_give_the_same_summary(values):
@@ -366,6 +367,7 @@ def check_censored(values, stop, outage_ms=None):
         np.testing.assert_allclose(row, cells, rtol=1e-12, err_msg=name)
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(20))
 @given(
     columns(shares=(0.05, 0.3, 1.0)),

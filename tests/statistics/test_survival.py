@@ -38,6 +38,7 @@ def test_the_hazard_ratio_maximises_coxs_partial_likelihood():
     assert likelihood(ratio) > max(likelihood(0.999 * ratio), likelihood(1.001 * ratio))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("paired", [False, True])
 @pytest.mark.parametrize("ratio", [0.01, 1.5, 100])
 def test_the_interval_covers_a_hazard_ratio_of_any_size(ratio, paired):
@@ -103,6 +104,7 @@ def test_swapping_the_sides_inverts_the_hazard_ratio():
         assert back.p == pytest.approx(there.p)
 
 
+@pytest.mark.slow
 def test_pairing_is_seen_only_by_the_paired_test():
     """5 % +- 4 standard errors of the tests find a difference between equal hazards, however
     strongly the pairs are correlated."""

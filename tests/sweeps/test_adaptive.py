@@ -30,6 +30,7 @@ def test_a_point_is_done_at_its_target_precision_or_maximum_trials(known, enough
     assert adaptive.is_enough(1000, *known)
 
 
+@pytest.mark.slow
 def test_a_rate_of_zero_does_not_use_up_all_trials():
     adaptive = {"metric": "rate.censored", "precision": 0.001, "max_trials": 10**9}
     with sweep({**SPEC, "adaptive": adaptive}, jobs=1) as result:

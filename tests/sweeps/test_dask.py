@@ -191,6 +191,7 @@ def _trials(path):
         return result.status()["trials"]
 
 
+@pytest.mark.slow
 def test_an_unresponsive_scheduler_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 0.1)
     address = f"tcp://127.0.0.1:{free_port()}"

@@ -31,6 +31,7 @@ def swept():
         yield result
 
 
+@pytest.mark.slow
 def test_cells_are_the_same_in_many_row_groups(swept, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.storage.results_file.READ_BLOCK", 2)
     monkeypatch.setattr(exporting, "_BLOCKS_IN_GROUP", 2)
@@ -43,6 +44,7 @@ def test_cells_are_the_same_in_many_row_groups(swept, monkeypatch):
     assert [{name: row[name] for name in columns} for row in rows] == list(swept.rows(columns))
 
 
+@pytest.mark.slow
 def test_without_a_finished_point_there_is_a_table_without_rows(swept, tmp_path):
     path = tmp_path / "begun.db"
     open_for(Spec.from_dict(SPEC), path)[0].close()
@@ -62,6 +64,7 @@ def test_json_is_one_list(swept):
     assert len(rows) == 12
 
 
+@pytest.mark.slow
 def test_the_file_suffix_selects_the_export_format(tmp_path):
     results = str(tmp_path / "some.db")
     sweep({**SPEC, "trials": 10}, results, jobs=1).close()

@@ -37,6 +37,7 @@ def test_many_numbers_are_rounded_and_hashed_as_single_numbers_are():
     assert canonical(mixed) == f"[{','.join(map(canonical, mixed))}]"
 
 
+@pytest.mark.slow
 def test_only_a_sample_that_does_not_fit_is_stored_as_a_recipe(monkeypatch, tmp_path):
     spec = sample(2000, sweep={"network.loss": [0, 0.1]})
     assert spec.to_dict()["format"] == 1
@@ -51,6 +52,7 @@ def test_only_a_sample_that_does_not_fit_is_stored_as_a_recipe(monkeypatch, tmp_
         assert db.execute("PRAGMA user_version").fetchone()[0] > FORMAT
 
 
+@pytest.mark.slow
 def test_a_recipe_gives_the_same_values_with_another_math_library(monkeypatch):
     monkeypatch.setattr(stored, "BYTES_MAX", 50_000)
     spec, exp = sample(50_000), math.exp
@@ -76,6 +78,7 @@ def test_an_invalid_extreme_is_found_before_the_start():
         spec.validate_to_start()
 
 
+@pytest.mark.slow
 def test_a_rare_conflict_fails_with_its_values():
     keys = {**KEYS, "timeouts.heartbeat_ms": {"low": 1, "high": 315}}
     spec = sample(20_000, keys, base={"under": "leader-crash"})
@@ -93,6 +96,7 @@ def large_grid(lows, heartbeats, **tables):
     return Spec.from_dict({"base": {"under": "leader-crash"}, "sweep": axes, **tables})
 
 
+@pytest.mark.slow
 def test_a_shard_of_a_large_grid_checks_few_other_points(monkeypatch):
     seen, checked = set(), SharedTables.checked
     monkeypatch.setattr(SharedTables, "checked", lambda x, i: seen.add(i) or checked(x, i))

@@ -5,6 +5,7 @@ import pytest
 import raftfast
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("sign", ["<", "<=", ">", ">=", "=", "!="])
 def test_no_condition_holds_for_a_missing_value(sign):
     spec = {"trials": 5, "sweep": {"cluster.nodes": [3]}}

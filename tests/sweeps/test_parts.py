@@ -23,6 +23,7 @@ def spec_of(trials):
     return Spec.from_dict({**ONE, "trials": trials})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("begin", [0, 7])
 def test_joining_parts_incrementally_equals_joining_them_at_once(begin):
     spec = spec_of(20 * BLOCK)
@@ -60,6 +61,7 @@ def test_the_last_point_is_not_split_into_tiny_parts():
     store.close()
 
 
+@pytest.mark.slow
 def test_a_split_point_resumes_from_its_stored_parts(tmp_path, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.session.TASK_S", 1e-9)
     monkeypatch.setattr("raftfast.sweeps.plan._LEAST_S", 1e-9)

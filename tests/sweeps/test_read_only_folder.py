@@ -23,6 +23,7 @@ for path in sys.argv[1:]:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("setpriv"), reason="root could write to the folder")
 def test_a_file_in_write_ahead_mode_is_read_with_its_log(tmp_path):
     path, folder = tmp_path / "a.db", tmp_path / "shared"

@@ -194,6 +194,7 @@ def test_workers_do_not_outlive_a_killed_parent(endless, tmp_path, command):
             os.killpg(process.pid, signal.SIGKILL)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["deleted", "replaced", "deleted with its folder"])
 def test_a_lost_results_file_ends_the_sweep_soon(endless, tmp_path, monkeypatch, how):
     monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 1)  # Every point is saved by itself.

@@ -8,6 +8,7 @@ from raftfast.runs.worker import Worker
 from raftfast.statistics.columns import BLOCK, COLUMNS
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(raftfast.backend != "compiled", reason="takes a minute")
 def test_a_correction_that_spares_the_first_block_is_found(tmp_path, monkeypatch):
     def digests(trials, name):

@@ -71,6 +71,7 @@ def test_a_censored_value_is_the_largest_and_a_missing_value_comes_last(swept):
     assert swept.top("trials", 0) == []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("point", [3, 4])
 def test_each_point_has_its_own_rates_and_limits(swept, point):
     single, (row,) = raftfast.run(swept.scenario(point), jobs=1), swept.rows_of([point])
@@ -112,6 +113,7 @@ def test_an_export_has_the_points_that_meet_every_condition(swept, form, lines):
     assert file.getvalue().decode().splitlines()[1 + (form == "md") :] == lines
 
 
+@pytest.mark.slow
 def test_the_status_adds_up_sessions_and_takes_the_speed_from_the_last(tmp_path):
     spec, path = Spec.from_dict(TABLES), tmp_path / "a.db"
     for elapsed_s, trials, failure in ((2.0, 100, 3), (0.5, 400, 4)):
@@ -129,6 +131,7 @@ def test_the_status_adds_up_sessions_and_takes_the_speed_from_the_last(tmp_path)
         assert merged.failures == {4: "broken"}
 
 
+@pytest.mark.slow
 def test_a_merge_keeps_the_most_trials_with_their_samples(tmp_path):
     few, many = tmp_path / "few.db", tmp_path / "many.db"
     tables = {"sweep": {"cluster.nodes": [3, 5]}}
@@ -139,6 +142,7 @@ def test_a_merge_keeps_the_most_trials_with_their_samples(tmp_path):
         assert len(merged.samples(1)["election_ms"]) == 3
 
 
+@pytest.mark.slow
 def test_a_merge_refuses_different_results_of_the_same_trials(tmp_path, monkeypatch):
     tables, paths = {"trials": 2, "sweep": {"cluster.nodes": [3]}}, [tmp_path / x for x in "ab"]
     raftfast.sweep(tables, paths[0], **ALONE).close()

@@ -60,6 +60,7 @@ def test_locking_works_after_a_stale_or_deleted_lock_file(tmp_path, monkeypatch)
     assert beside.exists()
 
 
+@pytest.mark.slow
 def test_readers_do_not_remove_the_write_ahead_log_of_a_running_sweep(tmp_path, small):
     """Opening and closing the file in the sweep's own process would end SQLite's locks on it. The
     next program to close it would then delete the log, as if it were the last one."""
@@ -100,6 +101,7 @@ def test_another_writer_only_delays_saving(tmp_path, small, monkeypatch):
     assert saved[0] == saved[1]
 
 
+@pytest.mark.slow
 def test_results_that_cannot_be_saved_at_the_end_are_reported(tmp_path, small, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.session._LOCK_TIMEOUT_S", 0.01)
     monkeypatch.setattr("raftfast.sweeps.session._LAST_S", 0.05)

@@ -329,6 +329,7 @@ def test_adaptive_metrics_are_in_the_summary() -> None:
     assert sorted(metrics()) == sorted([*named, *(f"rate.{name}" for name in summary["rates"])])
 
 
+@pytest.mark.slow
 @settings(max_examples=examples(25))
 @given(st.data())
 def test_points_are_the_combinations_without_the_excluded(data: st.DataObject) -> None:
@@ -381,6 +382,7 @@ def test_points_are_the_combinations_without_the_excluded(data: st.DataObject) -
     assert [point.index for point in spec.points()] == list(range(spec.size))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", builtin.names())
 def test_a_built_in_scenario_has_the_longest_unit_whatever_changes_the_timeouts(name):
     changes = [

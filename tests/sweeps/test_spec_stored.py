@@ -118,6 +118,7 @@ def test_a_spec_reads_its_files_once(folder: Path) -> None:
     assert stored(spec)["base"]["node"]["process_ms"] == {"samples": str(folder / "costs.csv")}
 
 
+@pytest.mark.slow
 def test_a_stored_point_runs_as_before(folder: Path, engine: str) -> None:
     spec = load(folder)
     tables = stored(spec)
@@ -203,6 +204,7 @@ OTHER = [
 ]  # fmt: skip
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "old", "new"), SAME)
 def test_irrelevant_changes_keep_the_fingerprint(
     folder: Path, name: str, old: str, new: str
@@ -215,7 +217,7 @@ def test_irrelevant_changes_keep_the_fingerprint(
     assert load(folder).fingerprint() == before.fingerprint()
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "old", "new", "line"), OTHER)
 def test_relevant_changes_alter_the_fingerprint(
     folder: Path, name: str, old: str, new: str, line: str
@@ -264,6 +266,7 @@ NODES = {"cluster.nodes": [3, 5]}
 SLOW = {"node": {"persist_ms": 30}}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("one", "other"),
     [
@@ -300,6 +303,7 @@ def test_the_layer_of_a_key_matters_if_points_have_layers_in_between(
     assert specs[0].fingerprint() != specs[1].fingerprint()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("one", "other"),
     [

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 import raftfast
 from raftfast.sweeps.specs.spec import Spec, template
 
@@ -25,6 +27,7 @@ def test_the_template_runs(tmp_path: Path, engine: str) -> None:
         assert result.censored == 0
 
 
+@pytest.mark.slow
 def test_the_commented_lines_of_the_template_work(tmp_path: Path) -> None:
     lines = template().splitlines()
 

@@ -33,6 +33,7 @@ ONE = {"jobs": 1, "executor": "threads"}
 STALLS = ["--stalls", "1/week", "--stall-ms", "{lognormal=[0.2s,0.5]}"]
 
 
+@pytest.mark.slow
 def test_the_figures_can_be_filtered_ranked_exported_and_merged(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for k in (1, 2):
@@ -56,6 +57,7 @@ def test_the_figures_can_be_filtered_ranked_exported_and_merged(tmp_path, monkey
         assert b"failover_tail_ms" in (tmp_path / f"all.{form}").read_bytes()
 
 
+@pytest.mark.slow
 def test_a_resumed_sweep_keeps_its_stalls(tmp_path):
     path = str(tmp_path / "a.db")
     command(*SWEEP, "--shard", "1/2", "-o", path)
@@ -74,6 +76,7 @@ def test_a_resumed_sweep_keeps_its_stalls(tmp_path):
         points["failover_ms"]
 
 
+@pytest.mark.slow
 def test_a_point_that_cannot_keep_a_leader_has_no_figures():
     tables = {"trials": 5, "sweep": {"timeouts.heartbeat_ms": [50, 200]}}
     with pytest.warns(raftfast.Notice, match="point 1: .*heartbeat_ms"):

@@ -56,6 +56,7 @@ def test_a_foreign_file_is_refused(tmp_path):
         SweepResult.open(tmp_path / "gone.db")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("cut", [0.3, 0.6, 0.95])
 def test_a_truncated_file_is_reported_as_damaged(file, cut):
     data = file.read_bytes()
@@ -179,6 +180,7 @@ def test_a_read_only_folder_is_reported(tmp_path):
     assert done.stderr.startswith("raftfast: /proc/self/x.db: cannot be written: ")
 
 
+@pytest.mark.slow
 def test_a_sweep_killed_while_creating_its_file_starts_again(tmp_path):
     path = tmp_path / "begun.db"
     script = (
@@ -211,6 +213,7 @@ def test_a_file_is_recovered_after_its_writer_was_killed(file):
     assert exported(file) == before
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("unshare"), reason="needs a mount of one's own")
 def test_results_are_read_in_a_folder_that_cannot_be_written_to(file):
     """Also if a reader prevented the file from being closed properly."""

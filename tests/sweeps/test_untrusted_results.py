@@ -88,6 +88,7 @@ def test_foreign_tables_are_refused(file: Path, statements: list[str]) -> None:
     assert_damaged(raftfast("merge", file.with_name("merged.db"), file))
 
 
+@pytest.mark.slow
 def test_a_small_distribution_cannot_fill_the_memory() -> None:
     data = zlib.compress(bytes(2**25))
     with pytest.raises(ValueError, match="too long"):
@@ -203,6 +204,7 @@ def test_cells_of_the_wrong_type_are_reported_as_damaged(file: Path, statement: 
         result.samples(0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "edit",
     [

@@ -242,7 +242,7 @@ def answer(folder: Path, files: Sequence[Content] | Mapping[str, Content]) -> st
     )
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CASES)
 def test_the_answer_says_what_the_data_lack(name: str, tmp_path: Path):
     files, expected = CASES[name]
@@ -258,6 +258,7 @@ def test_the_command_refuses_in_one_line(tmp_path: Path):
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_an_answer_with_all_notes_is_short(tmp_path: Path):
     for name, heartbeat in enumerate(("40ms", "50ms")):

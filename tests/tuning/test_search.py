@@ -101,6 +101,7 @@ AVAILABLE, KUBERNETES = {"goal": "availability"}, {"is_kubernetes": True}
 QUIET = Evidence(days=3, shows_trouble=False)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("now_ms", "lost", "options", "expected"),
     [

@@ -14,6 +14,7 @@ from .test_evidence import text
 pytestmark = pytest.mark.usefixtures("rough_rates")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("system", ["etcd", "vault"])
 def test_the_answer_begins_with_the_shutdown(tmp_path, system):
     cluster, first = Cluster(tmp_path, system), "All members stopped on 2026-03-01 at 21:20 UTC"
@@ -27,6 +28,7 @@ def test_the_answer_begins_with_the_shutdown(tmp_path, system):
     assert "Keep " in back and "until the cause is fixed" in back
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("timeout_ms", [500, 1000])
 def test_a_power_failure_gives_no_all_clear(tmp_path, timeout_ms):
     cluster = Cluster(tmp_path, "etcd")
@@ -66,6 +68,7 @@ def test_a_shutdown_claims_only_what_is_known(members, more, expected):
     assert expected in " ".join(diagnosis(Finding("stopped", members, facts | more)))
 
 
+@pytest.mark.slow
 def test_a_quoted_error_stays_text(tmp_path):
     cluster = Cluster(tmp_path, "consul")
     cluster.raw(0, 0, "panic: <i>$^$</i> \x07 https://me:secret@host " + "x" * 999)
@@ -75,6 +78,7 @@ def test_a_quoted_error_stays_text(tmp_path):
     assert "<i>$" not in page.read_text() and "members stopped" in page.read_text()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", ["info", "error"])
 def test_a_refuted_rate_is_omitted_from_every_format(tmp_path, level):
     cluster = Cluster(tmp_path, "consul")

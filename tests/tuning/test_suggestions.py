@@ -24,28 +24,33 @@ def follow(pattern, *arguments, values=()):
     assert not re.search(pattern, text(*arguments, *(values or shlex.split(match[1]))))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("preset", ["etcd", "consul", "paper"])
 @pytest.mark.follows("give it in the form -p")
 def test_the_suggestion_to_give_the_current_timeout_works(tmp_path, preset):
     follow(r"in the form (-p \S+)\.", preset, write_ping(tmp_path, 1))
 
 
+@pytest.mark.slow
 @pytest.mark.follows("with --stalls and --stall-ms", "needs --stalls and --stall-ms")
 def test_the_suggestion_to_estimate_the_stalls_works(tmp_path):
     follow("with --stalls and --stall-ms", write_ping(tmp_path, 1), values=STALLS)
     follow("needs --stalls and --stall-ms", "consul", values=STALLS)
 
 
+@pytest.mark.slow
 @pytest.mark.follows("add --goal")
 def test_the_suggested_goal_works():
     follow(r"add (--goal \w+)", "etcd", *STALLS, "--crashes", "5/day")
 
 
+@pytest.mark.slow
 @pytest.mark.follows("add --for")
 def test_the_suggested_platform_works():
     follow(r"add (--for \w+)", "etcd", *STALLS)
 
 
+@pytest.mark.slow
 @pytest.mark.follows("try --lost-leases")
 def test_the_suggested_limit_on_lost_leases_works():
     cluster = ["etcd", "--clients", "kubernetes", *stalls("1/day", "200..9000")]
@@ -63,6 +68,7 @@ def test_the_suggestion_to_give_the_number_of_members_works(tmp_path):
     follow(r"\(-p cluster.nodes\)", log, values=["-p", "cluster.nodes=5"])
 
 
+@pytest.mark.slow
 @pytest.mark.follows("raftfast tune {} --stalls")
 def test_an_unreadable_log_gets_a_working_command(tmp_path):
     (log := tmp_path / "a.log").write_text("kafka has started\n")

@@ -40,6 +40,7 @@ def here(
     return Folder(tmp_path, monkeypatch, capsys)
 
 
+@pytest.mark.slow
 def test_a_scenario_name_cannot_become_a_spreadsheet_formula(here: Folder) -> None:
     here.write(LAN.replace("lan", "=1+1") + "thresholds = { 'election_ms.p50' = '<= 900' }\n")
     rows = [*csv.DictReader(io.StringIO(here.check("--format", "csv").out))]

@@ -76,6 +76,7 @@ def test_a_server_that_rejoins_disrupts_without_pre_vote():
     assert with_pre_vote["unavailable_ms"] == 0
 
 
+@pytest.mark.slow
 def test_check_quorum_alone_does_not_help_against_a_deaf_server():
     """AvailSim's `BadRecv` (Ongaro's dissertation, chapter 9): one server sends but never
     receives, and deposes one leader after the other."""
@@ -90,6 +91,7 @@ def test_check_quorum_alone_does_not_help_against_a_deaf_server():
     assert churn[STICKY,] == 0
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", [3, 4, 5])
 def test_the_gist_elects_two_leaders_in_one_term_with_an_even_number_of_servers(nodes: int):
     """scenarios/presets/gist-2015.toml: its quorum is one vote short of a majority with 4 servers,

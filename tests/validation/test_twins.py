@@ -26,7 +26,7 @@ def columns(**changed):
     return same | {name: np.resize(x, 1000) for name, x in ({"last_winner": 0} | changed).items()}
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @compiled
 @pytest.mark.parametrize("name", LIBRARIES)
 def test_recorded_scripts_have_no_unexplained_difference(name):

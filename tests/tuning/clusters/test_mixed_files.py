@@ -40,6 +40,7 @@ def data_of(folder, *contents):
     return replace(read_cluster([folder]), notes=())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "content",
     [
@@ -72,7 +73,7 @@ def test_a_log_is_recognised_in_every_form(tmp_path, content):
     assert data_of(tmp_path / "other", content) == plain
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["012", "102", "201", "21", "01"])
 def test_a_log_metrics_and_pings_are_read_from_one_file(tmp_path, order):
     hosts = [(2, 0.4), (3, 240), (4, 0.5)]

@@ -22,6 +22,7 @@ def running():
     return history
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("form", get_args(Form))
 def test_one_campaigning_member_shows_an_outage_only_if_the_others_are_gone(tmp_path, form):
     history = running()
@@ -34,6 +35,7 @@ def test_one_campaigning_member_shows_an_outage_only_if_the_others_are_gone(tmp_
     assert outages(history.write_logs(tmp_path, 2, form)) == [(420, (IDS[1],), False)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("form", get_args(Form))
 def test_an_outage_ends_when_a_member_comes_back(tmp_path, form):
     history = running()
@@ -64,6 +66,7 @@ def test_ordinary_elections_and_the_wait_for_a_new_cluster_are_no_outages(tmp_pa
     assert outages(history.write_logs(tmp_path, 1)) == []
 
 
+@pytest.mark.slow
 def test_metrics_show_outages(tmp_path):
     history = running()
     history.campaign(DAY_S - 1, 1, 7202)
@@ -78,7 +81,7 @@ def test_metrics_show_outages(tmp_path):
     assert outages(files + history.write_logs(tmp_path, 3)) == [(7202, (), False)]
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("form", get_args(Form))
 def test_logs_show_for_how_long_a_majority_was_shut_down(tmp_path, form):
     def read(*stops_s, missed_terms=0):
@@ -95,6 +98,7 @@ def test_logs_show_for_how_long_a_majority_was_shut_down(tmp_path, form):
     assert read() == read(0, 100, 200, missed_terms=2) == ([], True)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "warning",
     [
@@ -144,6 +148,7 @@ def edited(history, folder, edit):
     return [path]
 
 
+@pytest.mark.slow
 def test_a_gap_in_the_metrics_is_an_outage_if_a_majority_starts_at_its_end(tmp_path):
     history = running()
     assert outages(edited(history, tmp_path, lambda *_: None)) == []
@@ -155,6 +160,7 @@ def test_a_gap_in_the_metrics_is_an_outage_if_a_majority_starts_at_its_end(tmp_p
     assert outages(edited(history, tmp_path, lambda _, m, x: None if m == "m1" else x)) == []
 
 
+@pytest.mark.slow
 def test_there_is_no_leader_if_all_members_deny_leading(tmp_path):
     files = edited(running(), tmp_path, lambda name, _, x: "0" if "is_leader" in name else x)
     assert outages(files) == [(43_200, (), False)]
@@ -189,7 +195,7 @@ def campaigns(first_s, last_s):
     return [(-DAY_S, FOLLOWER), *((at_s, CANDIDATE) for at_s in range(first_s, last_s + 1, 2))]
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("system", LINES)
 def test_outages_are_found_in_logs_of_hashicorp_raft(tmp_path, system):
     def found(**logs):
@@ -209,6 +215,7 @@ def test_outages_are_found_in_logs_of_hashicorp_raft(tmp_path, system):
     assert found(b=flapping) == []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("system", LINES)
 @pytest.mark.parametrize(
     "line",

@@ -287,7 +287,7 @@ def whole_answer(**more: object) -> Answer:
     return reply(200, json.dumps({"status": "success", "data": data, **more}))
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("page", ["", "/", "/graph", "/api/v1/query_range"])
 def test_a_tenant_behind_a_proxy_is_read_despite_warnings(page: str) -> None:
     proxy = "/api/v1/namespaces/monitoring/services/query:9090/proxy"

@@ -88,7 +88,7 @@ def test_rates_from_random_metrics_match_the_true_rates(tmp_path, seed):
     assert not any("Bring back" in note for note in data.notes)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [MEMBER, LATE, STARTED, f"{FSYNC}_bucket"])
 def test_a_missing_series_is_named(tmp_path, name):
     (tmp_path / "answer.json").write_text(answer(random.Random(1), 3, without=[name]))

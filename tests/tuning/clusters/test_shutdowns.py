@@ -126,7 +126,7 @@ class Cluster:
         ]
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("system", FORMS)
 @pytest.mark.parametrize(
     ("how", "error"),
@@ -150,7 +150,7 @@ def test_a_journal_shows_when_and_why_all_members_stopped(tmp_path, system, how,
     assert outage.evidence["total_ms"] == stopped.evidence["longest_ms"] == 5_400_000
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("system", FORMS)
 @pytest.mark.parametrize("how", ["panic", "silent"])
 def test_an_exit_without_a_time_lies_in_the_silence_of_the_logs(tmp_path, system, how):
@@ -163,6 +163,7 @@ def test_an_exit_without_a_time_lies_in_the_silence_of_the_logs(tmp_path, system
     assert not data.outages and (FULL in data.shutdowns[0].error) == (how == "panic")
 
 
+@pytest.mark.sampled
 @both_libraries
 @pytest.mark.parametrize("how", ["clean", "panic", "silent"])
 @pytest.mark.parametrize("step_s", [10, 300])
@@ -224,6 +225,7 @@ def test_a_crash_loop_is_one_shutdown(tmp_path):
     assert cluster.shutdowns() == [(3, 0, 17, True)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("how", "count"), [("clean", 0), ("killed", 0), ("fatal", 1)])
 def test_a_brief_shutdown_counts_only_with_an_error(tmp_path, how, count):
     cluster = Cluster(tmp_path, "etcd", journal=True)
@@ -293,6 +295,7 @@ def test_the_error_of_a_crashed_leader_is_quoted(tmp_path, system, member, how):
     assert data.elections[-1].cause == ("restart" if member == 0 else "unknown")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("system", LOGGERS)
 @pytest.mark.parametrize(
     ("member", "before_s", "text", "is_quoted"),

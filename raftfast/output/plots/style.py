@@ -54,7 +54,7 @@ _FACTS_MAX, _WORD_MAX = 480, 50
 """The greatest length of a caption, and of a word, which cannot be wrapped."""
 
 _CHARACTERS_PER_IN = 13
-_TITLE_MAX = 150
+TITLE_MAX = 150
 """The number of characters that fit in two lines of a title."""
 
 _STYLE: dict[Any, Any] = {
@@ -129,13 +129,13 @@ def new_figure(
 
     from .legibility import LegibleLayout
 
-    while len(title) > _TITLE_MAX:
+    while len(title) > TITLE_MAX:
         end = max(title.rfind("; "), title.rfind(". "))
         if end <= 0:
             break
         title = f"{title[:end]}."
     # Keep a number on the same line as its unit, and a key on the same line as its value.
-    title = shorten(title, 2 * _TITLE_MAX)
+    title = shorten(title, 2 * TITLE_MAX)
     title = " ".join(shorten(word, _WORD_MAX) for word in title.split(" "))
     facts = " ".join(shorten(word, _WORD_MAX) for word in shorten(facts, _FACTS_MAX).split(" "))
     if given := _given_axes.get():

@@ -167,11 +167,16 @@ class RecommendationReport(Report):
         """Plot the settings beside the limits, or else a column with the answer outlined."""
         from ...sweeps.analysis.importance import importance
         from ..plots.heat_map import Layout
+        from ..plots.style import TITLE_MAX
         from ..plots.sweep import draw_sweep
 
         answer = self.answer
         layout = self.layout or Layout()
         facts_text = self._facts()
+        if answer.winner is not None and len(self.text.title()) > TITLE_MAX:
+            # The title has no room for the price.
+            price = self.text.price()[0].removeprefix("Its").removesuffix(".")
+            facts_text += f". The answer's{price}"
         if column.startswith("failover"):
             facts_text = ". ".join([facts_text, *failover_notes(answer.spec.kinds)])
         if answer.ignores_needless_elections:

@@ -11,8 +11,8 @@ from ..comparisons.benchmark_runs import are_runs, has_few_runs, is_benchmark
 from ..comparisons.elections import CENSORED, Elections
 from ..statistics.quantiles import Sample
 from ..sweeps.specs.identity import KeyChange
-from .baseline import Record
 from .checklist import ChecklistEntry
+from .record import Record
 from .result import RUNS, CheckResult, benchmark_title
 from .thresholds import BREACHED, THROUGHPUT, Threshold
 from .throughput import UNTIMED, Meter, throughput_result

@@ -19,8 +19,8 @@ from ..statistics.histograms.on_request import estimate
 from ..statistics.intervals import Z
 from ..statistics.metric import Metric
 from ..statistics.steps import find_steps
-from .baseline import Record
 from .history import HistoryPoint, HistoryStep, Trend, Version
+from .record import Record
 from .thresholds import ALONE
 from .trend_points import points_of, proven_steps, variances_of
 

@@ -20,7 +20,8 @@ from ..runs.capacity import need_samples
 from ..runs.result import Result
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import Difference
-from .elections import Elections, compare_benchmarks, elections
+from .election_rows import compare_benchmarks
+from .elections import Elections, elections
 from .files import grouped
 from .fit import (
     MeasuredComparison,

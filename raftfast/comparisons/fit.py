@@ -21,7 +21,9 @@ from ..runs.result import Result
 from ..statistics.differences import Difference, Ends
 from ..statistics.intervals import PERCENTILES
 from ..statistics.quantiles import Sample, quantile_difference
-from .elections import CHANGES, election_difference, elections, read_files
+from .election_differences import election_difference
+from .election_files import read_files
+from .elections import CHANGES, elections
 
 QUANTILES = ("p10", "p50", "p90", "p99")
 """The quantiles that are compared."""

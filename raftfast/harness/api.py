@@ -16,7 +16,7 @@ from .._util.error_messages import refuse_given
 from .._util.outputs import declared_output
 from .._util.printable import as_argument
 from ..checks.thresholds import read_measured, refuse_minimum, table_of
-from ..comparisons.elections import compare_benchmarks, is_clear
+from ..comparisons.election_rows import compare_benchmarks, is_clear
 from ..comparisons.failovers import Failovers
 from ..comparisons.metric_rows import BAND
 from ..comparisons.result import check_options

@@ -285,10 +285,10 @@ def test_allow_changed_compares_a_changed_scenario(here: Folder) -> None:
 def test_other_seeds_raise_few_false_alarms() -> None:
     """In 50 comparisons of a scenario with itself, the strictest threshold, no change of any
     metric, is breached at most 7 times: 5 % are 2.5, and 3 standard errors are 4.6."""
-    from raftfast.checks.baseline import Record
     from raftfast.checks.checklist import ChecklistEntry
     from raftfast.checks.evaluate import Evaluation
     from raftfast.checks.power import AlarmBudget
+    from raftfast.checks.record import Record
     from raftfast.checks.thresholds import read
     from raftfast.checks.throughput import Throughput
 

@@ -18,8 +18,8 @@ from click import Context
 
 from raftfast import Scenario, run
 from raftfast.checks import checklist, key_lines
-from raftfast.checks.baseline import Record, changes
 from raftfast.checks.checklist import Checklist
+from raftfast.checks.record import Record, changes
 from raftfast.checks.throughput import Throughput
 from raftfast.cli import main, raftfast
 from raftfast.errors import InputError

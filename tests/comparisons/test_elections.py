@@ -6,16 +6,15 @@ import numpy as np
 import pytest
 import scipy.stats
 
+from raftfast.comparisons.election_differences import election_difference
+from raftfast.comparisons.election_files import joined_elections
+from raftfast.comparisons.election_rows import compare_benchmarks, is_clear
 from raftfast.comparisons.elections import (
     CENSORED,
     Elections,
     changes_by_length,
-    compare_benchmarks,
-    election_difference,
     election_estimate,
     elections,
-    is_clear,
-    joined_elections,
 )
 from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.comparisons.fit import compare_measured

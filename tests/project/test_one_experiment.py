@@ -13,7 +13,7 @@ import pytest
 import raftfast
 from raftfast import InputError, Scenario, SweepResult
 from raftfast._util.toml import inline
-from raftfast.checks.baseline import identity
+from raftfast.checks.record import identity
 from raftfast.scenarios import builtin, preset
 from raftfast.scenarios.named_strategies import named
 from raftfast.scenarios.schema import Stop

@@ -12,7 +12,7 @@ import pytest
 
 from raftfast import InputError
 from raftfast._util.error_messages import Origin
-from raftfast.comparisons.elections import read_files
+from raftfast.comparisons.election_files import read_files
 from raftfast.comparisons.fit import read_measured
 from raftfast.readers.latencies import read_latencies
 

@@ -14,7 +14,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError, Notice
-from raftfast.comparisons.elections import read_files
+from raftfast.comparisons.election_files import read_files
 
 from ..support.command import raftfast as command
 

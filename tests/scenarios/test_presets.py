@@ -11,7 +11,7 @@ from scipy.stats import ks_2samp
 
 import raftfast
 from raftfast import InputError, Scenario
-from raftfast.checks.baseline import identity
+from raftfast.checks.record import identity
 from raftfast.cli import live
 from raftfast.comparisons.fit import read_measured
 from raftfast.scenarios import caveats, preset, settings

@@ -8,11 +8,12 @@ from functools import cache
 import numpy as np
 
 from raftfast import Scenario, run
-from raftfast.checks.baseline import Baseline, Record
+from raftfast.checks.baseline import Baseline
 from raftfast.checks.checklist import Checklist, ChecklistEntry
 from raftfast.checks.evaluate import Evaluation
 from raftfast.checks.history import Version
 from raftfast.checks.power import AlarmBudget
+from raftfast.checks.record import Record
 from raftfast.checks.runner import check
 from raftfast.checks.thresholds import BREACHED, chosen, read, read_measured
 from raftfast.checks.trends import trends

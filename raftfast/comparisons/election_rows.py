@@ -1,0 +1,204 @@
+"""Compares sets of measured elections, giving each metric a p-value and a verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from .._util.error_messages import Origin
+from .._util.wording import time_text
+from ..errors import InputError
+from ..readers.method import LATER_TIMES
+from ..statistics.differences import (
+    ALPHA,
+)
+from ..statistics.metric import full_metric
+from .election_differences import difference_between
+from .elections import (
+    CENSORED,
+    CHANGES,
+    MEASURED_EXAMPLES,
+    OF_INCIDENTS,
+    USUAL_METRICS,
+    Elections,
+    further_column,
+    is_known,
+    is_measured,
+)
+from .metric_rows import Comparison, Differences, judge
+from .result import Compared, PairwiseResult, Side
+
+CUT_OFF = "if each election without a leader counts as"
+CUT_OFF_ROUNDS = "if each failed round counts as"
+ASKED = ("election_ms",)
+_MEDIANS = [f"{column}.p50" for column in ("election_ms", *LATER_TIMES)]
+_NO_VERDICT = 5
+
+
+class _Pair(NamedTuple):
+    """The reference of a benchmark and the side `name`. `benchmark` is an index."""
+
+    benchmark: int
+    name: str
+    before: Elections
+    after: Elections
+
+
+def compare_benchmarks(
+    benchmarks: Sequence[Mapping[str, Elections]],
+    references: Sequence[str],
+    band: float,
+    metrics: Sequence[str] = (),
+) -> list[Compared]:
+    """Compare the sides of each benchmark with that benchmark's reference.
+
+    The p-value of each metric is corrected for the number of pairs (Holm), and for repeated looks.
+    The first row of each pair gives the overall verdict. That row shows the rate of failed
+    elections or of an incident if it is clearly higher, and otherwise a median or the rate of
+    leader changes. `metrics` names further metrics.
+
+    Raises InputError if one is not measured, or if stalls are compared with failovers.
+    """
+    pairs = []
+    for i, (sides, reference) in enumerate(zip(benchmarks, references, strict=True)):
+        for name, side in sides.items():
+            if name != reference:
+                pair = _Pair(i, name, sides[reference], side)
+                _check_comparable(pair, reference)
+                pairs.append(pair)
+    correction = "holm" if len(pairs) > 1 else "none"
+    looks = max(side.method.looks for sides in benchmarks for side in sides.values())
+    rows_of_each = _compare_pairs(pairs, band, correction, looks, measured_metrics(metrics))
+
+    results: list[list[PairwiseResult]] = [[] for _ in benchmarks]
+    for pair, rows in zip(pairs, rows_of_each, strict=True):
+        size = min(pair.before.size, pair.after.size)
+        worst_first = tuple(sorted(rows, key=_rank))
+        results[pair.benchmark].append(PairwiseResult(pair.name, {}, size, False, worst_first))
+
+    asked = ASKED + tuple(full_metric(metric) for metric in metrics)
+    compared = []
+    for sides, reference, own_pairs in zip(benchmarks, references, results, strict=True):
+        reference_first = dict.fromkeys([reference, *sides])
+        compared.append(
+            Compared(
+                reference=reference,
+                sides=tuple(side_of(name, sides[name]) for name in reference_first),
+                pairs=tuple(own_pairs),
+                band=band,
+                correction=correction,
+                tests=len(pairs),
+                looks=looks,
+                asked=asked,
+            )
+        )
+    return compared
+
+
+def _check_comparable(pair: _Pair, reference: str) -> None:
+    conflict = pair.before.method.conflict(pair.after.method)
+    if conflict and conflict[0] == "the metric":
+        problem = f"{reference} has {conflict[1]}, but {pair.name} has {conflict[2]}"
+        raise InputError(f"{problem}; choose a metric of both with --column", key="compare")
+    if pair.before.are_stalls != pair.after.are_stalls:
+        problem = f"only one of {reference} and {pair.name} has stalls; measure both alike"
+        raise InputError(problem, key="compare")
+
+
+def measured_metrics(extra: Sequence[str]) -> list[str]:
+    """Return the usual metrics and the extra ones. Raises InputError if one is not measured."""
+    extra = [full_metric(name) for name in extra]
+    for name in extra:
+        if name not in ASKED and not is_measured(name):
+            raise Origin("metrics").wrong(name, f"is not measured; use {MEASURED_EXAMPLES}")
+    measured = [name for name in extra if is_measured(name)]
+    return list(dict.fromkeys([*USUAL_METRICS, *measured]))
+
+
+def is_clear(compared: Compared) -> bool:
+    """Return whether each pair of a comparison of measured elections has an overall verdict."""
+    for pair in compared.pairs:
+        if not pair.rows:
+            return False
+        first = pair.rows[0]
+        if _rank(first) >= _NO_VERDICT or first.verdict == "undecided":
+            return False
+    return True
+
+
+def side_of(name: str, measured: Elections) -> Side:
+    return Side(
+        name, measured.size, None, measured.failures, 0, times=measured.sample, measured=measured
+    )
+
+
+def _rank(row: Comparison) -> int:
+    """Return a row's rank, worst finding first. Ranks from _NO_VERDICT give no overall verdict."""
+    is_worse = row.verdict == "higher"
+    if row.metric in (CENSORED, *OF_INCIDENTS):
+        if is_worse:
+            return -1
+        is_cured = row.metric == CENSORED and row.verdict == "lower"
+        return 0 if is_cured else _NO_VERDICT + 1
+    if is_worse and row.metric in _MEDIANS:
+        return 1 if row.metric == "failover_ms.p50" else 2
+    return {"failover_ms.p50": 3, "election_ms.p50": 4, CHANGES: 4}.get(row.metric, _NO_VERDICT)
+
+
+def _compare_pairs(
+    pairs: Sequence[_Pair],
+    band: float,
+    correction: str,
+    looks: int,
+    metrics: Sequence[str],
+) -> list[list[Comparison]]:
+    rows: list[list[Comparison]] = [[] for _ in pairs]
+    for metric in metrics:
+        differences = {}
+        for i, pair in enumerate(pairs):
+            if found := _differences(metric, pair.before, pair.after, ALPHA / looks):
+                differences[i] = found
+        judged = judge(list(differences.values()), band=band, correction=correction, looks=looks)
+        for i, (row,) in zip(differences, judged, strict=True):
+            rows[i].append(_with_cut_off(row, pairs[i].before, pairs[i].after))
+    return rows
+
+
+def _differences(
+    metric: str, before: Elections, after: Elections, alpha: float
+) -> Differences | None:
+    """Return the difference in one metric, ready to be judged, or None if it is not shown."""
+    if not _is_shown(metric, before, after):
+        return None
+    difference = difference_between(metric, before, after, alpha)
+    if difference is None:
+        return None
+    size = min(before.size, after.size)
+    if further_column(metric):
+        size = min(before.sample_of(metric).size, after.sample_of(metric).size)
+    return Differences(size, False, ((metric, difference),), are_measured=True)
+
+
+def _with_cut_off(row: Comparison, *sides: Elections) -> Comparison:
+    """Say in the words of a mean which time stands in for the elections without a leader."""
+    samples = [side.sample_of(row.metric) for side in sides]
+    if not row.metric.endswith(".mean") or all(sample.seen == sample.size for sample in samples):
+        return row
+    longest_ms = max(sample.limit for sample in samples)
+    if any(side.method.tool for side in sides):
+        return replace(row, words=f"{row.words}, {CUT_OFF_ROUNDS} {time_text(longest_ms)}")
+    return replace(row, words=f"{row.words}, {CUT_OFF} {longest_ms:g} ms")
+
+
+def _is_shown(metric: str, *sides: Elections) -> bool:
+    if not is_known(metric, *sides):
+        # If both sides consist of means, still show the median of those means.
+        are_all_means = all(side.are_means and not side.method.is_summary for side in sides)
+        return metric == "election_ms.p50" and are_all_means
+    if metric in (CENSORED, *OF_INCIDENTS):
+        return any(side.hits(metric) for side in sides)
+    column = further_column(metric)
+    if column and metric in USUAL_METRICS:
+        return any(side.has_own(column) for side in sides)
+    return True

@@ -114,8 +114,6 @@ def _has_no_test(limit: Threshold, sides: Sequence[Elections]) -> bool:
 def _of_runs(name: str, limit: Threshold, sides: Sequence[Elections]) -> CheckResult:
     old, new = sides[0], sides[-1]
     result = CheckResult(name, limit.metric, limit, UNCHECKED, trials=len(new.runs), counted=RUNS)
-    if limit.metric == CENSORED and failure_rate(new) == 1:
-        return replace(result, status=BREACHED, value=1.0, words="every round failed")
     if limit.is_relative and len(sides) < 2:
         return replace(result, words=NO_BASELINE)
     if limit.metric == CENSORED:

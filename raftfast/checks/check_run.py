@@ -19,7 +19,7 @@ from . import power
 from .baseline import Baseline, save
 from .benchmark_runs import CALIBRATION, NO_BASELINE
 from .checklist import Checklist
-from .parts import CheckedElections, CheckedScenario, time_scenarios
+from .parts import CheckedElections, CheckedPackage, CheckedScenario, time_scenarios
 from .result import RUNS, CheckResult
 from .thresholds import BREACHED, DEFAULTS, UNCHECKED
 
@@ -37,6 +37,10 @@ class CheckRun:
         too_small: The parts whose samples could not have shown a doubling.
         removed: The baseline's times of each benchmark that no measured run has.
         may_change: Whether the measured runs may come from several commits or processors.
+        packages: The packages of Go whose failure is a breach.
+        doubts: A clause for each of the `gaps` that comes from a guess or a failed package.
+        doubled: The parts in which a median that no test watches has doubled.
+        as_read: The measured times under their own names, even if they were matched by a guess.
     """
 
     checklist: Checklist
@@ -50,10 +54,14 @@ class CheckRun:
     too_small: Sequence[str] = ()
     removed: Sequence[tuple[str, Elections]] = ()
     may_change: bool = False
+    packages: Sequence[CheckedPackage] = ()
+    doubts: Sequence[str] = ()
+    doubled: Sequence[str] = ()
+    as_read: Sequence[tuple[str, Elections]] = ()
 
     @property
-    def parts(self) -> list[CheckedScenario | CheckedElections]:
-        return [*self.checked, *self.measured]
+    def parts(self) -> list[CheckedScenario | CheckedElections | CheckedPackage]:
+        return [*self.checked, *self.measured, *self.packages]
 
     @property
     def results(self) -> list[CheckResult]:
@@ -84,6 +92,14 @@ class CheckRun:
         return bool(mixture([part.elections for part in self.benchmarks]))
 
     @property
+    def origin_of_limits(self) -> list[str]:
+        """A sentence if measured times have limits from a file that the command did not name."""
+        checklist = self.checklist
+        if checklist.is_named or not checklist.has_measured_limits:
+            return []
+        return [f"The limits in [measured.thresholds] of {checklist.source} apply."]
+
+    @property
     def not_given(self) -> list[str]:
         """The parts of the baseline that this check was not given, as in split CI jobs."""
         if self.baseline is None:
@@ -107,18 +123,14 @@ class CheckRun:
     @property
     def mostly_failed(self) -> list[str]:
         """A clause for each part in which most trials had no leader, or most rounds failed."""
-        counts = [
-            (part.name, part.record.censored, part.record.trials, "had no leader")
-            for part in self.checked
-        ]
-        for part in self.measured:
-            outcome = "failed" if part.is_benchmark else "had no leader"
-            counts.append((part.title, part.elections.failures, part.elections.size, outcome))
-        return [
-            f"{name}: {failures:,} of {size:,} {outcome}"
-            for name, failures, size, outcome in counts
-            if 2 * failures > size
-        ]
+        clauses = []
+        parts: list[CheckedScenario | CheckedElections] = [*self.checked, *self.measured]
+        for part in parts:
+            values = part.plain_values()
+            size, failures, _ = values.new
+            if 2 * failures > size:
+                clauses.append(f"{part.title}: {failures:,} of {size:,} {values.terms.failed}")
+        return clauses
 
     @property
     def untested_limits(self) -> list[str]:
@@ -148,16 +160,16 @@ class CheckRun:
     @property
     def gaps(self) -> list[str]:
         """A clause for each reason why a regression could have passed."""
-        gaps = []
+        gaps = list(self.doubts)
         if unchecked := self._unchecked():
             reason = "" if self.baseline else " (there is no baseline)"
             gaps.append(f"{counted(unchecked, 'threshold')} could not be checked{reason}")
         if self.unknown_metrics and not self.breaches:
             gaps.append(f"unfinished trials leave {joined(self.unknown_metrics)} unknown")
         elif self.too_small and not self.breaches:
-            first, *others = self.too_small
-            more = f" (and {len(others)} more)" if others else ""
-            gaps.append(f"the sample of {first}{more} could not have shown a doubling")
+            gaps.append(f"the sample of {_first(self.too_small)} could not have shown a doubling")
+        if self.doubled and not self.breaches:
+            gaps.append(f"the median time of {_first(self.doubled)} has doubled, perhaps by chance")
         has_folders = any(part.are_runs for part in self.measured)
         few = sum(part.has_few_runs for part in self.measured)
         if few and has_folders:
@@ -274,6 +286,10 @@ class CheckRun:
             warnings.warn(warning, Notice, 2)
         time_scenarios(part for part in self.checked if not part.rerun)
         records = {part.name: part.rerun() if part.rerun else part.record for part in self.checked}
-        measured = {part.benchmark: part.elections for part in self.measured}
-        save(path, records, self.engine, measured)
+        save(path, records, self.engine, dict(self.as_read))
         return True
+
+
+def _first(names: Sequence[str]) -> str:
+    first, *others = names
+    return f"{first} (and {len(others)} more)" if others else first

@@ -5,11 +5,14 @@ from __future__ import annotations
 import re
 import shlex
 import warnings
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from .._util.error_messages import listed, show
+from ..comparisons.election_files import matched
 from ..comparisons.elections import Elections
 from ..errors import BaselineError, Notice
+from ..readers.benchmark_times import selected
 from ..scenarios import builtin
 from ..scenarios.faults import fault_of, with_time_unit
 from ..scenarios.preset import is_before
@@ -99,7 +102,50 @@ def reference_of(baseline: Baseline, scenario: Scenario, *, changed: bool) -> Re
     return Reference(record, own, others, version, None if earlier is scenario else earlier)
 
 
-def benchmark_pairs(
+class Pairing(NamedTuple):
+    """The measured benchmarks beside those of the baseline.
+
+    Attributes:
+        now: The measured times, under the names by which they were matched.
+        before: The baseline's times for each of these names that it has.
+        removed: The benchmarks of the baseline that the measured files lack.
+        guesses: A clause for each guess that was needed to match them.
+    """
+
+    now: Mapping[str, Elections]
+    before: Mapping[str, Elections] = {}
+    removed: Mapping[str, Elections] = {}
+    guesses: Sequence[str] = ()
+
+
+def paired(
+    elections: Mapping[str, Elections],
+    baseline: Baseline | None,
+    columns: Sequence[str],
+    allow_changed: bool,
+) -> Pairing:
+    if not (baseline and elections):
+        return Pairing(elections)
+    (known, now), guesses = matched([baseline.elections(), elections])
+    pairs = _benchmark_pairs(baseline, known, now, changed=allow_changed)
+    before = {new: known[old] for new, old in pairs.items()}
+    expected = _expected(known, now, columns) - set(pairs.values())
+    removed = {name: times for name, times in known.items() if name in expected}
+    return Pairing(now, before, removed, guesses)
+
+
+def _expected(
+    known: Mapping[str, Elections], now: Mapping[str, Elections], columns: Sequence[str]
+) -> set[str]:
+    """Return the benchmarks of the baseline that the measured files should have."""
+    methods = [times.method for times in (*now.values(), *known.values())]
+    metrics = dict.fromkeys(method.column for method in methods if method.tool)
+    if not columns or not metrics:
+        return set(known)
+    return {name for column in columns for name in selected(column, [*known, *now], metrics)}
+
+
+def _benchmark_pairs(
     baseline: Baseline,
     known: Mapping[str, Elections],
     now: Mapping[str, Elections],

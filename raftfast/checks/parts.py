@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 
 import msgspec
 
-from ..comparisons.benchmark_runs import are_runs, has_few_runs, is_benchmark
+from ..comparisons.benchmark_runs import (
+    MEAN,
+    MEDIAN,
+    are_runs,
+    has_few_runs,
+    is_benchmark,
+    run_metrics,
+)
 from ..comparisons.elections import CENSORED, Elections
 from ..statistics.quantiles import Sample
 from ..sweeps.specs.identity import KeyChange
 from .checklist import ChecklistEntry
+from .plain_values import OF_ROUNDS, PlainValues, of_measured, of_record
 from .record import Record
 from .result import RUNS, CheckResult, benchmark_title
-from .thresholds import BREACHED, THROUGHPUT, Threshold
+from .thresholds import BREACHED, THROUGHPUT, UNCHECKED, Threshold
 from .throughput import UNTIMED, Meter, throughput_result
 
 SPEED_ATTEMPTS = 3
@@ -37,8 +45,22 @@ class CheckedPart:
         return self.name
 
     @property
+    def same(self) -> bool:
+        """Whether the results are those of the baseline, trial by trial."""
+        return False
+
+    @property
     def breaches(self) -> list[CheckResult]:
         return [result for result in self.results if result.status == BREACHED]
+
+
+@dataclass
+class CheckedPackage(CheckedPart):
+    """A package of Go that has failed, with one breach."""
+
+    @property
+    def title(self) -> str:
+        return self.results[0].title
 
 
 @dataclass
@@ -80,6 +102,29 @@ class CheckedScenario(CheckedPart):
         """An informational throughput result, or an empty list if throughput has a threshold."""
         return [] if self.limits else [self._throughput(None)]
 
+    def plain_values(self) -> PlainValues:
+        record, reference = self.record, self.reference
+        old = None
+        growth = 1.0
+        if reference is None:
+            # Without any checked threshold, this run only makes a baseline.
+            may_fail = all(result.status == UNCHECKED for result in self.results)
+        else:
+            old = of_record(reference, record)
+            may_fail = old.has_only_failures
+            if record.stop.lasting_ms and reference.stop.lasting_ms:
+                growth = max(1.0, record.stop.lasting_ms / reference.stop.lasting_ms)
+        return PlainValues(
+            CheckResult(self.name, "", None, trials=record.trials),
+            of_record(record),
+            old,
+            self.entry.off,
+            record.stop.main_time,
+            may_fail=may_fail,
+            growth=growth,
+            most_after_zero_ms=record.stop.horizon_ms / 2,
+        )
+
     def timed_record(self) -> Record:
         """Return `record` with its throughput, which is measured if it is not yet known."""
         time_scenarios([self])
@@ -117,11 +162,15 @@ def time_scenarios(scenarios: Iterable[CheckedScenario]) -> None:
 
 @dataclass
 class CheckedElections(CheckedPart):
-    """Measured elections and their results. `before` holds the baseline's elections, if any."""
+    """Measured elections and their results.
+
+    `before` holds the baseline's elections, if any, and `off` the metrics that are "off".
+    """
 
     benchmark: str
     elections: Elections
     before: Elections | None
+    off: Collection[str] = ()
 
     @property
     def sides(self) -> list[Elections]:
@@ -138,6 +187,26 @@ class CheckedElections(CheckedPart):
     @property
     def title(self) -> str:
         return benchmark_title(self.benchmark) if self.is_benchmark else self.name
+
+    def plain_values(self) -> PlainValues:
+        new = of_measured(self.elections, self.before)
+        old = of_measured(self.before) if self.before else None
+        if not self.is_benchmark:
+            blank = CheckResult(self.name, "", None, trials=new.size, counted="elections")
+            return PlainValues(blank, new, old, self.off)
+        counted = RUNS if self.are_runs else "rounds"
+        blank = CheckResult(self.name, "", None, counted=counted, benchmark=self.benchmark)
+        off = set(self.off)
+        if self._only_default in off:
+            off.add(MEDIAN)
+        return PlainValues(blank, new, old, off, terms=OF_ROUNDS, size_min=1)
+
+    @property
+    def _only_default(self) -> str:
+        """The metric of a benchmark's default limit on a slowdown, if it has only one."""
+        if self.are_runs:
+            return run_metrics(self.sides)[0]
+        return MEAN if any(side.are_means for side in self.sides) else ""
 
     @property
     def has_few_runs(self) -> bool:
@@ -167,6 +236,20 @@ class CheckedElections(CheckedPart):
             return ""
         earlier = self.before.method.column
         return "" if earlier == self.elections.method.column else earlier
+
+    @property
+    def doubts(self) -> list[str]:
+        """A clause for each sign that these times may come from the wrong column."""
+        method = self.elections.method
+        clauses = [f"{name} was taken for a rate, but may be a time" for name in method.passed_over]
+        if self.other_column and method.is_guessed:
+            clauses.append(self.column_change)
+        return clauses
+
+    @property
+    def column_change(self) -> str:
+        now = self.elections.method.column or "another column"
+        return f"the times are from {now}, but those of the baseline from {self.other_column}"
 
     @property
     def sample(self) -> Sample:

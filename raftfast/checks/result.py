@@ -63,10 +63,10 @@ class CheckResult:
         ratio_ends: The 95 % interval of value / reference, from which percentages are taken.
         rank_p: For a small sample, the p-value of the exact rank test against the upper bound.
         doubled_p: The value of `rank_p` if the metric had doubled.
-        is_far: Whether the rank test also shows a slowdown by half.
+        is_far: Always False. Pickles identify the later fields by their position.
         at_least: The lower bounds of `reference` and `value`, where censored trials leave them
             unknown. For a mean, these two fields and `ends` then describe the restricted mean.
-        is_stand_in: Whether the check added this limit, because the user's limit shows too little.
+        is_stand_in: Whether the check added this limit, because the user's limits show too little.
         benchmark: The name of the benchmark if a benchmark tool has measured it, or else None.
     """
 
@@ -95,7 +95,7 @@ class CheckResult:
         if self.status:
             return self
         status = status_of(self.evidence, factor)
-        is_rank_breach = self.rank_p is not None and (self.is_far or self.rank_p < level)
+        is_rank_breach = self.rank_p is not None and self.rank_p < level
         if status == UNDECIDED and is_rank_breach:
             words = f"p = {self.rank_p:.2g} in an exact rank test"
             return replace(self, status=BREACHED, words=words)

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 import numpy as np
 
 from .._util.error_messages import Origin
-from ..errors import InputError
-from ..readers.benchmark_names import with_distinct_names
+from ..errors import InputError, Notice
+from ..readers.benchmark_names import with_distinct_names, with_matching_names
 from ..readers.election_times import ElectionTimes
 from ..readers.folders import read_times
 from ..readers.headings import ELECTIONS, Wanted
@@ -17,6 +18,12 @@ from ..readers.method import Method, pooled_method
 from ..readers.outcomes import checked_rules
 from ..readers.run_summary import RunSummary
 from .elections import Elections, elections, further_columns
+
+Side = Mapping[str, Elections]
+"""The elections of each benchmark in one version."""
+
+_POOLED = "the files of each side were pooled as runs, because the sides share no benchmark's name"
+_BY_POSITION = "equal commands were paired by position, because the sides share no parameters"
 
 
 def read_files(
@@ -49,25 +56,63 @@ def read_files(
 def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, Elections]:
     """Merge the elections of several files by benchmark name.
 
-    If every file has exactly one benchmark of failovers, they are merged regardless of their names,
-    unless equal names belong to different packages. Raises InputError if the files of a benchmark
-    describe different experiments.
+    Raises InputError if the files of a benchmark describe different experiments.
     """
-    given = list(files)
-    files = with_distinct_names(given)
-    has_stalls = any(part.stalls_ms for series in files for part in series.values())
-    is_renamed = [list(series) for series in files] != [list(series) for series in given]
-    have_one_benchmark = all(len(series) == 1 for series in files)
-    if files and have_one_benchmark and not has_stalls and not is_renamed:
-        names = {name for series in files for name in series}
-        name = names.pop() if len(names) == 1 else ""
-        parts = [part for series in files for part in series.values()]
-        return {name: _pooled(parts)}
     parts_by_name: dict[str, list[ElectionTimes]] = {}
-    for series in files:
+    for series in with_distinct_names(list(files)):
         for name, part in series.items():
             parts_by_name.setdefault(name, []).append(part)
     return {name: _pooled(parts) for name, parts in parts_by_name.items()}
+
+
+def matched(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]], list[str]]:
+    """Give each benchmark the same name on all sides.
+
+    If the names from files or parameters match nothing, their fallback names are used, with a
+    warning. The second result has a clause for each such guess.
+    """
+    named = with_matching_names(sides)
+    fallbacks = [_fallback_names(side) for side in named]
+    renamed = []
+    guesses = []
+    for place, side in enumerate(named):
+        others = [i for i in range(len(named)) if i != place]
+        other_names = {name for i in others for name in named[i]}
+        other_fallbacks = {name for i in others for name in fallbacks[i].values()}
+        own = fallbacks[place]
+        is_matched = not other_names.isdisjoint(own)
+        could_match = not (other_names | other_fallbacks).isdisjoint(own.values())
+        if is_matched or not could_match:
+            renamed.append(side)
+            continue
+        renamed.append(_renamed(side, own))
+        guesses.append(_POOLED if "" in own.values() else _BY_POSITION)
+    guesses = list(dict.fromkeys(guesses))
+    for guess in guesses:
+        warnings.warn(f"warning: {guess}", Notice, 2)
+    return renamed, guesses
+
+
+def _fallback_names(side: Side) -> dict[str, str]:
+    fallbacks = {name: times.method.fallback_name for name, times in side.items()}
+    return {name: own for name, own in fallbacks.items() if own is not None and own != name}
+
+
+def _renamed(side: Side, new_names: Mapping[str, str]) -> dict[str, Elections]:
+    """Rename some benchmarks, and merge those that then have the same name."""
+    parts_by_name: dict[str, list[Elections]] = {}
+    for name, times in side.items():
+        parts_by_name.setdefault(new_names.get(name, name), []).append(times)
+    renamed = {}
+    for name, parts in parts_by_name.items():
+        renamed[name] = parts[0] if len(parts) == 1 else _pooled([_as_read(part) for part in parts])
+    return renamed
+
+
+def _as_read(measured: Elections) -> ElectionTimes:
+    columns = {name: sample.by_trial.tolist() for name, sample in measured.columns.items()}
+    times_ms = measured.sample.by_trial.tolist()
+    return ElectionTimes(times_ms, measured.are_means, measured.method, columns=columns)
 
 
 def _pooled(parts: Sequence[ElectionTimes]) -> Elections:

@@ -27,6 +27,7 @@ from .elections import (
     is_measured,
 )
 from .metric_rows import Comparison, Differences, judge
+from .metrics import is_rate
 from .result import Compared, PairwiseResult, Side
 
 CUT_OFF = "if each election without a leader counts as"
@@ -50,10 +51,10 @@ def compare_benchmarks(
     references: Sequence[str],
     band: float,
     metrics: Sequence[str] = (),
+    correction: str = "holm",
 ) -> list[Compared]:
     """Compare the sides of each benchmark with that benchmark's reference.
 
-    The p-value of each metric is corrected for the number of pairs (Holm), and for repeated looks.
     The first row of each pair gives the overall verdict. That row shows the rate of failed
     elections or of an incident if it is clearly higher, and otherwise a median or the rate of
     leader changes. `metrics` names further metrics.
@@ -67,7 +68,6 @@ def compare_benchmarks(
                 pair = _Pair(i, name, sides[reference], side)
                 _check_comparable(pair, reference)
                 pairs.append(pair)
-    correction = "holm" if len(pairs) > 1 else "none"
     looks = max(side.method.looks for sides in benchmarks for side in sides.values())
     rows_of_each = _compare_pairs(pairs, band, correction, looks, measured_metrics(metrics))
 
@@ -153,16 +153,37 @@ def _compare_pairs(
     looks: int,
     metrics: Sequence[str],
 ) -> list[list[Comparison]]:
-    rows: list[list[Comparison]] = [[] for _ in pairs]
+    """Return the rows of each pair, with their p-values corrected for all rows and all looks.
+
+    Measured samples are small, so the rows that can lead the answer keep their power, and are
+    corrected only for each other.
+    """
+    differences = {}
     for metric in metrics:
-        differences = {}
         for i, pair in enumerate(pairs):
             if found := _differences(metric, pair.before, pair.after, ALPHA / looks):
-                differences[i] = found
-        judged = judge(list(differences.values()), band=band, correction=correction, looks=looks)
-        for i, (row,) in zip(differences, judged, strict=True):
-            rows[i].append(_with_cut_off(row, pairs[i].before, pairs[i].after))
+                differences[metric, i] = found
+
+    def judged(family: Sequence[tuple[str, int]]) -> dict[tuple[str, int], Comparison]:
+        unjudged = [differences[key] for key in family]
+        verdicts = judge(unjudged, band=band, correction=correction, looks=looks)
+        return {key: row for key, (row,) in zip(family, verdicts, strict=True)}
+
+    leading = [(metric, i) for metric, i in differences if _can_lead(metric, pairs[i])]
+    by_key = judged(list(differences)) | judged(leading)
+
+    rows: list[list[Comparison]] = [[] for _ in pairs]
+    for (_, i), row in by_key.items():
+        rows[i].append(_with_cut_off(row, pairs[i].before, pairs[i].after))
     return rows
+
+
+def _can_lead(metric: str, pair: _Pair) -> bool:
+    if is_rate(metric):
+        return metric in (CHANGES, CENSORED, *OF_INCIDENTS)
+    if pair.before.are_means or pair.after.are_means:
+        return metric == "election_ms.mean"
+    return metric in _MEDIANS
 
 
 def _differences(

@@ -15,7 +15,14 @@ from .text_files import TextFile
 
 Records = Sequence[Mapping[str, Any]]
 
-STATISTICS = {"min": "min", "p50": "median", "mean": "mean", "sd": "stddev"}
+STATISTICS = {
+    "min": "min",
+    "p25": "q1",
+    "p50": "median",
+    "p75": "q3",
+    "mean": "mean",
+    "sd": "stddev",
+}
 """What pytest-benchmark and Google Benchmark call each statistic."""
 
 _TIME_UNITS = {name for name, unit_ms in TIMES_MS.items() if unit_ms <= 1e3}
@@ -50,7 +57,8 @@ class Benchmark:
 
     Attributes:
         name: The shortest name that is unique in the file.
-        full_name: The name with its package, program or mode, if the file states one.
+        full_name: The name with its package, program, mode or parameters, if the file states one.
+        fallback_name: See `Method`.
         metrics: The rounds of each metric.
         are_means: Whether any value is the mean of several iterations.
         failures: The number of failed rounds that have no value.
@@ -59,6 +67,7 @@ class Benchmark:
 
     name: str
     full_name: str = ""
+    fallback_name: str | None = None
     metrics: dict[str, Rounds] = field(default_factory=dict)
     are_means: bool = False
     failures: int = 0
@@ -109,6 +118,7 @@ class Output:
     Attributes:
         processor: The model of the processor. Host names are useless, as CI draws them at random.
         commit: The id of the commit, followed by "+" if the working tree had changes.
+        failed_packages: See `Method`.
     """
 
     file: TextFile
@@ -117,6 +127,7 @@ class Output:
     left_out: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
     processor: str = ""
     commit: str = ""
+    failed_packages: tuple[str, ...] = ()
 
     def benchmark(self, name: str, full_name: str = "") -> Benchmark:
         if name not in self.benchmarks:

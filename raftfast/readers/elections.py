@@ -100,9 +100,11 @@ def read_elections(
     announce(reading)
     method = replace(
         method,
-        column=reading.column or "",
-        unit=reading.unit or "",
-        is_unit_given=samples.is_unit_given,
+        column=samples.method.column,
+        other_columns=samples.method.other_columns,
+        is_column_named=samples.method.is_column_named,
+        unit=samples.method.unit,
+        is_unit_given=samples.method.is_unit_given,
         failed_if=wanted.failed_if,
         stall_ms=None,
     )

@@ -10,7 +10,8 @@ from typing import Any
 from .._util.wording import counted
 from .benchmark_output import STATISTICS, Benchmark, Output, Records, nested
 
-_AGGREGATE = re.compile(r"_(?:mean|median|stddev|cv|BigO|RMS)$")
+_USUAL_AGGREGATES = ("mean", "median", "stddev", "cv")
+_OF_COMPLEXITY = ("BigO", "RMS")
 _NUMBER = re.compile(r"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
 _CORES = re.compile(r"Run on \((\d+) X ")
 _CACHE = re.compile(r"\s+L\d Unified (\d{1,9}) KiB")
@@ -51,11 +52,12 @@ def read_google(output: Output, records: Records, document: Any) -> None:
         return output.benchmark(name, f"{program}: {name}" if program else "")
 
     sizes = Counter(record["name"] for record in records)
+    iterations = {record["name"]: record.get("iterations") for record in records}
     aggregates: dict[str, dict[str, Record]] = defaultdict(dict)
     skipped = []
     for record in records:
         name = record.get("run_name", record["name"])
-        if _is_aggregate(record, sizes):
+        if _is_aggregate(record, sizes, iterations):
             stem, _, statistic = record["name"].rpartition("_")
             aggregates[record.get("run_name", stem)][statistic] = record
         elif _is_skipped(record):
@@ -86,13 +88,19 @@ def _processor(document: Any) -> str:
     return f"{counted(cores, 'core')} with {largest_mib:g} MiB of cache"
 
 
-def _is_aggregate(record: Record, sizes: Mapping[str, int]) -> bool:
+def _is_aggregate(record: Record, sizes: Mapping[str, int], iterations: Mapping[str, Any]) -> bool:
+    """In CSV, only the other rows tell a statistic from a benchmark such as BM_running_median."""
     if "run_type" in record:
         return bool(record["run_type"] == "aggregate")
-    # In CSV, only its name shows that a row is a statistic of repeated runs.
-    name = record["name"]
-    follows_repetitions = sizes[name] == 1 < sizes[name.rpartition("_")[0]]
-    return follows_repetitions or _AGGREGATE.search(name) is not None
+    stem, _, statistic = record["name"].rpartition("_")
+    if statistic in _OF_COMPLEXITY:
+        return all(sizes[f"{stem}_{name}"] for name in _OF_COMPLEXITY)
+    # All aggregates of a benchmark state the number of its repetitions as their iterations.
+    of_mean = iterations.get(f"{stem}_mean")
+    is_usual = statistic in _USUAL_AGGREGATES
+    if sizes[record["name"]] < sizes[stem]:
+        return is_usual or record["iterations"] in (of_mean, str(sizes[stem]))
+    return is_usual and record["iterations"] == of_mean == iterations.get(f"{stem}_stddev")
 
 
 def _is_skipped(record: Record) -> bool:

@@ -1,4 +1,4 @@
-"""Decides which rows of a table are failed elections. docs/reference/scenarios.md has the rules."""
+"""Decides which rows of a table are failed elections, by docs/reference/measured-times.md."""
 
 from __future__ import annotations
 

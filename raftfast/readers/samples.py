@@ -11,6 +11,8 @@ from pathlib import PurePath
 from statistics import median
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from .._util.error_messages import Origin, show
 from .._util.units import TIMES_MS
 from .._util.wording import counted, duration, joined
@@ -24,11 +26,13 @@ from .cells import (
     ROUND_TRIP,
     TimeReader,
     Unit,
+    may_be_time,
     named_unit,
     rough_times_ms,
 )
+from .column_doubts import BASELINE, checked_choice, names_in, seconds_if_confirmed
 from .headings import ChosenColumn, Wanted, column_names, why_no_time
-from .method import methods_in
+from .method import Method, methods_in
 from .other_columns import check_individual, check_no_clock, with_units
 from .outcomes import Outcomes, as_option
 from .reading import Reading, announce
@@ -43,7 +47,6 @@ _MS_MIN = 20.0
 _MS_MAX = 120_000.0
 """If most failovers are longer than this, the numbers are probably in a smaller unit."""
 _OF_OUTAGES = re.compile(r"unavail|outage|downtime", re.IGNORECASE)
-_BASELINE = "the baseline"
 _TALLY = re.compile(
     r"\b(?:failed(?: \w+s)?|failures|timeouts|timed out|errors|no leader)(?: count)?"
     r"[ :=]+(\d{1,6})(?! ?[-\d.%]| ?(?:m?s|to)\b)"
@@ -73,7 +76,7 @@ class Samples(NamedTuple):
         column: The index of the column that contains the times.
         file: The file that contains the table.
         reading: The report of what was read.
-        is_unit_given: Whether only an option said what the unit is.
+        method: What is known about the column and its unit.
     """
 
     times_ms: Sequence[float]
@@ -82,7 +85,7 @@ class Samples(NamedTuple):
     column: int
     file: TextFile
     reading: Reading
-    is_unit_given: bool = False
+    method: Method
 
 
 def read_samples(path: object, at: Origin, folder: PurePath, wanted: Wanted) -> tuple[float, ...]:
@@ -105,6 +108,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     Round-trip times are halved, and rows without a latency are left out. The time of an election is
     inf if no leader was elected (a cell such as "timeout"), and nan if its cell is empty.
     """
+    all_names = names_in(tables)
     table, column = choose_table(tables, wanted)
     rows = sample_rows(table, column, wanted)
     if not rows:
@@ -117,13 +121,14 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     may_lack_rows = not (wanted.is_latency or wanted.trusts_rows)
     if may_lack_rows and width == 1 and table.file.counts != "item":
         rows = with_empty_lines(table, column.heading, rows)
+    others = [name for i, name in enumerate(names) if i != column.at]
+    method = checked_choice(table, column, [*others, *all_names], wanted)
     unit = _unit(table, column, wanted)
     cells = _cells(table, names, rows, column.at, wanted, unit)
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed and wanted.is_latency:
         raise table.file.fail("the latency is missing", rows[0].line)
-    all_rows = [*table.rows, *table.unselected]
-    every = (row.cell(column.at) for row in all_rows)
+    every = (row.cell(column.at) for row in (*table.rows, *table.unselected))
     texts = (cell for _, cell in timed)
     times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=every)
     values_ms = [times.needed(cell, row.line) for row, cell in timed]
@@ -145,19 +150,23 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
         values_ms = _with_failures(table, [cell for _, cell in cells], values_ms)
     if may_lack_rows:
         check_remarks(table, rows, len(cells) - len(timed))
-    earlier_rules = {rule for method in wanted.earlier for rule in method.failed_if}
-    if earlier := earlier_rules - set(wanted.failed_if):
-        table.doubt(f"is read without --failed-if {shlex.quote(min(earlier))}, unlike the baseline")
+    _check_rules(table, wanted)
     table.warn()
-    others = [name for i, name in enumerate(names) if i != column.at]
     name = names[column.at] if others or column.name else None
     notes = (*times.notes, *table.notes)
     left_out = {**table.left_out, "other column": others}
     reading = Reading(table.file.name, {"time": len(timed)}, name, times.unit, notes, left_out)
-    is_given = times.unit_source in (wanted.option("unit"), _BASELINE)
+    is_given = times.unit_source in (wanted.option("unit"), BASELINE)
+    method = replace(method, column=name or "", unit=times.unit, is_unit_given=is_given)
     # Add these columns last, so that a count in a record is never read as a time or an outcome.
     names += add_outer_cells(table, rows)
-    return Samples(values_ms, rows, names, column.at, table.file, reading, is_given)
+    return Samples(values_ms, rows, names, column.at, table.file, reading, method)
+
+
+def _check_rules(table: TextTable, wanted: Wanted) -> None:
+    earlier_rules = {rule for method in wanted.earlier for rule in method.failed_if}
+    if earlier := earlier_rules - set(wanted.failed_if):
+        table.doubt(f"is read without --failed-if {shlex.quote(min(earlier))}, unlike the baseline")
 
 
 def _cells(
@@ -199,6 +208,8 @@ def _is_missing(cell: str) -> bool:
 
 def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None:
     """Return the unit of bare numbers. The heading overrides an option, which overrides titles."""
+    if may_be_time(column.name):
+        return seconds_if_confirmed(table, column, wanted)
     option = wanted.option("unit")
     remedy = f"name the unit with {option}"
     if wanted.unit_ms is None:
@@ -208,7 +219,7 @@ def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None
             for method in wanted.earlier
             if method.is_unit_given and method.unit in TIMES_MS
         ]
-        return unit or (Unit(TIMES_MS[given[0]], _BASELINE) if given else None)
+        return unit or (Unit(TIMES_MS[given[0]], BASELINE) if given else None)
     try:
         unit = named_unit(table.file, column.name, (), remedy)
     except InputError:

@@ -11,7 +11,7 @@ from contextlib import suppress
 from .._util.arguments import for_caller
 from .._util.error_messages import listed
 from ..errors import InputError, Notice
-from .cells import is_rate
+from .cells import is_plain_rate, may_be_time
 from .headings import (
     ELECTIONS,
     ChosenColumn,
@@ -70,7 +70,7 @@ def _choose_lists(
         problem = "has a list of times in each record"
         remedy = f"use --per {_separating(found[0][0])} to separate the lists"
         if tables[1:]:
-            offered = [table.name for table in tables if not is_rate(table.name)]
+            offered = [table.name for table in tables if not is_plain_rate(table.name)]
             remedy += f", or choose one with --column: {listed(offered)}"
         raise file.fail(f"{problem}; {remedy}")
     return _only(found, wanted)
@@ -115,6 +115,7 @@ def _only(
     columns: Sequence[tuple[TextTable, ChosenColumn]], wanted: Wanted
 ) -> tuple[TextTable, ChosenColumn]:
     columns = [(table, column) for table, column in columns if column.is_named] or columns
+    columns = [pair for pair in columns if not may_be_time(pair[1].name)] or columns
     if len(columns) > 1:
         some = listed(table.name for table, _ in columns)
         problem = f"has several tables; choose one with {wanted.option('column')}: {some}"

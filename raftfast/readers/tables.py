@@ -284,8 +284,9 @@ def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
     best = 0.0
     chosen = ""
     cells = [(i, [text]) for i, text in enumerate(texts)]
+    unquoted = _QUOTED.sub("", "\n".join(texts))
     for separator in separators:
-        if any(separator in text for text in texts):
+        if separator in unquoted:
             split = _cells(texts, separator)
             if (share := _share_of_table(split, separator)) > best:
                 best = share

@@ -37,6 +37,9 @@ _WEIGHTS /= _WEIGHTS.sum()
 """The weight of each pair of scores. With these weights, the pairs approximate two independent
 normal variables."""
 
+_P_MIN = 1e-9
+"""The smallest p-value that the lattice resolves. Further out, it has too few points, or none."""
+
 _SCORE_MAX = 40.0
 """The limit on normal scores, needed for probabilities that round to 0 or 1 as doubles."""
 
@@ -122,7 +125,7 @@ def quantile_difference(
         highs = np.fmin(other_most - least, np.inf)
     not_larger = _WEIGHTS.compress(lows <= 0).sum()
     not_smaller = _WEIGHTS.compress(highs >= 0).sum()
-    p = min(1.0, 2 * float(min(not_larger, not_smaller)))
+    p = float(np.clip(2 * min(not_larger, not_smaller), _P_MIN, 1.0))
     # With small samples, both ends are often unbounded. Check that first, because it is much faster
     # than computing the ends.
     is_open = min(_WEIGHTS @ np.isinf(lows), _WEIGHTS @ np.isinf(highs)) > alpha

@@ -355,9 +355,9 @@ def test_a_new_baseline_does_not_hide_half_the_timeout(here: Folder) -> None:
 
 def test_the_commented_lines_of_the_template_are_valid(here: Folder) -> None:
     text, found = re.subn(
-        r'^# (?=("[a-z*]|throughput|digest))', "", checklist.template(), flags=re.M
+        r'^# (?=("[a-z*]|throughput|digest|\[measured))', "", checklist.template(), flags=re.M
     )
-    assert found == 6
+    assert found == 8
     text += '[[scenario]]\nname = "crash"\n'
     here.write(text)
     entries = Checklist.load("raftfast.toml").entries

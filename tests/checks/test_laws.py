@@ -343,7 +343,7 @@ def test_a_limit_on_a_rate_does_not_hold_without_any_leader(tmp_path, untimed_ch
 def test_endless_split_votes_breach_a_limit_on_split_votes(untimed_checks):
     keys = {"election_ms": [150, 150], "latency": 5, "trials": 50, "limit_ms": 5000}
     verdict = raftfast.check("default", thresholds={"split_votes": "<= 50%"}, **keys)
-    assert [x.metric for x in verdict.breaches] == ["rate.split_first_term"]
+    assert [x.metric for x in verdict.breaches] == ["rate.split_first_term", "rate.censored"]
 
 
 @pytest.mark.parametrize("rule", RULES)

@@ -215,15 +215,6 @@ def test_one_sharp_limit_on_a_time_suffices_to_show_a_doubling():
     assert [power.is_insensitive(limited(reach)) for reach in (20, 20.1)] == [False, True]
 
 
-@pytest.mark.parametrize(("size", "is_far"), [(4, False), (5, True)])
-def test_a_slowdown_by_half_is_tested_at_a_level_of_one_in_200(here, size, is_far):
-    """The exact p-values are 1/126 and 1/252."""
-    old, new = [100, 101, 102, 103, 104], [200, 201, 202, 203, 204][:size]
-    raftfast.check(measured=old, save="old.json")
-    results = raftfast.check(measured=new, against="old.json", thresholds="mean<=+0%").results
-    assert any(result.is_far for result in results) == is_far
-
-
 def test_a_single_failure_breaches_a_limit_on_the_maximum():
     checked = raftfast.check(measured=[100, 100, math.inf], thresholds="max<=210")
     assert [breach.metric for breach in checked.breaches] == ["election_ms.max"]

@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 import scipy.stats
 
+import raftfast
 from raftfast.comparisons.election_differences import election_difference
 from raftfast.comparisons.election_files import joined_elections
 from raftfast.comparisons.election_rows import compare_benchmarks, is_clear
@@ -20,6 +21,7 @@ from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.comparisons.fit import compare_measured
 from raftfast.readers.election_times import ElectionTimes
 from raftfast.readers.method import UNSTATED, Method
+from raftfast.statistics.corrections import CORRECTIONS
 
 INF = math.inf
 TIMES = np.arange(100.0, 140.0)
@@ -27,11 +29,11 @@ TIMES = np.arange(100.0, 140.0)
 
 def test_pooling_keeps_the_highest_look_count_and_the_flag_for_means():
     first = {"a": ElectionTimes([3.0, 1.0])}
-    second = {"b": ElectionTimes([INF], True, Method(looks=4))}
+    second = {"a": ElectionTimes([INF], True, Method(looks=4))}
     ((name, pooled),) = joined_elections([first, second]).items()
-    assert (name, pooled.are_means, pooled.method.looks, pooled.stalls_ms) == ("", True, 4, None)
+    assert (name, pooled.are_means, pooled.method.looks, pooled.stalls_ms) == ("a", True, 4, None)
     assert ([*pooled.sample.by_trial], pooled.sample.limit) == ([3, 1, INF], 3)
-    apart = joined_elections([first, first | second])
+    apart = joined_elections([first, {"b": second["a"]}, first])
     assert {name: x.sample.size for name, x in apart.items()} == {"a": 4, "b": 1}
 
 
@@ -65,10 +67,20 @@ def test_p_values_are_corrected_for_the_pairs_and_the_looks():
     assert [x.name for x in found.sides] == ["base", "near", "far"]
     assert (found.correction, found.tests, found.looks, found.band) == ("holm", 2, 3, 0.02)
     assert [x.trials for x in found.pairs] == [30, 40] and not is_clear(found)
-    near, far = (next(x for x in y.rows if x.metric.endswith("mean")) for y in found.pairs)
-    assert (near.p_corrected / near.p, far.p_corrected / far.p) == pytest.approx((3, 6))
+    far = next(row for row in found.pairs[1].rows if row.metric.endswith("mean"))
+    assert far.p_corrected / far.p == pytest.approx(3 * 12)  # It is the smallest p of 12 rows.
+    median = found.pairs[1].rows[0]
+    assert median.p_corrected / median.p == pytest.approx(3 * 2)
     oracle = scipy.stats.ttest_ind(TIMES + 12, TIMES).confidence_interval(1 - 0.05 / 3)
     assert far.ci95 == pytest.approx((*oracle,))
+
+
+@pytest.mark.parametrize("correction", CORRECTIONS)
+def test_the_rows_that_cannot_lead_the_answer_get_the_chosen_correction(correction):
+    median, *others = rows = raftfast.compare(TIMES, TIMES + 5, correction=correction).rows()
+    corrected = CORRECTIONS[correction]([row["p"] for row in rows])
+    assert [row["p_corrected"] for row in others] == pytest.approx(corrected[1:])
+    assert (median["metric"], median["p_corrected"]) == ("election_ms.p50", median["p"])
 
 
 @pytest.mark.parametrize(

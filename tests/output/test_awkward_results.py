@@ -240,7 +240,8 @@ def test_a_few_identical_trials_do_not_end_the_search_for_a_difference():
 
 
 def test_trials_that_reach_their_limit_breach_a_threshold_at_that_limit():
-    (breach,) = raftfast.check("etcd", nodes=2, n=20, thresholds="p99<=60s").breaches
+    limits = "p99<=60s", "rate.censored off"
+    (breach,) = raftfast.check("etcd", nodes=2, n=20, thresholds=limits).breaches
     assert "reached their limit" in breach.words
 
 

@@ -98,7 +98,8 @@ def test_methods_conflict_only_in_fields_that_both_state(first, second, conflict
 def test_a_file_is_read_with_the_column_and_the_given_unit_of_its_baseline(tmp_path):
     lines = "a,b", "30,1.5", "70,2.5"
     before = read(tmp_path, *lines, column="b", unit_ms=1e3)[""]
-    assert before[:3:2] == ([1500, 2500], Method(column="b", unit="s", is_unit_given=True))
+    of_column = {"column": "b", "other_columns": ("a",), "is_column_named": True}
+    assert before[:3:2] == ([1500, 2500], Method(**of_column, unit="s", is_unit_given=True))
     assert read(tmp_path, *lines, earlier=[before.method])[""] == before
     assert read(tmp_path, *lines, earlier=[Method(column="a", unit="s")])[""].times_ms == [30, 70]
     assert read(tmp_path, *lines, earlier=[before.method], column="a")[""].times_ms == [3e4, 7e4]

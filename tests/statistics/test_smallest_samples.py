@@ -16,7 +16,7 @@ from raftfast.statistics.intervals import quantile_ranks
 from raftfast.statistics.means import SampleMoments
 from raftfast.statistics.metric import Metric
 from raftfast.statistics.quantiles import Sample, _confidence_bounds
-from raftfast.statistics.summary import histogram
+from raftfast.statistics.summary import histogram, repeated
 
 
 def test_a_restricted_mean_has_an_interval_from_two_trials_on():
@@ -30,7 +30,7 @@ def test_a_restricted_mean_has_an_interval_from_two_trials_on():
 @pytest.mark.parametrize(("size", "old_size"), [(2, 2), (3, 2), (3, 4), (5, 5)])
 def test_two_constants_are_as_far_apart_as_their_ranks(size, old_size):
     new, old = SampleMoments(size, 20.0, 0.0), SampleMoments(old_size, 10.0, 0.0)
-    p = breaches.of_stated_mean(new, old, Limit(0.0, 1.0), 20.0)
+    p = breaches.of_stated_mean(new, old, Limit(0.0, 1.0), repeated(20.0, size))
     assert p == pytest.approx(1 / math.comb(size + old_size, size))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from functools import cache
 
 import numpy as np
@@ -11,11 +12,14 @@ from raftfast import Scenario, run
 from raftfast.checks.baseline import Baseline
 from raftfast.checks.checklist import Checklist, ChecklistEntry
 from raftfast.checks.evaluate import Evaluation
+from raftfast.checks.evaluate_measured import evaluate_measured
+from raftfast.checks.floor import with_floor
 from raftfast.checks.history import Version
+from raftfast.checks.parts import CheckedElections, CheckedScenario
 from raftfast.checks.power import AlarmBudget
 from raftfast.checks.record import Record
 from raftfast.checks.runner import check
-from raftfast.checks.thresholds import BREACHED, chosen, read, read_measured
+from raftfast.checks.thresholds import BREACHED, chosen, for_measured, read, read_measured
 from raftfast.checks.trends import trends
 from raftfast.comparisons.elections import Elections, elections
 
@@ -91,6 +95,24 @@ def caught(regression, size, checks, limits=()):
     return failed / checks
 
 
+def caught_by_ranks(shape, size, factor, items, checks):
+    """The shares of checks that catch a slowdown in one of several items, with and without the
+    exact rank test."""
+    rng = np.random.default_rng(size)
+    failed = [0, 0]
+    for _ in range(checks):
+        old, new = (measure(rng, shape, size, own_factor)[""] for own_factor in (1, factor))
+        ranked = evaluate_measured("", for_measured({}, old, new), {}, [old, new])
+        unranked = [replace(result, rank_p=None) for result in ranked]
+        values = CheckedElections("", [], "", new, old).plain_values()
+        for i, pending in enumerate([ranked, unranked]):
+            budget = AlarmBudget.of(pending, speeds=0, looks=1)
+            budget = budget._replace(named=items * budget.named, ranked=items * budget.ranked)
+            results = with_floor(budget.settled(pending), values, looks=1)
+            failed[i] += any(result.status == BREACHED for result in results)
+    return [count / checks for count in failed]
+
+
 def caught_simulated(limits, factor, trials, checks):
     """For each limit alone, the share of checks that fail if timers are `factor` times as long."""
     failed = Counter()
@@ -105,6 +127,8 @@ def caught_simulated(limits, factor, trials, checks):
             entry = ChecklistEntry("", scenario, chosen(read({metric: text}, None), scenario))
             results = [*Evaluation(entry, sides[1], after, before).results()]
             results = AlarmBudget.of(results, speeds=0, looks=1).settled(results)
+            part = CheckedScenario("", results, entry, after, before, [], "", None)
+            results = with_floor(results, part.plain_values(), looks=1)
             failed[metric, text] += any(x.status == BREACHED for x in results)
     return {limit: count / checks for limit, count in failed.items()}
 

@@ -1,0 +1,115 @@
+"""The guide to CI, followed from top to bottom in the checkout of one pull request."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from ..support.command import ROOT, environment
+from ..support.documents import BLOCK, Session
+
+PYTEST_SUITE = """
+import pytest, product
+clock = [0.0]
+def work(name):
+    clock[0] += getattr(product, name)
+
+@pytest.mark.benchmark(timer=lambda: clock[0])
+@pytest.mark.parametrize("name", ["kept", "changed", "removed"])
+def test(benchmark, name):
+    benchmark.pedantic(work, [name], rounds=3)
+"""
+
+CARGO = """#!/bin/sh
+# Writes what `cargo bench` writes with criterion, for the times in product.py.
+eval "$(tail -n 2 product.py | tr -d ' ')"
+for benchmark in "threads/1 $kept" "threads/2 $changed"; do
+  set -- $benchmark
+  for folder in "$CRITERION_HOME/$1/new" "$CRITERION_HOME/$1/base"; do
+    mkdir -p "$folder"
+    printf '{"iters": [10, 10], "times": [%se10, %se10]}' $2 $2 > "$folder/sample.json"
+  done
+done
+"""
+
+PRODUCT = "removed = added = 1\nkept = 1.02\nchanged = 1\n"
+
+PULL_REQUEST = """
+    git init -qb main && git add . && git -c user.name=x -c user.email=x@y commit -qm first
+    git checkout -qb topic
+    sed -i.old 's/changed = 1/changed = 1.3/; s/1.02/1.04/' product.py
+    sed -i.old s/removed/added/ test_speed.py
+    git -c user.name=x -c user.email=x@y commit -qam second
+    git clone -q --depth=1 --branch topic "file://$PWD" ../runner
+    cd ../runner && git checkout -q --detach
+"""
+
+EXPECTED = {
+    "Measured elections": (0, "Nothing changed in 2 scenarios"),
+    "A benchmark suite": (
+        3,
+        "test[changed] 1.00 s 1.30 s +30.0 % breached test[removed] 1.00 s removed "
+        "test[added] 1.00 s new test[kept] 1.02 s 1.04 s +2.0 % ok",
+    ),
+    "A criterion suite": (
+        3,
+        "threads.2 1.00 s 1.30 s +30.0 % breached threads.1 1.02 s 1.04 s +2.0 % ok",
+    ),
+}
+"""The exit code of each section's script, and a part of its output."""
+
+NEEDS_SERVERS = "From a Raft binary to a gate"
+"""This script changes a setting of the kernel and runs for minutes. tests/harness has its gate."""
+
+
+def bash(script, folder, tools):
+    paths = [str(tools), os.path.dirname(sys.executable), os.environ["PATH"]]
+    variables = {
+        "PATH": os.pathsep.join(paths),
+        "TMPDIR": str(tools.parent),
+        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+        "PYTEST_ADDOPTS": "-p pytest_benchmark.plugin",
+    }
+    command = ["bash", "-ec", f"unset PYTEST_XDIST_WORKER\n{script}"]
+    return subprocess.run(
+        command, cwd=folder, env=environment(variables), capture_output=True, text=True, check=False
+    )
+
+
+@pytest.mark.slow
+def test_one_repository_has_all_gates_of_the_guide(tmp_path, monkeypatch, untimed_checks):
+    tools = tmp_path / "bin"
+    tools.mkdir()
+    (tools / "cargo").write_text(CARGO)
+    (tools / "cargo").chmod(0o755)
+    project = tmp_path / "project"
+    project.mkdir()
+    (project / "test_speed.py").write_text(PYTEST_SUITE)
+    (project / "product.py").write_text(PRODUCT)
+    # Describing the processor would take a second in each run.
+    (project / "conftest.py").write_text(
+        "import pytest_benchmark.plugin\npytest_benchmark.plugin.get_cpu_info = dict\n"
+    )
+    for name, step in ("before.csv", 7), ("after.csv", 11):
+        times_ms = (str(1000 + i * step % 500) for i in range(200))
+        (project / name).write_text("\n".join(["election_ms", *times_ms]))
+    assert bash(PULL_REQUEST, project, tools).returncode == 0
+    monkeypatch.chdir(tmp_path / "runner")
+
+    guide = (ROOT / "docs/guides/checks-in-ci.md").read_text("utf-8")
+    session = Session()
+    followed = []
+    for block in BLOCK.finditer(guide):
+        section = re.findall(r"^##+ (.*)", guide[: block.start()], re.M)[-1]
+        if block[2] != "bash":
+            assert session.renew(block) == block[0]
+        elif section != NEEDS_SERVERS:
+            done = bash(block[3], Path.cwd(), tools)
+            code, output = EXPECTED[section]
+            assert done.returncode == code, done.stdout + done.stderr
+            assert output in " ".join(done.stdout.split())
+            followed.append(section)
+    assert followed == list(EXPECTED)

@@ -112,6 +112,13 @@ def test_nameless_files_are_matched_by_their_names_in_every_command():
         assert "vote 50.0 ms 150 ms +200.0 %" in said(line)[1]
 
 
+def test_a_correction_is_refused_for_folders_because_no_test_judges_them():
+    samples("old", ping=1)
+    samples("new", ping=1)
+    code, text = said("compare old new --correction bh")
+    assert (code, "cannot be combined with folders" in text) == (2, True)
+
+
 def test_nameless_files_whose_names_the_sides_do_not_share_are_runs():
     samples("old", af=10, be=10.1, cd=10.2)
     samples("new", dc=10, eb=10.1, fa=10.2)

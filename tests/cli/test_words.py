@@ -128,7 +128,7 @@ def test_a_fault_from_the_command_line_replaces_the_fault_of_an_entry():
     [
         pytest.param(
             partial(raftfast.compare, *FILES, column="same_ms"),
-            {"correction": "none", "until": "decided", "trials": 5, "seed": 0, "stalls": "own"},
+            {"until": "decided", "trials": 5, "seed": 0, "stalls": "own"},
             id="compare-files",
         ),
         pytest.param(

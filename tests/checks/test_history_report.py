@@ -116,7 +116,7 @@ def test_an_earlier_value_is_not_passed_off_as_the_last(tmp_path):
     assert mean.total.difference == pytest.approx(last.value - first.value)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("body", [0.8, 1])
 def test_a_new_tail_is_the_headline_whatever_the_median_does(tmp_path, body):
     rng = np.random.default_rng(1)

@@ -18,6 +18,7 @@ from raftfast.cli import main
 from raftfast.statistics.ranks import chance_of_ranks
 
 from ..support.checks import Folder
+from ..support.examples import examples
 from ..support.known_elections import REGRESSIONS, caught, longer_tail
 
 FIVE = [1350, 1151, 1660, 1047, 1188]
@@ -61,7 +62,7 @@ def test_five_rounds_that_are_slower_by_half_breach_among_many_benchmarks():
 
 @pytest.mark.slow
 def test_the_defaults_guard_the_tail():
-    assert caught(longer_tail, 2000, 1000) >= 0.95
+    assert caught(longer_tail, 2000, examples(100)) >= 0.95
     assert caught(REGRESSIONS["none"], 5, 200) <= 0.05
 
 

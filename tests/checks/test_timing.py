@@ -15,7 +15,7 @@ from ..support.checks import LAN, Folder
 SPEED = 12.5
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "is_timed"),
     [

@@ -416,7 +416,7 @@ BAD = {
 }  # fmt: skip
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("words", "says"), BAD.values(), ids=BAD)
 def test_bad_input_is_one_line_and_exit_2(here, capsys, words, says):
     Path("bad.csv").write_text("failover_ms\n120\nsoon\n")

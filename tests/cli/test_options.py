@@ -149,7 +149,7 @@ CALLS = [
 ]  # fmt: skip
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("function", "line", "wanted"), CALLS, ids=[x[1][:40] for x in CALLS])
 def test_options_are_passed_on_in_the_unit_of_the_function(passed, function, line, wanted):
     arguments = passed(function, line)

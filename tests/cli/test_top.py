@@ -232,7 +232,7 @@ def test_importance_names_the_key_with_the_largest_effect(swept: str) -> None:
     assert nothing.stdout.startswith("Nothing can be said about election_ms.p99: no finished point")
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("condition", "says"),
     [

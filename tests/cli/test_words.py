@@ -33,7 +33,7 @@ def shell(line):
     return command(*shlex.split(line), cwd=Path.cwd())
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "values", "key", "second"),
     [
@@ -59,7 +59,7 @@ def test_a_measurement_keeps_its_full_name_unless_that_name_was_swept():
             points.top(where="election>=300")
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", commands.list_commands(None))
 def test_every_repeated_option_uses_both_values_or_is_reported(name):
     called = commands.get_command(None, name)
@@ -122,7 +122,7 @@ def test_a_fault_from_the_command_line_replaces_the_fault_of_an_entry():
     assert raftfast.run("rejoin", 5).digest in Path("b.json").read_text(encoding="utf-8")
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("function", "arguments"),
     [

@@ -52,7 +52,7 @@ def test_python_and_the_command_describe_measured_times_identically(capsys, word
     assert compared.rows() and json.dumps(compared.to_dict(), allow_nan=False)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "names"),
     [

@@ -53,7 +53,7 @@ def test_draws_are_uniform_along_every_walk(walk):
     assert stats.chisquare(cells).pvalue > 1e-4
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("walk", WALKS)
 @pytest.mark.parametrize("lag", [1, 2, 16])
 def test_neighbouring_draws_are_independent(walk, lag):

@@ -43,7 +43,7 @@ def test_trials_of_a_fixed_duration_lead_with_the_unavailable_time(kind):
     assert "without a leader" in run.plot().get_xlabel()
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("rule", get_args(KEYS["stop.on"].kind))
 def test_every_stop_rule_compares_its_main_time_first(rule):
     near = lasting("leader-crash").replace(stop={"on": rule}, latency=1)

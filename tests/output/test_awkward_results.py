@@ -95,7 +95,7 @@ def test_reports_of_awkward_measured_times_are_consistent(seed):
     assert len({float(f"{float(x):.2g}") for x in re.findall(r"mean ([\d.]+) ", text)}) <= 1, text
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(examples(10)))
 def test_reports_of_awkward_checks_are_consistent(seed, tmp_path):
     draw, baseline = random.Random(seed), tmp_path / "b.json"

@@ -35,7 +35,7 @@ def test_a_range_of_one_tick_gets_the_warning_about_equal_timeouts(high_ms, is_f
     assert ("the same for every server" in said("run", "default", "-n5", *keys)) == is_fixed
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("words", [["run"], ["compare", "-Lnodes=3,5"]], ids=["run", "compare"])
 @pytest.mark.parametrize("timeout_ms", [1000, 50_000, 200_000])
 def test_a_limit_that_is_short_beside_the_timeouts_is_named(words, timeout_ms):
@@ -44,7 +44,7 @@ def test_a_limit_that_is_short_beside_the_timeouts_is_named(words, timeout_ms):
     assert "identical results" not in text
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("name", preset.names()[::4])
 def test_no_interval_of_a_mean_begins_below_zero(name):
     summary = raftfast.run(name, 3).summary()

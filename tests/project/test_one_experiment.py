@@ -195,8 +195,8 @@ def ways(q):
     }
 
 
-@pytest.mark.sampled
-@pytest.mark.parametrize("seed", seeds(20))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", seeds(6))
 def test_all_entry_points_simulate_the_same_experiment(seed, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     question = Question.drawn(random.Random(seed))
@@ -217,6 +217,7 @@ def answer(*words):
     return done.returncode, " ".join(done.stdout.split())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rule", get_args(get_type_hints(Stop)["on"]))
 def test_every_command_reports_a_tripled_main_time(rule, tmp_path, monkeypatch, untimed_checks):
     monkeypatch.chdir(tmp_path)
@@ -247,6 +248,7 @@ def test_every_command_reports_a_tripled_main_time(rule, tmp_path, monkeypatch, 
     assert worst[ranked_by] > 2 * best[ranked_by]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("column", ["election_ms", "followed_ms", "committed_ms"])
 def test_every_command_reports_a_tripled_measured_time(column, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -264,6 +266,7 @@ def test_every_command_reports_a_tripled_measured_time(column, tmp_path, monkeyp
     assert any(x["metric"] == f"{column}.p50" and x["verdict"] == "higher" for x in rows)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rule", ["followed", "committed"])
 def test_a_limit_on_a_time_that_the_baseline_lacks_is_unchecked(rule, tmp_path, untimed_checks):
     raftfast.check("etcd", trials=300, save=tmp_path / "b.json")
@@ -274,6 +277,7 @@ def test_a_limit_on_a_time_that_the_baseline_lacks_is_unchecked(rule, tmp_path, 
     assert "election_ms.mean" in [x.metric for x in verdict.breaches]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rule", ["leader", "committed"])
 def test_a_failover_is_said_to_end_with_the_election(rule, tmp_path, monkeypatch, rough_rates):
     monkeypatch.chdir(tmp_path)

@@ -84,7 +84,7 @@ def test_a_constant_beyond_its_limit_is_a_breach():
     assert raftfast.check("etcd", n=50, thresholds="leader_changes.max<=0").exit_code == 3
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("limit", "few", "enough"),
     [("p99.9<=9s", 100, 5000), ("over_9s<=0.1%", 100, 5000), ("won_by_0>=15%", 5, 2000)],
@@ -97,7 +97,7 @@ def test_a_sample_too_small_for_an_absolute_limit_leaves_the_check_incomplete(li
     assert limit in "".join(said.split()[:2])
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "line",
     ["run rejoin", "compare paper --scenario rejoin -Lnodes=3,5", "sweep rejoin -Lnodes=3,5 -j1"],
@@ -108,7 +108,7 @@ def test_each_command_names_the_metric_to_use(line):
         assert (done.returncode, "use longest_outage_ms" in done.stderr) == (0, warns)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("faults", [["leader-crash", "rejoin"], ["site-loss", "slow-disk"]])
 def test_a_sweep_over_faults_has_a_result_for_each(faults):
     vary = {"scenario": faults, "election-timeout": [500, 1000]}

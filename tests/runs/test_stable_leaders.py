@@ -10,7 +10,7 @@ SPLIT = {"do": "partition", "groups": [[0], [1]], "at_ms": 3000}
 CRASH = {"do": "crash", "who": "leader", "at_ms": 2000}
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("events", "count"),
     [

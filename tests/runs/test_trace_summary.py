@@ -105,7 +105,7 @@ REASONS: dict[str, tuple[list[dict[str, Any]], list[str]]] = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("layers", "expected"), REASONS.values(), ids=REASONS)
 def test_the_summary_says_why_a_candidate_won_or_not(layers, expected):
     assert entries(*layers) == expected

@@ -34,6 +34,7 @@ def words(done):
     return " ".join((done.stdout + done.stderr).split())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("nodes", "changes_per_hour"), [(3, 47.0), (5, 56.2)])
 def test_the_gist_behaves_as_it_was_measured(nodes, changes_per_hour):
     size = f"cluster.nodes={nodes}"
@@ -78,7 +79,7 @@ def test_a_leader_is_followed_after_a_crash_with_a_follower_behind(name, nodes):
     assert result.censored <= 10
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @each_preset
 @each_size
 def test_a_quorum_follows_a_leader_after_random_cuts_have_healed(name, nodes):
@@ -98,7 +99,7 @@ def test_a_quorum_follows_a_leader_after_random_cuts_have_healed(name, nodes):
     assert (after > before).mean() <= 0.01
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @each_preset
 def test_each_preset_stays_available_for_a_steady_hour(name):
     result = run(name, "scenario.kind=steady", "stop.on=duration", "stop.duration_ms=1h", trials=1)
@@ -194,6 +195,7 @@ def test_a_leader_of_ratis_steps_down_after_the_longest_timeout():
     assert 1000 + 300 - 75 <= float(line.split()[0]) <= 1000 + 300 + 75
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["vault", "vault-1.17", "openbao"])
 @pytest.mark.usefixtures("rough_rates")
 def test_a_documented_maximum_limits_advice_but_not_simulation(name):
@@ -244,6 +246,7 @@ def test_every_preset_has_a_group_and_known_conditions(name):
     assert about.caveats.keys() <= caveats.CONDITIONS.keys()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("line", "text"),
     [
@@ -270,6 +273,7 @@ def test_older_versions_are_listed_on_request():
     assert [entry["name"] for entry in listed] == preset.names()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "line",
     [
@@ -293,6 +297,7 @@ def test_an_event_after_the_first_leader_is_named():
     assert "never happens" not in early.stderr
 
 
+@pytest.mark.slow
 def test_the_preset_reproduces_the_medians_of_figure_16():
     real_ms = {line: percentiles[49] for line, percentiles in published_ms().items()}
     assert len(real_ms) == 10

@@ -69,7 +69,7 @@ def test_every_preset_runs_a_steady_scenario_for_a_fixed_duration(name):
     assert run(name, 1, **{"scenario.kind": "steady"}).scenario.stop.on == "duration"
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("backoff", ["failures", "rejections", "lost-elections"])
 def test_a_running_timer_keeps_its_backoff(backoff):
     keys = {"cluster.log": "distinct", "timeouts.backoff": backoff, "network.latency_ms": 30}

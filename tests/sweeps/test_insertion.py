@@ -18,7 +18,7 @@ SWEPT = [1, 1.0, "1", "1.50", None, "[150, 300]", 2**62, "it's"]
 
 
 # SQLite allowed only 999 parameters in a statement before version 3.32.
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("parameters_max", [999, 32_766])
 @pytest.mark.parametrize("count", [1, 2, 7, 8, 9, 16, 21])
 def test_rows_are_read_back_with_their_values_and_checksums(count, parameters_max):

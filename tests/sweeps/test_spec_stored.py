@@ -266,7 +266,7 @@ NODES = {"cluster.nodes": [3, 5]}
 SLOW = {"node": {"persist_ms": 30}}
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("one", "other"),
     [
@@ -303,7 +303,7 @@ def test_the_layer_of_a_key_matters_if_points_have_layers_in_between(
     assert specs[0].fingerprint() != specs[1].fingerprint()
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("one", "other"),
     [

@@ -104,7 +104,7 @@ def test_unpicklable_work_runs_in_the_calling_process(spawned):
     assert all(map(runs_here, [lambda: 0, threading.Lock(), bound]))
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("obstacle", ["daemon", "semaphores", "processes"])
 def test_work_runs_in_the_calling_process_if_no_worker_can_start(monkeypatch, obstacle):
     def refuse(*_, **__):

@@ -387,7 +387,7 @@ NEW_FORMS = {
 }
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("form", NEW_FORMS)
 def test_every_json_log_layout_gives_the_same_stalls(form: str, tmp_path: Path) -> None:
     data = read_cluster([write(tmp_path / "log", NEW_FORMS[form])])

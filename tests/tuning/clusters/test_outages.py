@@ -98,7 +98,7 @@ def test_logs_show_for_how_long_a_majority_was_shut_down(tmp_path, form):
     assert read() == read(0, 100, 200, missed_terms=2) == ([], True)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "warning",
     [
@@ -215,7 +215,7 @@ def test_outages_are_found_in_logs_of_hashicorp_raft(tmp_path, system):
     assert found(b=flapping) == []
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("system", LINES)
 @pytest.mark.parametrize(
     "line",

@@ -225,7 +225,7 @@ def test_a_crash_loop_is_one_shutdown(tmp_path):
     assert cluster.shutdowns() == [(3, 0, 17, True)]
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("how", "count"), [("clean", 0), ("killed", 0), ("fatal", 1)])
 def test_a_brief_shutdown_counts_only_with_an_error(tmp_path, how, count):
     cluster = Cluster(tmp_path, "etcd", journal=True)
@@ -295,7 +295,7 @@ def test_the_error_of_a_crashed_leader_is_quoted(tmp_path, system, member, how):
     assert data.elections[-1].cause == ("restart" if member == 0 else "unknown")
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("system", LOGGERS)
 @pytest.mark.parametrize(
     ("member", "before_s", "text", "is_quoted"),

@@ -242,7 +242,8 @@ def test_every_command_reports_a_tripled_main_time(rule, tmp_path, monkeypatch, 
     trends = raftfast.history("fast.json", "slow.json").trends
     assert f"{main_time}.mean" in [trend.metric for trend in trends if trend.steps]
 
-    assert main_time in answer("sweep", *keys, "-L", listed, "-o", "s.db")[1]
+    _, text = answer("sweep", *keys, "-L", listed, "-o", "s.db")
+    assert ("election time" if main_time == "election_ms" else main_time) in text
     best, worst = json.loads(answer("top", "s.db", "--format", "json")[1])
     ranked_by = next(name for name in best if name.startswith(main_time))
     assert worst[ranked_by] > 2 * best[ranked_by]

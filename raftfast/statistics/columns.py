@@ -271,6 +271,18 @@ class Columns(_Arrays):
             out[in_range] = _part(packed[column], in_chunk)
         return out
 
+    def chunks(self, name: str, start: int, end: int) -> Iterator[NDArray[np.integer]]:
+        """Yield the values of `integers` chunk by chunk, as they are stored."""
+        import numpy as np
+
+        column = COLUMNS.index(name)
+        for _, in_chunk, packed in self._pieces(start, end):
+            values = _part(packed[column], in_chunk)
+            if isinstance(values, int):
+                yield np.full(in_chunk.stop - in_chunk.start, values)
+            else:
+                yield values
+
     def _pieces(self, start: int, end: int) -> Iterator[tuple[slice, slice, list[_Packed]]]:
         """Yield each chunk that overlaps the trials start .. end - 1.
 
@@ -392,4 +404,6 @@ def smallest(low: int, high: int) -> str:
     for kind, limit in (("i1", 1 << 7), ("i2", 1 << 15), ("i4", 1 << 31)):
         if -limit <= low and high < limit:
             return kind
+    if low >= 0 and high < 1 << 32:  # Many systems elect a leader after 2.1 to 4.3 s at worst.
+        return "u4"
     return "i8"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from itertools import cycle, islice
+from pathlib import Path
 
 import pytest
 
@@ -129,12 +130,42 @@ def test_random_clusters_with_a_server_in_trouble(generator, seed):
         ("braft", "member-down", 0.95),
         ("pysyncobj", "member-down", 0.99),
         ("pysyncobj", "slow-member", 0.9),
+        ("refloated-org", "member-down", 0.99),
+        ("figure16", "rolling-restart", 0.6),
     ],
 )
 def test_most_events_beside_a_server_in_trouble_are_skipped(name, fault, share):
     worker = Worker(engine_config(Scenario.preset(name).under(fault)), "python")
     events = worker.run(1, 0, 1)[1]
     assert worker.ensemble.quiet_time.events > share * events
+
+
+@pytest.mark.parametrize("key", ["network.latency_ms", "node.process_ms"])
+@pytest.mark.parametrize(
+    "distribution",
+    [
+        0.1,
+        {"uniform": [0, 0.2]},
+        {"normal": [0.1, 0.06]},
+        {"normal": [0, 0.06]},
+        {"normal": [-0.2, 0.06]},
+        {"normal": [0.1, 0.06], "below": "clamp"},
+        {"exponential": 0.1},
+        {"lognormal": [0.1, 0.3]},
+        {"pareto": [0.1, 12]},
+        {"samples": "samples.txt"},
+        {"mixture": [[0.5, {"normal": [0.1, 0.06]}], [0.5, 0.3]]},
+    ],
+    ids=str,
+)
+def test_every_kind_of_distribution_allows_skipping(distribution, key, in_tmp_path):
+    Path("samples.txt").write_text("0.1 ms\n0.2 ms\n0.5 ms\n")
+    keys = {"preset": "etcd-3.5", "scenario.kind": "steady", "stop.duration_ms": 20_000}
+    scenario = Scenario.from_dict({**keys, key: distribution})
+    worker = Worker(engine_config(scenario), "python")
+    events = worker.run(1, 0, 1)[1]
+    assert worker.ensemble.quiet_time.events > 0.97 * events
+    assert_shortcuts_change_nothing(scenario, 2)
 
 
 def test_both_backends_skip_the_same(both):

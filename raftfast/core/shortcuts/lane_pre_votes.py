@@ -7,6 +7,7 @@ from ..constants import *
 from ..primitives.functions import inline
 from ..primitives.vectors import Ints, Mask, any_lane, earlier, every, later, negated, ones, pick
 from .lane_ballot import LaneBallot
+from .lane_retransmissions import LaneRetransmissions
 from .lane_rules import LaneRules
 from .lane_servers import LaneServers
 
@@ -22,9 +23,9 @@ class LanePreVotes:
         self.links = self.servers.links
         self.rules = rules
         self.ballot = LaneBallot(servers, rules)
+        self.resent = LaneRetransmissions(self.ballot, config)
         self.slots = self.servers.slots
         self.voters = config.voters
-        self.tcp = config.tcp
         # Whether a server refuses pre-votes until its own timer has expired, as in Consul.
         self.refuses_until_timeout = config.pre_vote_sticky_ns == LATE
         self.quorum_at: list[Ints] = [0] * LANE_RIVALS
@@ -46,25 +47,41 @@ class LanePreVotes:
         """
         self.ballot.start(PACKET_PRE_VOTE_REQUEST)
         for rival in range(rivals):
-            ordinal = self.servers.pre_campaigns[rival]
+            ordinal = self.servers.pre_vote_ordinal(rival)
             self.ballot.send_requests(
                 PACKET_PRE_VOTE_REQUEST, rival, self.servers.due[rival], ordinal
             )
         for rival in range(rivals):
             self.ballot.send_responses(PACKET_PRE_VOTE_RESPONSE, rivals, rival)
-            self.rules.clear_responses(self.rules.needed)
-            for slot in range(self.slots):
-                if slot != rival:
-                    cell = self.ballot.cell(rival, slot)
-                    answered_at = self.ballot.asked_at[cell] + self.ballot.way_back[cell]
-                    is_granted = self.ballot.is_accepted(rival, slot)
-                    self.rules.add_response(self.rules.needed, pick(is_granted, answered_at, LATE))
-            self.quorum_at[rival] = self.rules.enough_at(self.rules.needed)
+            self.find_quorum(rival)
         self.is_unsure |= self.ballot.has_tie
+        if self.links.retransmits:
+            self.resent.clear()
+
+    @inline
+    def find_quorum(self, rival: int) -> None:
+        self.rules.clear_responses(self.rules.needed)
+        for slot in range(self.slots):
+            if slot != rival:
+                cell = self.ballot.cell(rival, slot)
+                answered_at = self.ballot.asked_at[cell] + self.ballot.way_back[cell]
+                is_granted = self.ballot.is_accepted(rival, slot)
+                self.rules.add_response(self.rules.needed, pick(is_granted, answered_at, LATE))
+        self.quorum_at[rival] = self.rules.enough_at(self.rules.needed)
+
+    def retransmit(self) -> None:
+        """Send lost messages again in the lanes in which no vote request follows them."""
+        is_lost = self.quorum_at[0] == LATE
+        ordinal = self.servers.pre_vote_ordinal(0)
+        self.resent.resend_request(PACKET_PRE_VOTE_REQUEST, is_lost, ordinal)
+        self.resent.resend_response(PACKET_PRE_VOTE_RESPONSE, is_lost, self.ballot.asked_at)
+        if any_lane(self.resent.count() > 0):
+            self.find_quorum(0)
+            self.is_unsure |= self.ballot.has_tie
 
     @inline
     def pass_lost_pre_votes(self) -> None:
-        """Skip the pre-campaigns that fail before any other timer expires.
+        """Skip the pre-campaigns that fail without any effect on later ones.
 
         Afterwards, `quorum_at[0]` is the time at which the next pre-campaign reaches a quorum,
         assuming that no other server campaigns.
@@ -78,13 +95,17 @@ class LanePreVotes:
         rounds = self.pass_hopeless_pre_votes() if self.servers.knows_next_timeout else 0
         while True:
             self.collect(1)
+            if self.links.retransmits and any_lane(self.quorum_at[0] == LATE):
+                self.retransmit()
             rounds += 1
             is_lost = self.quorum_at[0] == LATE
             if not (any_lane(is_lost) and self.servers.knows_next_timeout):
                 return
             if rounds >= LANE_PRE_CAMPAIGNS:
                 return
-            if not any_lane(self.pass_pre_vote(is_lost)):
+            # With TCP, a response could also release a lost request of the next pre-campaign.
+            overlap_ns = 0 if self.links.retransmits else self.links.lowest_ns
+            if not any_lane(self.pass_pre_vote(is_lost, overlap_ns)):
                 return
             self.servers.move_first_timer_to_front()
 
@@ -93,28 +114,32 @@ class LanePreVotes:
         """Skip lost pre-campaigns without drawing latencies, and return the number of rounds.
 
         If voters change their minds only when their timers expire, all latencies give the same
-        responses, as long as the slowest response would arrive before the next expiry.
+        responses, as long as the slowest request would arrive before the next expiry.
         """
         if not (self.refuses_until_timeout and self.links.are_plain):
             return 0
         rounds = 0
         while rounds < LANE_PRE_CAMPAIGNS - 1:
             is_lost = self.ballot.assume_longest_latency(PACKET_PRE_VOTE_REQUEST)
-            if not (any_lane(is_lost) and any_lane(self.pass_pre_vote(is_lost))):
+            if not (any_lane(is_lost) and any_lane(self.pass_pre_vote(is_lost, 0))):
                 break
             self.servers.move_first_timer_to_front()
             rounds += 1
         return rounds
 
     @inline
-    def pass_pre_vote(self, is_lost: Mask) -> Mask:
+    def pass_pre_vote(self, is_lost: Mask, overlap_ns: int) -> Mask:
         """Count the pre-campaign lost by the server in slot 0, and restart its timer.
+
+        Every response must be sent less than `overlap_ns` after the next timer expires, so that it
+        precedes the responses to the next pre-campaign.
 
         Returns a mask of the lanes in which the pre-campaign could be skipped. The other lanes do
         not change.
         """
         next_due = self.servers.due_after_pre_campaign()
         next_timer = next_due
+        last_sent = self.servers.due[0]
         last_event = self.servers.due[0]
         requests = every(0)  # the requests that arrive
         responses = every(0)  # the responses that are sent
@@ -130,10 +155,16 @@ class LanePreVotes:
             refusals += ones(answers_too & negated(self.ballot.is_accepted(0, slot)))
             arrival = pick(answers_too, asked_at + self.ballot.way_back[slot], asked_at)
             last_event = later(last_event, pick(arrival < LATE, arrival, 0))
+            last_sent = later(last_sent, pick(asked_at < LATE, asked_at, 0))
             next_timer = earlier(next_timer, self.servers.due[slot])
         lost = (self.slots - 1 - requests) + (responses - answers)
-        passes = is_lost & (last_event < next_timer)
-        if self.tcp:
+        if self.links.retransmits:
+            last_sent = later(last_sent, self.resent.last_at())
+        passes = is_lost & (last_sent < next_timer + overlap_ns)
+        passes &= last_event < next_due
+        # The server must not have voted yet. That takes a pre-vote, its response, and a request.
+        passes &= last_event < next_timer + 3 * self.links.lowest_ns
+        if self.links.retransmits:
             passes &= lost == 0
         passes &= refusals < self.rules.rejections
 
@@ -145,5 +176,16 @@ class LanePreVotes:
         for slot in range(1, self.slots):
             responds = self.ballot.responds(slot, self.ballot.asked_at[slot])
             self.servers.count_pre_vote_response(slot, passes & responds)
+        if self.links.retransmits:
+            self.pass_retransmissions(passes)
         self.servers.lose_pre_campaign(passes, next_due)
         return passes
+
+    @inline
+    def pass_retransmissions(self, passes: Mask) -> None:
+        """Count the events and the ordinals that retransmissions take."""
+        self.events += pick(passes, self.resent.count(), 0)
+        self.servers.count_resent_pre_vote(passes & (self.resent.request_at < LATE))
+        for slot in range(1, self.slots):
+            is_responder = self.servers.id[slot] == self.resent.responder
+            self.servers.count_pre_vote_response(slot, passes & is_responder)

@@ -13,13 +13,15 @@ from itertools import pairwise
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
-from ..._util.array_types import Floats, Ints
+from ... import engine as engines
+from ..._util.array_types import Bools, Floats, Ints
 from ..._util.cores import map_on_cores
 from ...core.constants import EXACT_END
 from .. import summary
 from ..censoring import StopRule
-from ..columns import CHUNK_MAX, TIMES, Columns, smallest
+from ..columns import CHUNK_MAX, TIMES, Columns
 from ..intervals import INTERVALS, PERCENTILES, quantile_ranks
 from ..metric import Metric
 from ..observed import Observed
@@ -30,6 +32,9 @@ from .histograms import Histograms
 
 _TASK_TRIALS = 25 * CHUNK_MAX
 """The number of trials in each worker task. A task takes a few hundredths of a second."""
+
+_MERGED_VALUES = 50_000
+"""The number of values that are merged at once, so that they fit into the processor's cache."""
 
 _TAIL = 0.999
 """The values beyond this quantile are always collected, or each far quantile would need a pass."""
@@ -43,6 +48,8 @@ class ExactSummary:
 
     If the same trials were `counted` as they arrived, the first pass is already done.
     """
+
+    _last_ordered: tuple[object, Ordered] | None = None
 
     def __init__(
         self, columns: Columns, jobs: int | None = None, counted: CountedTrials | None = None
@@ -117,12 +124,18 @@ class ExactSummary:
         tail_start = series.counts.cumsum().searchsorted(_TAIL * series.size)
         is_wanted[tail_start:] = True
         is_wanted &= series.bins > EXACT_END
+        # Equal columns, and the quantiles of the tail, all need the same millions of values.
+        key = self._columns.first_equal(name), censored, series.unit, is_wanted.tobytes()
+        if self._last_ordered is not None and self._last_ordered[0] == key:
+            return self._last_ordered[1]
         values = lower_edges[~is_wanted]
         counts = series.counts[~is_wanted]
         if is_wanted.any():
             exact = self._values_in(name, series.bins[is_wanted], censored)
             values, counts = _joined(exact, (values, counts))
-        return Ordered(values / series.unit, counts.cumsum())
+        ordered = Ordered(values / series.unit, counts.cumsum())
+        self._last_ordered = key, ordered
+        return ordered
 
     @cached_property
     def _first_pass(self) -> tuple[Histograms, str]:
@@ -151,32 +164,43 @@ class ExactSummary:
     def _collect(self, name: str, bins: Ints, censored: int | None) -> tuple[Ints, Ints]:
         edges = np.column_stack(bin_edges(bins))
         shift = max(0, int(edges.max()).bit_length() - _SIEVE_BITS)
-        sieve = np.zeros((int(edges.max()) >> shift) + 2, dtype=np.bool_)
+        cells = np.zeros((int(edges.max()) >> shift) + 2, dtype=np.bool_)
         for low, end in (edges >> shift).tolist():
-            sieve[low : end + 1] = True
-        maxima = [series.large.maximum for series in self.histograms.both(name) if series.large]
-        dtype = smallest(0, max(maxima))
+            cells[low : end + 1] = True
         trials = self._columns.trials
 
         def collect(first: int) -> tuple[Ints, Ints]:
-            kept = []
-            for start in range(first, min(first + _TASK_TRIALS, trials), CHUNK_MAX):
-                end = min(start + CHUNK_MAX, first + _TASK_TRIALS, trials)
-                values = self._columns.integers(name, start, end, dtype)
-                is_near = sieve.take(values >> shift, mode="clip")
-                if censored is not None:
-                    is_near &= self._columns.integers("censored", start, end, "i1") == censored
-                kept.append(values.compress(is_near))
-            return _within(bins, *np.unique(np.concatenate(kept), return_counts=True))
+            end = min(first + _TASK_TRIALS, trials)
+            chunks = self._columns.chunks(name, first, end)
+            if censored is not None:
+                flags = self._columns.chunks("censored", first, end)
+                chunks = (x[flag == censored] for x, flag in zip(chunks, flags, strict=True))
+            kept = np.concatenate([_sifted(values, cells, shift) for values in chunks])
+            return _within(bins, *np.unique(kept, return_counts=True))
 
         parts = map_on_cores(collect, range(0, trials, _TASK_TRIALS), self._jobs)
         # Each worker then merges the values that lie between two adjacent borders.
         longest = max((values for values, _ in parts), key=len)
-        step = math.ceil(longest.size / len(parts))
+        step = math.ceil(_MERGED_VALUES / len(parts))
         borders = [0, *longest[step::step], edges.max()]
         joined = map_on_cores(partial(_tally, parts), list(pairwise(borders)), self._jobs)
         values, counts = map(np.concatenate, zip(*joined, strict=True))
         return values, counts
+
+
+def _sifted(values: NDArray[np.integer], cells: Bools, shift: int) -> Ints:
+    """Return the values that a `Sieve` keeps."""
+    if engines.name() == engines.PYTHON or values.itemsize < 4:
+        wide = values.astype(np.int64)
+        return wide.compress(cells.take(wide >> shift, mode="clip"))
+    sieve = engines.load().Sieve(cells.view(np.uint8).data, shift)
+    kept = np.empty(values.size, dtype=np.int64)
+    if values.itemsize == 8:
+        count = sieve.keep(values.data, values.size, kept.data)
+    else:
+        mask = 2**32 - 1 if values.dtype == np.uint32 else -1
+        count = sieve.keep_short(values.view(np.int32).data, values.size, mask, kept.data)
+    return kept[:count].copy()
 
 
 def _within(bins: Ints, values: Ints, counts: Ints) -> tuple[Ints, Ints]:

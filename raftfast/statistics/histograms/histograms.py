@@ -25,7 +25,7 @@ from ..._util.limits import NS_PER_MS
 from ...core import constants
 from .. import summary
 from ..censoring import StopRule, TimeLimit, censoring, could_go_on
-from ..columns import COLUMNS, TIMES, TRIAL_WEIGHT, event_size, weights
+from ..columns import BLOCK, COLUMNS, TIMES, TRIAL_WEIGHT, event_size, weights
 from ..observed import Observed
 from ..rates import Tally, entry_of, tally
 from ..summary import Ordered, repeated
@@ -58,11 +58,13 @@ def count_block(builder: Any, block: Ints, sums: memoryview, first: int = 0) -> 
 
 
 def folded_digest(builder: Any, sums: memoryview, count: int) -> bytes:
-    """Return the `columns.block_digest` of one block in half the time, and overwrite `sums`."""
+    """Return the `columns.block_digest` of `count` sums in half the time, and overwrite `sums`."""
     folded = sums[: builder.fold(sums, count, TRIAL_WEIGHT)]
     if sys.byteorder == "big":
         folded = np.asarray(folded).byteswap().data
-    return hashlib.sha256(folded).digest()
+    size = BLOCK // constants.FOLD_SIZE
+    starts = range(0, len(folded), size)
+    return b"".join([hashlib.sha256(folded[at : at + size]).digest() for at in starts])
 
 
 @dataclass(frozen=True, eq=False)

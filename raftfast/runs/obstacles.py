@@ -9,7 +9,6 @@ from .. import engine as engines
 from ..core import constants
 from ..core.config import EngineConfig
 from ..core.shortcuts import lane_config
-from ..scenarios.distributions import share_above
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
 from .engine_config import engine_config
@@ -67,32 +66,34 @@ KEYS = {
 }
 """For each field of `EngineConfig` that can turn a shortcut off, the keys that determine it."""
 
-_CUTS = ("partition", "block", "isolate", "pause")
 _PROBE_TRIALS = 64
-_NEARLY_ALWAYS = 0.9
 
 
 class Obstacle(NamedTuple):
-    """A setting that turns a shortcut off, or that interrupts it if `is_partial` is true.
+    """A setting that turns a shortcut off.
 
     `setting` is a key, an environment variable, or words such as "the strategy adaptive".
     """
 
     shortcut: Literal["lanes", "quiet time"]
     setting: str
-    is_partial: bool = False
 
 
 def obstacle_of(scenario: Scenario) -> Obstacle | None:
     """Return what slows down the simulation of a scenario, or None if its shortcuts apply."""
     config = engine_config(scenario)
     worker = Worker(config, engines.name())
-    if config.stop_on not in (constants.STOP_ON_STABLE, constants.STOP_ON_DURATION):
+    if not skips_heartbeats(config):
         field = _for_lanes(worker)
         if field is None:
             return None
         return Obstacle("lanes", _setting(field, scenario))
     return _for_quiet_time(worker, scenario)
+
+
+def skips_heartbeats(config: EngineConfig) -> bool:
+    """Return whether trials outlast an election, so that quiet time decides their speed."""
+    return config.stop_on in (constants.STOP_ON_STABLE, constants.STOP_ON_DURATION)
 
 
 def _for_quiet_time(worker: Worker, scenario: Scenario) -> Obstacle | None:
@@ -103,12 +104,6 @@ def _for_quiet_time(worker: Worker, scenario: Scenario) -> Obstacle | None:
     setting = _against_heartbeats(scenario, config)
     if setting is not None:
         return Obstacle("quiet time", setting)
-    if any(config.link_losses or config.probabilities):
-        key = "network.loss" if scenario.network.loss else "network.link"
-        return Obstacle("quiet time", key, is_partial=True)
-    if any(event.do in _CUTS for event in scenario.scenario.event):
-        setting = "scenario.event, which pauses or cuts off a server,"
-        return Obstacle("quiet time", setting, is_partial=True)
     return None
 
 
@@ -128,7 +123,8 @@ def _against_heartbeats(scenario: Scenario, config: EngineConfig) -> str | None:
     longest = engine.Distributions(engine.Rng(), config.distributions, config.pool).longest
     latency_rows = config.link_latencies or [config.latency]
     latency_ns = max(longest[row] for row in latency_rows)
-    latency = f"the longest latency of network.{'link' if network.link else 'latency_ms'}"
+    longest_rows = {row for row in latency_rows if longest[row] == latency_ns}
+    latency = f"the longest latency of {_latency_key(scenario, config, longest_rows)}"
     unit_ns = max(config.tick_ns, 1)
     shortest_ns = (min(config.timeout_ranges[::4]) - 1) * unit_ns
     if config.strategy.kind and config.timers.free_running != 1:
@@ -147,14 +143,21 @@ def _against_heartbeats(scenario: Scenario, config: EngineConfig) -> str | None:
     if uses_gap and (is_lossy or latency_ns >= config.heartbeat_ns):
         strategy = _setting("strategy.formula", scenario)
         return f"{strategy} together with {'network.loss' if is_lossy else latency}"
-    if is_lossy and 2 * latency_ns >= config.heartbeat_ns:
-        return f"network.loss together with {latency}"
-    # After the first event, some message is then always in flight.
-    half_ms = scenario.timeouts.heartbeat_ms / 2
-    usual = network.latency_ms
-    overlaps = usual is not None and share_above(usual, half_ms) > _NEARLY_ALWAYS
-    setting = f"network.latency_ms above half the heartbeat interval ({half_ms:g} ms)"
-    return setting if overlaps and scenario.scenario.event else None
+    return None
+
+
+def _latency_key(scenario: Scenario, config: EngineConfig, longest_rows: set[int]) -> str:
+    """Return the key that gives some link one of these rows of the distributions."""
+    network = scenario.network
+    link_rows = config.link_latencies or ()
+    for link in network.link:
+        rows = [link_rows[i * config.nodes + j] for i, j in link.pairs()]
+        if link.latency_ms is not None and longest_rows.intersection(rows):
+            return "network.link"
+    if network.matrix is None:
+        return "network.latency_ms"
+    is_round_trip = scenario.is_given("network.matrix_rtt_ms")
+    return "network.matrix_rtt_ms" if is_round_trip else "network.matrix_ms"
 
 
 def _setting(field: str, scenario: Scenario) -> str:

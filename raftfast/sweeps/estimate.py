@@ -2,34 +2,43 @@
 
 from __future__ import annotations
 
-import threading
+import hashlib
+import random
 import time
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import NamedTuple
+from statistics import fmean
+from typing import Any, NamedTuple
 
-from .. import engine
 from ..errors import RaftfastError
-from ..runs.engine_config import engine_config
-from ..runs.worker import Worker
-from ..scenarios.simulated import Simulated
+from ..runs.trial_time import Timing, time_trials
 from ..statistics.columns import BLOCK
-from .plan import POINT_S
 from .specs.spec import Spec
 
-_POINTS = 5
+POINT_S = 5e-4
+"""The time to set up, summarise and store a point, from `bench/sweeps.py`."""
+COUNTING_S = 3e-8
+"""The time to count one trial into the histograms and the digest."""
+
+_EXAMINED_MAX = 10_000
+_TIMED = 150
+"""The number of points that are timed, unless a sweep has more groups than that."""
+_CANDIDATES = 50  # for each point that is timed
+_FIRST_PASS_S = 1.5
+_DEADLINE_S = 3.0
+_RETIMED = 5
+_POINT_LIMIT_S = 0.15
 _PILOTS = 16
 _PILOT_TRIALS = 500
-_POINT_LIMIT_S = 0.25
 
 
 class TimeEstimate(NamedTuple):
     """An estimate of the time that a sweep takes.
 
     Attributes:
-        seconds: The time that a single worker needs.
         is_known: False if some point made no measurable progress. The time is then a lower bound.
-        points: The points that were measured.
+        points: The points that were timed, the slowest first.
     """
 
     seconds: float
@@ -37,13 +46,97 @@ class TimeEstimate(NamedTuple):
     points: list[int]
 
 
-def estimate(spec: Spec, points: Sequence[int]) -> TimeEstimate:
-    """Estimate the time to run `points`, which must not be empty, by timing a few of them."""
-    chosen = sorted({points[i * (len(points) - 1) // (_POINTS - 1)] for i in range(_POINTS)})
-    measured = [_measure(spec.simulated(point), min(spec.trials, BLOCK)) for point in chosen]
-    trial_s = sum(seconds / (trials or 1) for trials, seconds in measured) / len(chosen)
-    seconds = len(points) * (trial_s * spec.trials + POINT_S)
-    return TimeEstimate(seconds, all(trials for trials, _ in measured), chosen)
+class _Point(NamedTuple):
+    """A point, with a random `rank` that depends on its values but not on their order."""
+
+    rank: int
+    number: int
+    values: tuple[tuple[str, str], ...]
+
+
+def estimate(spec: Spec, points: Sequence[int], workers: int = 1) -> TimeEstimate:
+    """Estimate the time to run `points`, which must not be empty, from a stratified sample."""
+    deadline = time.monotonic() + _DEADLINE_S
+    groups = _groups(spec, points)
+    examined = sum(len(group) for group in groups)
+    samples = _samples(groups, examined)
+    timings = _timings(spec, samples, deadline)
+
+    trial_s = {point: timing.trial_s for point, timing in timings.items()}
+    mean_s = 0.0
+    for group, sample in zip(groups, samples, strict=True):
+        timed = [trial_s[point] for point in sample if point in trial_s]
+        mean_s += fmean(timed or trial_s.values()) * len(group) / examined
+    seconds = len(points) * (POINT_S + spec.trials * (mean_s + COUNTING_S))
+    # A block of trials runs on one worker.
+    block_s = min(spec.trials, BLOCK) * max(trial_s.values())
+    is_known = all(timing.trials for timing in timings.values())
+    slowest = sorted(trial_s, key=trial_s.__getitem__, reverse=True)
+    return TimeEstimate(max(seconds / workers, block_s), is_known, [x.number for x in slowest])
+
+
+def _groups(spec: Spec, points: Sequence[int]) -> list[list[_Point]]:
+    """Group the points by their names and switches, which can change the cost a thousandfold.
+
+    The groups, and the points in each, are in the order of their ranks.
+    """
+    if len(points) > _EXAMINED_MAX:
+        points = sorted(random.Random(0).sample(points, _EXAMINED_MAX))
+    columns = spec.swept_values(points, lambda value: (repr(value), _kind_of(value)))
+    keys = sorted(columns)
+    groups: dict[object, list[_Point]] = defaultdict(list)
+    for i, number in enumerate(points):
+        values = tuple((key, columns[key][i][0]) for key in keys)
+        rank = int.from_bytes(hashlib.blake2b(repr(values).encode(), digest_size=5).digest())
+        kinds = tuple(columns[key][i][1] for key in keys)
+        groups[kinds].append(_Point(rank, number, values))
+    return sorted(sorted(group) for group in groups.values())
+
+
+def _kind_of(value: Any) -> object:
+    """Return a name as it is. For anything else, return whether it is 0, which means "off"."""
+    return value if isinstance(value, str) else not value
+
+
+def _samples(groups: Sequence[list[_Point]], examined: int) -> list[list[_Point]]:
+    """Choose points of each group, so that all values of each key occur about equally often."""
+    uses: Counter[tuple[str, str]] = Counter()
+    samples = []
+    for group in groups:
+        size = min(len(group), max(1, round(_TIMED * len(group) / examined)))
+        candidates = group[: _CANDIDATES * size]
+        sample = []
+        for _ in range(size):
+            point = min(candidates[:_CANDIDATES], key=lambda x: sum(uses[v] for v in x.values))
+            candidates.remove(point)
+            # The next choice begins with other candidates.
+            candidates = candidates[_CANDIDATES:] + candidates[:_CANDIDATES]
+            uses.update(point.values)
+            sample.append(point)
+        samples.append(sample)
+    return samples
+
+
+def _timings(spec: Spec, samples: Sequence[list[_Point]], deadline: float) -> dict[_Point, Timing]:
+    """Time the points briefly, and then the slowest again, because they decide the total."""
+
+    def timing_of(point: _Point, limit_s: float) -> Timing:
+        # Each point begins at another trial, or one unusual trial would distort all timings.
+        scenario = spec.simulated(point.number)
+        return time_trials(scenario, min(spec.trials, BLOCK), limit_s, point.rank % spec.trials)
+
+    # Every group has its turn before any group has a second turn.
+    turns = sorted((turn, point) for sample in samples for turn, point in enumerate(sample))
+    limit_s = min(_POINT_LIMIT_S, _FIRST_PASS_S / len(turns))
+    timings = {}
+    for _, point in turns:
+        timings[point] = timing_of(point, limit_s)
+        if time.monotonic() > deadline:
+            break
+    if limit_s < _POINT_LIMIT_S:
+        for point in sorted(timings, key=lambda point: timings[point].trial_s)[-_RETIMED:]:
+            timings[point] = timing_of(point, _POINT_LIMIT_S)
+    return timings
 
 
 class TimeLeft:
@@ -70,8 +163,10 @@ class TimeLeft:
         for place in sorted(places, reverse=True):
             with suppress(RaftfastError):  # The sweep itself reports a point that fails.
                 scenario = self._spec.simulated(self._points[place])
-                trials, seconds = _measure(scenario, min(self._spec.trials, _PILOT_TRIALS))
-                self._trial_s = {**self._trial_s, place: seconds / (trials or 1)}
+                timing = time_trials(
+                    scenario, min(self._spec.trials, _PILOT_TRIALS), _POINT_LIMIT_S
+                )
+                self._trial_s = {**self._trial_s, place: timing.trial_s}
 
     def seconds(self, trials_left: float, workers: int) -> float:
         """Return the time for the last `trials_left` trials, or 0 if no point has been timed."""
@@ -88,24 +183,3 @@ class TimeLeft:
             min(share * trials, BLOCK) * known[place] for place, share in shares.items()
         )
         return max(trials_left * mean_s / workers, slowest_s)
-
-
-def _measure(scenario: Simulated, count: int) -> tuple[float, float]:
-    """Run trials for at most _POINT_LIMIT_S; return how many were done, and the time they took."""
-    worker = Worker(engine_config(scenario), engine.name())
-    partly: list[tuple[float, float]] = []
-
-    def stop() -> None:
-        partly.append((worker.trials_done(), time.perf_counter() - began))
-        worker.stop()
-
-    timer = threading.Timer(_POINT_LIMIT_S, stop)
-    began = time.perf_counter()
-    timer.start()
-    try:
-        values, _ = worker.run(scenario.seed, 0, count)
-    finally:
-        timer.cancel()
-    if values.shape[1] != count:
-        return partly[0]
-    return count, time.perf_counter() - began

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from ..errors import InputError
 from ..statistics.columns import BLOCK
 from ..statistics.histograms.histograms import Histograms
+from ..version import VERSION
 
 DIGEST_BYTES = 32
 """The size in bytes of the digest for one block of trials."""
@@ -23,6 +25,16 @@ class Begun(NamedTuple):
     trials: int
     samples: bytes
     events: int = 0  # Older files lack this count.
+
+    def trials_outside(self, parts: Iterable[Part]) -> int:
+        """Return how many of the trials can be used, and are in none of a point's parts."""
+        if self.version != VERSION:
+            return 0
+        trials = self.trials
+        end = self.first + self.trials
+        for part in parts:
+            trials -= max(0, min(end, part.first + part.trials) - max(self.first, part.first))
+        return max(0, trials)
 
 
 class Part(NamedTuple):

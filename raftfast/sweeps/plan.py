@@ -19,8 +19,7 @@ from .storage.batch import HAS_BATCHES
 from .storage.store import Store
 
 POINT_S = 1e-4
-"""The approximate overhead of one point, in seconds, on top of the time for its trials. It is used
-to size tasks and to estimate the duration of a sweep."""
+"""The least overhead of one point, in seconds, on top of the time for its trials."""
 
 PIECES_MAX = 1200
 """The largest number of pieces in a task."""
@@ -208,7 +207,8 @@ class Plan:
         if (point.target - first) / self.rate >= _WHOLE_S:
             blocks = max(1, round(seconds * self.rate / BLOCK))
             point.issued = min((first // BLOCK + blocks) * BLOCK, point.target)
-        return Piece(point.point, first, point.issued - first, self._interrupted.get(point.point))
+        begun = self._interrupted.get(point.point, ())
+        return Piece(point.point, first, point.issued - first, begun)
 
     def _open_next(self) -> PointProgress | None:
         while self._unopened:

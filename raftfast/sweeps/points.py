@@ -6,7 +6,7 @@ import math
 import threading
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -31,8 +31,8 @@ from .storage.batch import HAS_BATCHES, RowBatch, encode
 from .storage.store import as_cell
 
 OVERDUE_S = 2.0
-"""The time in seconds after which a task returns early, so that its finished pieces can be
-stored."""
+"""The time in seconds after which a task that has finished a piece returns, so that its finished
+pieces can be counted and stored."""
 
 _FAILURES = (RaftfastError, MemoryError)  # These errors cause only one point to fail.
 # Summarise about this many bins at a time: enough to spread numpy's cost per call, but few enough
@@ -43,13 +43,13 @@ _BLOCK_BINS = 250_000
 class Piece(NamedTuple):
     """A unit of work: the trials first .. first + trials - 1 of one point.
 
-    `begun` holds trials of its first block that need not be run again.
+    `begun` holds the trials of the point's interrupted blocks, which need not be run again.
     """
 
     point: int
     first: int
     trials: int
-    begun: Begun | None = None
+    begun: Sequence[Begun] = ()
 
 
 @dataclass(frozen=True)
@@ -75,7 +75,7 @@ class Outcome:
             point's row.
         samples: Tuples of (point, first, count, compressed samples), if the sweep keeps samples.
         failures: The pieces that failed, each with its error message.
-        begun: For each point, the trials of a block that `Runner.stop` interrupted.
+        begun: The trials of the block that was interrupted, if any, by the number of its point.
         batch: The finished points of `Wholes`, which are then not among the parts and rows.
     """
 
@@ -111,12 +111,17 @@ class Runner:
         self.stopped = threading.Event()
         self._worker: Worker | None = None
         self._trials = 0
+        self._has_results = False
+        self._is_overdue = False
         self._builder = new_builder(self.engine)
         self._sums = np.empty(BLOCK, dtype=np.uint64).data
 
     def stop(self) -> None:
         """Make `run` return soon with the finished pieces. Safe to call from another thread."""
         self.stopped.set()
+        self._stop_worker()
+
+    def _stop_worker(self) -> None:
         if (worker := self._worker) is not None:
             worker.stop()
 
@@ -128,8 +133,8 @@ class Runner:
     def run(self, pieces: Work, overdue_s: float = math.inf) -> Outcome:
         """Run the pieces of a task.
 
-        The remaining pieces are left out of the outcome once `stop` is called or the task has run
-        for `overdue_s` seconds.
+        The remaining pieces are left out of the outcome once `stop` is called, or once the task has
+        run for `overdue_s` seconds and has finished a piece.
         """
         if isinstance(pieces, Wholes):
             return self._run_wholes(pieces, overdue_s)
@@ -137,20 +142,41 @@ class Runner:
         block: list[_Counted] = []
         collector = Collector(_BLOCK_BINS)
         until = time.monotonic() + overdue_s
-        for counted in self._count_all(pieces, outcome):
-            block.append(counted)
-            collector.add(self._builder)
-            if collector.bins > _BLOCK_BINS:
-                _summarise(block, collector.block(), outcome)
-                block = []
-                collector = Collector(_BLOCK_BINS)
-            if time.monotonic() > until:
-                break
+        with self._stopping_after(overdue_s):
+            for counted in self._count_all(pieces, outcome):
+                self._has_results = True
+                block.append(counted)
+                collector.add(self._builder)
+                if collector.bins > _BLOCK_BINS:
+                    _summarise(block, collector.block(), outcome)
+                    block = []
+                    collector = Collector(_BLOCK_BINS)
+                if time.monotonic() > until:
+                    break
         if block:
             _summarise(block, collector.block(), outcome)
         self._worker = None
         self._trials = 0
         return outcome
+
+    @contextmanager
+    def _stopping_after(self, overdue_s: float) -> Iterator[None]:
+        """Interrupt a slow piece after `overdue_s` seconds if it holds back finished pieces."""
+
+        def stop() -> None:
+            if self._has_results:
+                self._is_overdue = True
+                self._stop_worker()
+
+        self._has_results = False
+        self._is_overdue = False
+        timer = threading.Timer(min(overdue_s, threading.TIMEOUT_MAX), stop)
+        timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+            timer.join()
 
     def _run_wholes(self, work: Wholes, overdue_s: float) -> Outcome:
         trials = self.spec.trials
@@ -210,23 +236,25 @@ class Runner:
     def _count(
         self, piece: Piece, scenario: Simulated, worker: Worker, outcome: Outcome
     ) -> _Counted | None:
-        """Run the trials of a piece. After `stop`, return only its whole blocks, if it has any."""
+        """Run the trials of a piece. If it is cut short, return only its whole blocks, if any."""
         self._builder.clear()
         digests = b""
         samples = []
         events = 0
         elapsed_ns = 0
         end = piece.first + piece.trials
+        begun_by_first = {begun.first: begun for begun in piece.begun if begun.version == VERSION}
         for start in range(piece.first - piece.first % BLOCK, end, BLOCK):
-            if self.stopped.is_set():
+            if self.stopped.is_set() or self._is_overdue:
                 end = start
                 break
             count = min(BLOCK, end - start)
             skipped = max(piece.first - start, 0)
             self._trials -= skipped
             began = time.perf_counter_ns()
-            if piece.begun and piece.begun.first == start and piece.begun.version == VERSION:
-                values, handled = self._continued(piece.begun, worker, scenario.seed, count)
+            begun = begun_by_first.get(start)
+            if begun is not None:
+                values, handled = self._continued(begun, worker, scenario.seed, count)
             else:
                 values, handled = worker.run(scenario.seed, start, count)
             elapsed_ns += time.perf_counter_ns() - began

@@ -408,7 +408,7 @@ class SweepResult(Displayed, SweepColumns):
         if self.table.added:
             finished &= {*self._store.meta.figures(), *self._store.meta.stall_problems()}
         done = len(finished)
-        trials = sum(needed[0]) + sum(self._store.trials_begun().values())
+        trials = sum(needed[0]) + self._store.unfinished_trials()
         sessions = self._store.sessions()
         elapsed = sum(session["elapsed_s"] for session in sessions)
         rate = 0.0

@@ -15,6 +15,7 @@ from typing import Any
 
 from .._util.array_types import Floats
 from .._util.interrupts import recorded_interrupts
+from .._util.wording import counted
 from ..errors import Notice, RunError
 from ..statistics.histograms.histograms import block_of
 from ..version import VERSION
@@ -93,7 +94,7 @@ class _Unsaved:
     parts: list[Part] = field(default_factory=list)
     samples: list[tuple[int, int, int, bytes]] = field(default_factory=list)
     failures: list[tuple[int, str]] = field(default_factory=list)
-    begun: dict[int, Begun] = field(default_factory=dict)
+    begun: list[tuple[int, Begun]] = field(default_factory=list)
 
 
 @dataclass(eq=False)
@@ -264,7 +265,7 @@ class SweepSession:
             self.trials += trials
             self.plan.close_wholes(trials, batch.elapsed_s)
         left = sorted(set(work.points) - finished)
-        if outcome.parts or outcome.failures:
+        if outcome.parts or outcome.failures or outcome.begun:
             return self.plan.as_pieces(left)
         return replace(work, points=left)
 
@@ -275,8 +276,12 @@ class SweepSession:
         left = []
         for piece in pieces:
             done = received.get(piece[:2], 0)
-            if done < piece.trials:
-                left.append(piece._replace(first=piece.first + done, trials=piece.trials - done))
+            if done == piece.trials:
+                continue
+            rest = piece._replace(first=piece.first + done, trials=piece.trials - done)
+            if piece.point in outcome.begun:
+                rest = rest._replace(begun=[*piece.begun, outcome.begun[piece.point]])
+            left.append(rest)
         for half in filter(None, (left[::2], left[1::2])):
             self._submit(replace(task, pieces=half))
 
@@ -301,10 +306,7 @@ class SweepSession:
         """Record the results of a task, except for points that have a failed piece."""
         for piece, error in outcome.failures:
             self._fail(piece.point, error)
-        for index, begun in outcome.begun.items():  # A resumed point needs its first block first.
-            earlier = self.unsaved.begun.get(index)
-            if earlier is None or begun.first <= earlier.first:
-                self.unsaved.begun[index] = begun
+        self.unsaved.begun += outcome.begun.items()
         self.unsaved.samples += [
             sample for sample in outcome.samples if sample[0] in self.plan.open
         ]
@@ -416,6 +418,8 @@ def _resumable(store: Store, stored: Callable[[], str], points: range) -> Iterat
         if store.path == MEMORY:
             raise
         kept = f"{stored()} of {len(points):,} points are stored in {store.path}"
+        if trials := store.unfinished_trials():
+            kept += f", and {counted(trials, 'trial')} of the others"
         remedy = "run the same command again to resume"
         reasons = [str(argument) for argument in error.args]
         raise type(error)("; ".join([*reasons, kept, remedy])) from None

@@ -448,7 +448,8 @@ def test_the_interpreted_backend_can_be_interrupted() -> None:
     terminal.read()
     code, out = terminal.end()
     assert code == 130
-    assert "Interrupted after " in out
+    finished = re.search(r"Interrupted after ([\d,]+) of", out)[1].replace(",", "")
+    assert f" -n {finished} -s 1" in " ".join(out.split())
 
 
 @pytest.mark.parametrize(

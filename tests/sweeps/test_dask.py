@@ -182,8 +182,9 @@ def test_a_local_cluster_is_interrupted_quietly(tmp_path):
         with suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
     assert process.returncode == 130
-    kept = f"0 of 12 points are stored in {out}; run the same command again to resume"
-    assert without_advice(errors) == f"raftfast: interrupted; {kept}\n"
+    kept = f"0 of 12 points are stored in {out}, and {_trials(out):,} trials of the others"
+    resume = "run the same command again to resume"
+    assert without_advice(errors) == f"raftfast: interrupted; {kept}; {resume}\n"
 
 
 def _trials(path):

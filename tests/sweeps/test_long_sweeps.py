@@ -1,18 +1,21 @@
-"""Large, sampled and slow sweeps: bins, environments, damage, and the time that is left."""
+"""Large, sampled and slow sweeps: bins, environments, damage, and interruptions."""
 
 import json
 import sqlite3
 import threading
+import time
 from collections import namedtuple
+from functools import partial
 
 import numpy as np
 import pytest
 
 import raftfast
 from raftfast.runs.worker import Worker
-from raftfast.sweeps import estimate
+from raftfast.statistics.columns import BLOCK
 from raftfast.sweeps.analysis.bins import Bins, is_sampled
 from raftfast.sweeps.analysis.regions import safest
+from raftfast.sweeps.points import Piece, Runner
 from raftfast.sweeps.specs.spec import Spec
 
 from ..conftest import HAS_COMPILED
@@ -96,27 +99,83 @@ def test_a_damaged_number_changes_no_answer(column, tmp_path):
         assert (done.returncode, done.stdout) == (2, "") and "is damaged" in done.stderr
 
 
-def test_the_time_left_allows_for_a_slow_last_point(monkeypatch):
-    spec = Spec.from_dict({"trials": 100, "sweep": {"cluster.nodes": [3, 5, 7, 1001]}})
-    monkeypatch.setattr(estimate, "_measure", lambda x, trials: (trials, trials * x.cluster.nodes))
-    left = estimate.TimeLeft(spec, range(4))
-    left.measure(1)
-    assert left.seconds(300, 1) == pytest.approx(100 * (5 + 7 + 1001))
-    assert left.seconds(50, 2) == pytest.approx(50 * 1001)
+def stopped_halfway(monkeypatch, is_slow):
+    """Make the slow blocks wait halfway until their worker is stopped, the first time they run.
+
+    Returns the first trials of these blocks, and the number of trials that each call has run.
+    """
+    run, halted, counts = Worker.run, [], []
+
+    def halfway(self, seed, first, count):
+        if not is_slow(self.config) or first % BLOCK or first in halted:
+            counts.append(count)
+            return run(self, seed, first, count)
+        done = run(self, seed, first, count // 2)
+        counts.append(count // 2)
+        halted.append(first)
+        until = time.monotonic() + PATIENCE_S
+        while not self.stopped and time.monotonic() < until:
+            time.sleep(0.001)
+        return done
+
+    monkeypatch.setattr(Worker, "run", halfway)
+    return halted, counts
 
 
-def test_estimates_scale_with_the_trials_the_points_and_the_workers(monkeypatch):
-    spec = Spec.from_dict({"trials": 10**5, "sweep": {"cluster.nodes": [*range(3, 12)]}})
-    monkeypatch.setattr(estimate, "_measure", lambda x, _: (4, 4e-6 * x.cluster.nodes))
-    seconds = pytest.approx(9 * (0.7 + estimate.POINT_S))
-    assert estimate.estimate(spec, range(9)) == (seconds, True, [0, 2, 4, 6, 8])
-    left = estimate.TimeLeft(spec, range(9))
-    assert left.seconds(150_000, 3) == 0
-    left.measure(6)
-    assert left.seconds(150_000, 3) == pytest.approx((1.0 / 2 + 1.1) / 3)
-    assert left.seconds(150_000, 999) == pytest.approx(estimate.BLOCK * 11e-6)
-    monkeypatch.setattr(estimate, "_measure", lambda x, _: (x.cluster.nodes - 3, 1.0))
-    assert not estimate.estimate(spec, range(9)).is_known
+def test_a_slow_point_does_not_hold_back_finished_points(monkeypatch):
+    spec = {"trials": 20, "sweep": {"cluster.nodes": [3, 4, 5]}}
+    with raftfast.sweep(spec, jobs=1, executor="threads") as plain:
+        digests = plain["digest"].tolist()
+    runner = Runner(Spec.from_dict(spec))
+    with monkeypatch.context() as patch:
+        # The timer fires once the last point has begun.
+        halted, _ = stopped_halfway(patch, lambda config: config.nodes == 5)
+        patch.setattr("raftfast.sweeps.points.threading.Timer", partial(TimerAfter, halted))
+        outcome = runner.run([Piece(point, 0, 20) for point in range(3)], PATIENCE_S)
+    assert [part.point for part in outcome.parts] == [0, 1]
+    assert outcome.begun[2].trials == 10
+
+    halted, counts = stopped_halfway(monkeypatch, lambda config: config.nodes == 5)
+    monkeypatch.setattr("raftfast.sweeps.points.threading.Timer", partial(TimerAfter, halted))
+    with raftfast.sweep(spec, jobs=1, executor="threads") as result:
+        assert result["digest"].tolist() == digests
+    assert sum(counts) == 60 + 2  # Only the last trial before the stop is run again, twice.
+
+
+class TimerAfter(threading.Timer):
+    """A timer that fires as soon as a list is not empty."""
+
+    def __init__(self, items, _, function):
+        super().__init__(0, function)
+        self.items = items
+
+    def run(self):
+        while not self.finished.wait(0.001):
+            if self.items:
+                self.function()
+                return
+
+
+@pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")
+def test_the_unfinished_block_of_every_worker_is_stored_and_counted(tmp_path, monkeypatch):
+    spec, path = {"trials": 2 * BLOCK, "sweep": {"cluster.nodes": [5]}}, tmp_path / "s.db"
+    monkeypatch.setattr("raftfast.sweeps.session._COMMIT_S", 0.01)
+    halted, counts = stopped_halfway(monkeypatch, lambda _: True)
+
+    def interrupt(_):
+        if len(halted) == 2 and sum(counts) == BLOCK:
+            counts.append(-1)
+            raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt, match=r"s\.db, and 5,000 trials of the others; run"):
+        raftfast.sweep(spec, path, jobs=2, executor="threads", progress=interrupt)
+    with raftfast.SweepResult.open(path) as begun:
+        assert begun.status()["trials"] == BLOCK
+    counts.clear()
+    with raftfast.sweep(spec, path, jobs=2, executor="threads") as resumed:
+        assert sum(counts) == BLOCK + 4
+        assert resumed.status()["trials"] == 2 * BLOCK
+        assert resumed["digest"][0] == raftfast.run(resumed.scenario(0)).digest
 
 
 @pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the interpreted engine")

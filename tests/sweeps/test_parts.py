@@ -74,7 +74,7 @@ def test_a_split_point_resumes_from_its_stored_parts(tmp_path, monkeypatch):
         if 10 * BLOCK <= progress.trials < trials - 7:
             raise KeyboardInterrupt
 
-    with pytest.raises(KeyboardInterrupt, match=r"^0 of 1 points are stored in .*parts\.db; "):
+    with pytest.raises(KeyboardInterrupt, match=r"^0 of 1 points are stored in .*parts\.db, and "):
         sweep(spec_of(trials), path, jobs=1, executor="threads", progress=interrupt)
     with SweepResult.open(path) as result:
         before = result.status()["trials"]

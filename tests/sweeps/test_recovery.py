@@ -136,7 +136,8 @@ def test_an_interrupted_sweep_stops_and_reports_its_saved_results(spec, tmp_path
     _, errors = process.communicate(timeout=PATIENCE_S)
     assert process.returncode == 130
     kept = f"{len(contents(out))} of 48 points are stored in {out}"
-    assert errors.strip().splitlines()[-1] == f"raftfast: interrupted; {kept}; {RESUME}"
+    last = errors.strip().splitlines()[-1]
+    assert last.startswith(f"raftfast: interrupted; {kept}") and last.endswith(f"; {RESUME}")
     # A file that was closed properly has no log.
     assert [path.name for path in tmp_path.iterdir()] == [out.name]
 

@@ -12,7 +12,6 @@ from ...scenarios import builtin
 from ...scenarios.caveats import begins_too_late
 
 if TYPE_CHECKING:
-    from ...runs.obstacles import Obstacle
     from ...scenarios.distributions import Distribution
     from ...scenarios.faults import TimedFault
     from ...scenarios.scenario import Scenario
@@ -162,14 +161,6 @@ def _times(times: Distribution) -> str:
 
 def parameter(value: float | tuple[float, ...]) -> str:
     return f"[{', '.join(map(parameter, value))}]" if isinstance(value, tuple) else f"{value:g}"
-
-
-def obstacle_text(obstacle: Obstacle) -> str:
-    """Return a clause that says which setting makes the simulator do without which shortcut."""
-    if obstacle.shortcut == "lanes":
-        return f"{obstacle.setting} turns off the lanes, which compute several elections at once"
-    verb = "interrupts" if obstacle.is_partial else "turns off"
-    return f"{obstacle.setting} {verb} the skipping of uneventful heartbeats"
 
 
 def strategy_argument(scenario: Scenario) -> str:

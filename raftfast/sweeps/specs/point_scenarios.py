@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 _SHOWN_MAX = 200
 _TRIED_MAX = 20
+_KEPT_MAX = 2000
 _CHECKS_MAX = 20_000  # Checking this many points takes about a second.
 
 
@@ -63,6 +64,8 @@ class PointScenarios:
         )
         self._has_one_seed = parts.common_random_numbers and "seed" not in self.grid.keys
         self._last: Scenario | None = None
+        # A [[point]] shares no tables, so each of a dozen checks would build its scenario again.
+        self._explicit: dict[int, Scenario] = {}
         self._comparable: dict[tuple[str, str], Any] = {}
 
     def point(self, index: int) -> Point:
@@ -74,11 +77,16 @@ class PointScenarios:
         return Point(index, name, dict(values))
 
     def scenario(self, index: int) -> Scenario:
+        if index in self._explicit:
+            return self._explicit[index]
         point = self.point(index)
         try:
-            return self.scenario_with(point.values)
+            scenario = self.scenario_with(point.values)
         except InputError as error:
             raise self.point_error(point, error) from None
+        if index >= len(self.grid) and len(self._explicit) < _KEPT_MAX:
+            self._explicit[index] = scenario
+        return scenario
 
     def simulated(self, index: int) -> Simulated:
         """Return the parts of a point's scenario that the simulator needs, if the sweep is valid.

@@ -11,6 +11,7 @@ import msgspec
 import numpy as np
 
 from ...errors import InputError
+from ...statistics.columns import BLOCK
 from ..part import Begun
 from . import column_sums
 from .results_file import Count, Duration, ResultsFile
@@ -119,17 +120,24 @@ class MetaTable:
     def drop_figures(self, point: int) -> None:
         self.file.db.execute("DELETE FROM meta WHERE key = ?", (f"{_FIGURES}{point}",))
 
-    def begun_trials(self) -> dict[int, Begun]:
-        """Return the trials that an interruption left in the middle of a block, by point."""
-        return self._by_point(_BEGUN, Begun)
+    def begun_trials(self) -> dict[int, list[Begun]]:
+        """Return the trials that interruptions left in the middle of blocks, by point."""
+        by_point: dict[int, list[Begun]] = {}
+        for name, begun in self._json_rows(_BEGUN, Begun).items():
+            point = name.partition("/")[0]  # Before 0.9.0, the name had no block.
+            if point.isdecimal():
+                by_point.setdefault(int(point), []).append(begun)
+        return by_point
 
-    def keep_begun(self, trials: Mapping[int, Begun]) -> None:
-        for point, begun in trials.items():
-            self.file.set_meta(f"{_BEGUN}{point}", msgspec.json.encode(begun).decode())
+    def keep_begun(self, trials: Iterable[tuple[int, Begun]]) -> None:
+        for point, begun in trials:
+            key = f"{_BEGUN}{point}/{begun.first // BLOCK}"
+            self.file.set_meta(key, msgspec.json.encode(begun).decode())
 
     def drop_begun(self, points: Iterable[int]) -> None:
         for point in self.begun_trials().keys() & points:
-            self.file.db.execute("DELETE FROM meta WHERE key = ?", (f"{_BEGUN}{point}",))
+            key = f"{_BEGUN}{point}"
+            self.file.db.execute("DELETE FROM meta WHERE key = ? OR key GLOB ?", (key, f"{key}/*"))
 
     def sums(self) -> column_sums.Sums:
         """Return the stored `column_sums`, or zeros if they are missing or unusable."""

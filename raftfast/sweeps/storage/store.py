@@ -205,6 +205,15 @@ class Store:
         query = "SELECT point, sum(trials) FROM part GROUP BY point"
         return dict(self.file.select(query, (Count, Count)))
 
+    def unfinished_trials(self) -> int:
+        """Return how many trials are stored beside those of finished points."""
+        total = sum(self.trials_begun().values())
+        for point, blocks in self.meta.begun_trials().items():
+            parts = [part for part in (self.whole(point), *self.parts(point)) if part is not None]
+            for begun in blocks:
+                total += begun.trials_outside(parts)
+        return total
+
     def parts(self, point: int) -> list[Part]:
         query = "SELECT * FROM part WHERE point = ? ORDER BY first"
         return [self._part(row) for row in self.file.select(query, _PART, point)]

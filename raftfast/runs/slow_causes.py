@@ -1,0 +1,137 @@
+"""Finds out why a run is slow, by timing its scenarios with and without each suspected setting."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ..errors import RaftfastError
+from ..scenarios.scenario import Scenario
+from ..statistics.columns import BLOCK
+from .engine_config import engine_config
+from .obstacles import Obstacle, obstacle_of, skips_heartbeats
+from .trial_time import time_trials
+
+TIMED_MAX = 12
+"""The largest number of scenarios that are timed."""
+
+_LIMIT_S = 0.05
+_SLOW_SHARE = 0.1  # A scenario is slow if it takes this share of the slowest scenario's time.
+_FACTOR_MIN = 2.0  # Timings this short cannot show a smaller effect.
+_CUTS = ("partition", "block", "isolate", "pause")
+_OFF_AT_ZERO = ("network.loss", "network.duplicate", "node.process_ms", "scenario.writes_per_s")
+
+
+class Cause(NamedTuple):
+    """A setting without which the timed scenarios were `factor` times as fast.
+
+    `setting` is a key, with a clause if only one aspect of the key was removed.
+    """
+
+    setting: str
+    factor: float
+
+    @property
+    def is_off_at_zero(self) -> bool:
+        return self.setting in _OFF_AT_ZERO
+
+
+class Diagnosis(NamedTuple):
+    """Why some scenarios are slow.
+
+    Attributes:
+        obstacles: The settings that turn a shortcut off in a slow scenario.
+        causes: The settings that proved to cost time, the costliest first.
+        trials: The number of trials per scenario with which the run would take as long as it does.
+        is_complete: Whether every scenario was timed.
+    """
+
+    obstacles: list[Obstacle]
+    causes: list[Cause]
+    trials: float
+    is_complete: bool
+
+
+def diagnose(scenarios: Sequence[Scenario]) -> Diagnosis:
+    """Time some of the scenarios, which must not be empty. This takes about a second at most."""
+    # The run may be calling a user's strategy at this moment.
+    if not any(scenario.timeouts.code for scenario in scenarios):
+        with suppress(RaftfastError):  # The run itself reports a trial that fails.
+            return _by_timing(scenarios)
+    return Diagnosis(_obstacles(scenarios), [], scenarios[0].trials, is_complete=False)
+
+
+def _by_timing(scenarios: Sequence[Scenario]) -> Diagnosis:
+    timed = _most_varied(scenarios)
+    times_s = [_seconds(scenario) for scenario in timed]
+    least_s = _SLOW_SHARE * max(times_s)
+    slow = [scenario for scenario, s in zip(timed, times_s, strict=True) if s >= least_s]
+    causes = []
+    for setting in dict.fromkeys(
+        setting for scenario in slow for setting, _ in _suspects(scenario)
+    ):
+        without_s = sum(map(_seconds_without, timed, times_s, [setting] * len(timed)))
+        if sum(times_s) >= _FACTOR_MIN * without_s:
+            causes.append(Cause(setting, sum(times_s) / without_s))
+    causes.sort(key=lambda cause: -cause.factor)
+    one_each_s = sum(s / scenario.trials for scenario, s in zip(timed, times_s, strict=True))
+    trials = sum(times_s) / one_each_s
+    return Diagnosis(_obstacles(slow), causes, trials, is_complete=len(timed) == len(scenarios))
+
+
+def _most_varied(scenarios: Sequence[Scenario]) -> list[Scenario]:
+    """Return up to TIMED_MAX scenarios, and prefer those that could be slow for other reasons."""
+    if len(scenarios) <= TIMED_MAX:
+        return list(scenarios)
+    by_reasons = {}
+    for scenario in scenarios:
+        settings = tuple(setting for setting, _ in _suspects(scenario))
+        by_reasons[obstacle_of(scenario), settings] = scenario
+    return list(by_reasons.values())[:TIMED_MAX]
+
+
+def _obstacles(scenarios: Sequence[Scenario]) -> list[Obstacle]:
+    return list(dict.fromkeys(filter(None, map(obstacle_of, scenarios))))
+
+
+def _seconds(scenario: Scenario) -> float:
+    """Return how long one worker needs for all trials of a scenario."""
+    return scenario.trials * time_trials(scenario, min(scenario.trials, BLOCK), _LIMIT_S).trial_s
+
+
+def _seconds_without(scenario: Scenario, seconds: float, setting: str) -> float:
+    """Return `_seconds` without a suspected setting, or `seconds` if it cannot be removed."""
+    keys = dict(_suspects(scenario)).get(setting)
+    if keys is None:
+        return seconds
+    try:
+        return _seconds(scenario.replace(**keys))
+    except RaftfastError:
+        return seconds
+
+
+def _suspects(scenario: Scenario) -> Iterator[tuple[str, Mapping[str, Any]]]:
+    """Yield each setting that can slow down quiet time, with the keys that remove the setting."""
+    config = engine_config(scenario)
+    if not skips_heartbeats(config):
+        return
+    for key in _OFF_AT_ZERO:
+        if scenario.value(key):
+            yield key, {key: 0}
+    if config.timers.free_running:
+        yield "timeouts.timer, with a new timeout at each expiry,", {"timeouts.timer": "redraw"}
+    if config.timers.jitter_window:
+        yield "timeouts.timer, with its jitter windows,", {"timeouts.timer": "redraw"}
+    if len(set(config.poll_range)) > 1:
+        yield "timeouts.poll_ms, with a random time for each poll,", {"timeouts.poll_ms": 0}
+    if scenario.timeouts.formula:
+        yield f"the strategy {scenario.strategy}", {"timeouts.strategy": "uniform"}
+    tables = scenario.to_dict()
+    links = tables["network"].get("link", [])
+    if any(link.get("loss") for link in links):
+        yield "the loss of network.link", {"network.link": [{**link, "loss": 0} for link in links]}
+    events = tables["scenario"].get("event", [])
+    others = [event for event in events if event["do"] not in _CUTS]
+    if len(others) < len(events):
+        yield "scenario.event, which pauses or cuts off a server,", {"scenario.event": others}

@@ -1,0 +1,63 @@
+"""Times a few trials of a scenario, to predict how long many trials will take."""
+
+from __future__ import annotations
+
+import sys
+import threading
+import time
+from typing import NamedTuple
+
+from .. import engine as engines
+from ..core import constants
+from ..scenarios.simulated import Simulated
+from ..statistics.columns import BLOCK
+from .engine_config import engine_config
+from .worker import Worker
+
+_FIRST_ELECTIONS = 32
+_GROWTH = 16
+_PATIENCE_S = 0.04  # How much longer than planned a timing may take to finish its trials.
+# CPU time leaves out other threads and processes, but advances in steps of 16 ms on Windows.
+_clock = time.perf_counter if sys.platform == "win32" else time.thread_time
+
+
+class Timing(NamedTuple):
+    """The `trials` that were done in some `seconds`, with the finished part of a long trial."""
+
+    trials: float
+    seconds: float
+
+    @property
+    def trial_s(self) -> float:
+        """The time of one trial. It is a lower bound if `trials` is 0."""
+        return self.seconds / (self.trials or 1)
+
+
+def time_trials(scenario: Simulated, trials: int, limit_s: float, first: int = 0) -> Timing:
+    """Run up to `trials` trials from number `first` on, for about `limit_s` seconds at most."""
+    worker = Worker(engine_config(scenario), engines.name())
+    running: list[float] = []
+
+    def stop() -> None:
+        running.append(worker.trials_done())
+        worker.stop()
+
+    has_fixed_duration = worker.config.stop_on == constants.STOP_ON_DURATION
+    size = min(trials, 1 if has_fixed_duration else _FIRST_ELECTIONS)
+    done = 0
+    seconds = 0.0
+    timer = threading.Timer(limit_s + _PATIENCE_S, stop)
+    began = _clock()
+    timer.start()
+    try:
+        while size > 0:
+            values, _ = worker.run(scenario.seed, first + done, size)
+            seconds = max(_clock() - began, 1e-9)
+            if values.shape[1] < size:
+                return Timing(done + max(running[0], values.shape[1]), seconds)
+            done += size
+            affordable = int((limit_s - seconds) * done / seconds)
+            size = min(trials - done, affordable, _GROWTH * done, BLOCK)
+    finally:
+        timer.cancel()
+    return Timing(done, seconds)

@@ -1,0 +1,82 @@
+"""The estimate of a sweep's duration, with a formula in place of the clock."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from raftfast.runs.trial_time import Timing
+from raftfast.sweeps import estimate
+from raftfast.sweeps.specs.spec import Spec
+
+AXES = {
+    "preset": ["etcd-3.5", "consul", "ratis"],
+    "under": ["leader-crash", "slow-member", "rejoin"],
+    "cluster.nodes": [3, 5, 7, 9],
+    "network.loss": [0, 0.001, 0.01],
+    "network.latency_ms": list(range(1, 21)),
+}
+
+
+def timed_by(monkeypatch, trial_s):
+    monkeypatch.setattr(estimate, "time_trials", lambda point, *_: Timing(4, 4 * trial_s(point)))
+
+
+def cliff(values):
+    """A cost of which one in 14 points has nearly all."""
+    is_slow = values["under"] == "slow-member" and values["preset"] == "ratis"
+    return 1e-6 * values["cluster.nodes"] * (1e4 if is_slow and values["network.loss"] else 1)
+
+
+def test_the_estimate_covers_every_value_in_any_order(monkeypatch):
+    monkeypatch.setattr(estimate, "_DEADLINE_S", float("inf"))
+    monkeypatch.setattr(Spec, "simulated", Spec.effective_values)
+    timed_by(monkeypatch, cliff)
+    rng = random.Random(1)
+    shuffled = {key: rng.sample(AXES[key], len(AXES[key])) for key in reversed(AXES)}
+    estimates = []
+    for axes in (AXES, shuffled):
+        spec = Spec.from_dict({"trials": 1000, "sweep": axes})
+        seconds, is_known, points = estimate.estimate(spec, range(spec.size))
+        timed = [spec.effective_values(point) for point in points]
+        assert is_known and len(timed) < spec.size / 10
+        assert all({values[key] for values in timed} == set(AXES[key]) for key in AXES)
+        assert [cliff(values) for values in timed] == sorted(map(cliff, timed), reverse=True)
+        estimates.append(seconds)
+    real_s = 1000 * sum(cliff(spec.effective_values(point)) for point in range(spec.size))
+    assert estimates[0] == estimates[1] == pytest.approx(real_s, rel=0.15)
+
+
+def test_points_that_were_not_reached_cost_as_much_as_the_others(monkeypatch):
+    monkeypatch.setattr(estimate, "_DEADLINE_S", -1)
+    timed_by(monkeypatch, lambda _: 1.0)
+    spec = Spec.from_dict({"trials": 100, "sweep": {"preset": AXES["preset"]}})
+    seconds, _, points = estimate.estimate(spec, range(3))
+    assert (seconds, len(points)) == (pytest.approx(300, rel=1e-3), 1)
+
+
+def test_estimates_scale_with_the_trials_the_points_and_the_workers(monkeypatch):
+    monkeypatch.setattr(estimate, "_DEADLINE_S", float("inf"))
+    spec = Spec.from_dict({"trials": 10**5, "sweep": {"cluster.nodes": list(range(3, 12))}})
+    timed_by(monkeypatch, lambda point: 1e-6 * point.cluster.nodes)
+    seconds = 9 * (0.7 + 10**5 * estimate.COUNTING_S + estimate.POINT_S)
+    slowest_first = list(range(8, -1, -1))
+    assert estimate.estimate(spec, range(9), 3) == (pytest.approx(seconds / 3), True, slowest_first)
+    assert estimate.estimate(spec, range(9), 999).seconds == pytest.approx(estimate.BLOCK * 11e-6)
+    left = estimate.TimeLeft(spec, range(9))
+    assert left.seconds(150_000, 3) == 0
+    left.measure(6)
+    assert left.seconds(150_000, 3) == pytest.approx((1.0 / 2 + 1.1) / 3)
+    assert left.seconds(150_000, 999) == pytest.approx(estimate.BLOCK * 11e-6)
+    monkeypatch.setattr(estimate, "time_trials", lambda x, *_: Timing(x.cluster.nodes - 3, 1.0))
+    assert not estimate.estimate(spec, range(9)).is_known
+
+
+def test_the_time_left_allows_for_a_slow_last_point(monkeypatch):
+    spec = Spec.from_dict({"trials": 100, "sweep": {"cluster.nodes": [3, 5, 7, 1001]}})
+    timed_by(monkeypatch, lambda point: point.cluster.nodes)
+    left = estimate.TimeLeft(spec, range(4))
+    left.measure(1)
+    assert left.seconds(300, 1) == pytest.approx(100 * (5 + 7 + 1001))
+    assert left.seconds(50, 2) == pytest.approx(50 * 1001)

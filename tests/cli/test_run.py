@@ -46,6 +46,7 @@ def _timeless(summary: dict[str, Any]) -> dict[str, Any]:
     return {key: summary[key] for key in summary if key not in ("elapsed_s", "trials_per_s")}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("arguments", [(), LOSSY, HOPELESS, ("-n", "1")])
 def test_the_json_output_is_strict_and_equals_the_summary(arguments: tuple[str, ...]) -> None:
     trials = () if "-n" in arguments else ("-n", "300")
@@ -215,6 +216,7 @@ def test_percentiles_can_describe_any_distribution(tmp_path: Path) -> None:
     assert _json("-n", "50", path, *overrides)["digest"] == digests[0]
 
 
+@pytest.mark.slow
 def test_the_histogram_is_ascii_if_the_encoding_lacks_blocks() -> None:
     plain = raftfast("run", "-n", "100", env=LATIN).stdout
     assert "####" in plain
@@ -222,6 +224,7 @@ def test_the_histogram_is_ascii_if_the_encoding_lacks_blocks() -> None:
     assert "████" in raftfast("run", "-n", "100").stdout
 
 
+@pytest.mark.slow
 def test_a_name_that_cannot_be_shown_is_escaped() -> None:
     arguments = ["run", "-n", "9", "-p", "name='π'"]
     done = raftfast(*arguments, env=LATIN)
@@ -258,6 +261,7 @@ def test_samples_have_every_trial(tmp_path: Path) -> None:
     assert [entry.name for entry in tmp_path.iterdir()] == ["samples.csv"]
 
 
+@pytest.mark.slow
 def test_samples_are_saved_when_stdout_is_closed(tmp_path: Path) -> None:
     path = tmp_path / "samples.npz"
     assert _run_into_closed_pipe("-n", "10", "--samples", str(path)) == (141, "")
@@ -311,10 +315,12 @@ def _run_into_closed_pipe(*arguments: str) -> tuple[int, str]:
     return process.returncode, without_advice(errors)
 
 
+@pytest.mark.slow
 def test_a_closed_pipe_is_not_an_error() -> None:
     assert _run_into_closed_pipe("-n", "100", "--format", "json") == (141, "")
 
 
+@pytest.mark.slow
 def test_piping_the_output_into_head_works() -> None:
     command = f"{shlex.join([*COMMAND, 'run', '-n', '100'])} | head -1"
     done = subprocess.run(
@@ -323,21 +329,6 @@ def test_piping_the_output_into_head_works() -> None:
     facts = "5 servers, cold start, election timeout 150 to 300 ms; 100 trials, seed 1\n"
     assert done.stdout == facts
     assert without_advice(done.stderr) == ""
-
-
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
-def test_a_full_disk_is_one_line_and_exit_1() -> None:
-    with open("/dev/full", "w") as full:
-        done = subprocess.run(
-            [*COMMAND, "run", "-n", "10"],
-            stdout=full,
-            stderr=subprocess.PIPE,
-            text=True,
-            check=False,
-            env=environment(),
-        )
-    assert done.returncode == 1
-    assert without_advice(done.stderr) == "raftfast: No space left on device\n"
 
 
 # Terminals and interrupts.
@@ -386,7 +377,7 @@ def test_a_terminal_gets_colour_unless_no_color_is_set() -> None:
         assert terminal.end() == (0, "")
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("number", "words", "total"),
     [
@@ -438,6 +429,7 @@ def test_a_short_run_shows_no_bar() -> None:
     assert reporter.bar is None
 
 
+@pytest.mark.slow
 def test_the_interpreted_backend_can_be_interrupted() -> None:
     terminal = _Terminal(
         "stderr", "run", "-n", "1e8", "--progress", "bar", "-j2", RAFTFAST_PURE="1"

@@ -31,7 +31,7 @@ def built_in(name: str, nodes: int) -> list[Scenario]:
     return scenarios
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "nodes"), [*zip(preset.names(), cycle((3, 5)), strict=False)])
 def test_built_in_scenarios(name, nodes):
     scenarios = built_in(name, nodes) or built_in(name, Scenario.preset(name).cluster.nodes)
@@ -48,13 +48,13 @@ def test_random_clusters_that_run_for_long(seed):
         shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("quirk", shortcut_scenarios.QUIRKS)
 def test_every_preset_agrees_with_every_quirk(quirk, both):
     shortcuts.compare_every_preset(shortcut_scenarios.running_cluster, quirk, 1)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(4))
 def test_random_clusters_with_cuts(seed):
     for scenario, first in islice(shortcuts.scenarios(shortcut_scenarios.cut_cluster, seed), 40):
@@ -69,7 +69,7 @@ def test_most_heartbeats_beside_a_cut_are_skipped(name, cut):
     assert worker.ensemble.quiet_time.events > 0.94 * events
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(4))
 def test_random_clusters_with_long_round_trips_and_pauses(seed):
     cases = shortcuts.scenarios(shortcut_scenarios.distant_cluster, seed)
@@ -103,7 +103,7 @@ def test_long_round_trips_and_pauses_do_not_prevent_skipping(keys, load):
     assert worker.ensemble.quiet_time.events > 0.95 * events
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(4))
 def test_random_clusters_whose_timeouts_follow_the_gaps(seed):
     cases = shortcuts.scenarios(shortcut_scenarios.cluster_with_gaps, seed)
@@ -111,7 +111,7 @@ def test_random_clusters_whose_timeouts_follow_the_gaps(seed):
         shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(3))
 @pytest.mark.parametrize("generator", shortcut_scenarios.SPECIAL_CLUSTERS)
 def test_random_clusters_with_a_server_in_trouble(generator, seed):
@@ -120,6 +120,7 @@ def test_random_clusters_with_a_server_in_trouble(generator, seed):
         shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("name", "fault", "share"),
     [
@@ -140,6 +141,7 @@ def test_most_events_beside_a_server_in_trouble_are_skipped(name, fault, share):
     assert worker.ensemble.quiet_time.events > share * events
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("key", ["network.latency_ms", "node.process_ms"])
 @pytest.mark.parametrize(
     "distribution",

@@ -8,6 +8,8 @@ import threading
 import time
 from concurrent.futures import FIRST_COMPLETED, wait
 
+import pytest
+
 from raftfast.sweeps import executors
 from raftfast.sweeps.points import Piece
 from raftfast.sweeps.specs.spec import Spec
@@ -16,6 +18,7 @@ from ..support.sweeps import SPEC
 from ..support.time_limits import PATIENCE_S
 
 
+@pytest.mark.slow
 def test_workers_that_are_stopped_hand_back_what_they_finished(monkeypatch):
     # However slow the machine, they do not end before they have answered.
     monkeypatch.setattr("raftfast._util.interrupts._GRACE_S", 60.0)

@@ -85,7 +85,7 @@ def test_exports_have_the_names_of_points(tmp_path):
         assert "alpha" in command("export", "s.db", "--format", form, cwd=tmp_path).stdout
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "column", ["election_ms.p99", "election_ms.p99.high", "network.latency_ms"]
 )

@@ -19,6 +19,7 @@ from ..errors import InputError, Notice, RaftfastError
 from ..readers.reading import collecting
 from ..version import VERSION
 from . import repetitions, usage
+from .completion import complete_files
 from .invocation import TYPED
 from .messages import advise, advise_readings
 from .options import accept_quiet
@@ -62,7 +63,7 @@ class _Group(click.Group):
             command = getattr(importlib.import_module(".results", __name__), cmd_name)
         else:
             command = importlib.import_module(f".{cmd_name}", __name__).command
-        return accept_quiet(command)
+        return complete_files(accept_quiet(command))
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         if not args and not ctx.resilient_parsing:

@@ -75,6 +75,8 @@ class LongCommand(click.Command):
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         sections: dict[str, list[tuple[str, str]]] = {}
         for parameter in self.get_params(ctx):
+            if isinstance(parameter, click.Argument):
+                continue  # The usage line has it, although click gives it a row since 8.5.1.
             if record := parameter.get_help_record(ctx):
                 name = _headings.get(parameter, OUTPUT_SECTION)
                 sections.setdefault(name, []).append(record)

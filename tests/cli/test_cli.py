@@ -250,6 +250,7 @@ def test_a_scenario_source_round_trips_through_its_command_line(source: Scenario
         ("raftfast strategies pol", {"poll", "poll-own-draw"}),
         ("raftfast strategies timeouts.tick", {"timeouts.tick_ms", "timeouts.tick_phase"}),
         ("raftfast run --format js", {"json"}),
+        *((f"raftfast {name} pap", {"paper"}) for name in ("run", "sweep", "rank", "check")),
     ],
 )
 def test_shell_completion_offers_the_matching_words(
@@ -263,6 +264,38 @@ def test_shell_completion_offers_the_matching_words(
     with pytest.raises(SystemExit, match="0"):
         main([])
     assert {line.partition(",")[2] for line in capsys.readouterr().out.splitlines()} == wanted
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        *("run", "sweep", "status", "top", "export", "merge", "compare", "rank", "check"),
+        *("history", "measure", "trace", "tune", "init", "live"),
+        *("check --against", "sweep -o", "compare --file", "history --checks", "run --plot"),
+    ],
+)
+def test_shell_completion_leaves_file_names_to_the_shell(words, monkeypatch, capsys) -> None:
+    for name, value in completing(f"raftfast {words} base").items():
+        monkeypatch.setenv(name, value)
+    with pytest.raises(SystemExit, match="0"):
+        main([])
+    assert capsys.readouterr().out == "file,base\n"
+
+
+def test_shell_completion_offers_files_beside_presets(tmp_path, monkeypatch, capsys) -> None:
+    (tmp_path / "paper-3.toml").touch()
+    monkeypatch.chdir(tmp_path)
+    for name, value in completing("raftfast run pap").items():
+        monkeypatch.setenv(name, value)
+    with pytest.raises(SystemExit, match="0"):
+        main([])
+    assert capsys.readouterr().out.split() == ["plain,paper", "plain,paper-3.toml"]
+
+
+@pytest.mark.parametrize("name", ["run", "sweep", "top", "compare", "rank", "check", "measure"])
+def test_the_section_on_output_lists_only_options(name) -> None:
+    section = raftfast(name, "--help").stdout.partition("\nOutput:\n")[2]
+    assert section.startswith("  -")
 
 
 @pytest.mark.slow

@@ -2,7 +2,7 @@
 
     python validation/leaderboard.py
 
-The page holds the ranking and the plot of `raftfast rank PRESET --suite` for two presets. This
+The page holds the ranking of `raftfast rank PRESET --suite` for two presets. This
 takes a few minutes on two cores. Afterwards, check that the text around them still holds.
 """
 
@@ -14,15 +14,15 @@ import sys
 from pathlib import Path
 
 DOCS = Path(__file__).parents[1] / "docs"
-PRESETS = {"paper": "leaderboard-paper.svg", "etcd-3.5": "leaderboard-etcd.svg"}
+PRESETS = ("paper", "etcd-3.5")
 
 
 def main() -> None:
     """Replace the block of each preset."""
     page = DOCS / "background/leaderboard.md"
-    for preset, picture in PRESETS.items():
+    for preset in PRESETS:
         command = ["raftfast", "rank", preset, "--suite"]
-        arguments = [sys.executable, "-m", *command, "--plot", str(DOCS / "images" / picture)]
+        arguments = [sys.executable, "-m", *command]
         output = subprocess.run(arguments, check=True, stdout=subprocess.PIPE, text=True).stdout
         start = f"```text\n$ {' '.join(command)}\n"
         setup, _answer, ranking, *_ = output.split("\n\n")

@@ -30,12 +30,30 @@ def typed(value: Any) -> Any:
     return value
 
 
+_NUMBER = re.compile(r"\d+(?:[.,]\d+)*(?:e[-+]?\d+)?")
+_NUMBER_MAX = 20
+"""A longer run of digits is an identifier, of which a part is better than nothing."""
+
+
 def shorten(text: str, most: int) -> str:
-    """Return a string as one line of at most `most` characters, without its middle if necessary."""
+    """Return a string as one line of at most `most` characters, without its middle if necessary.
+
+    A number is kept or left out as a whole, because a part of it would read as another number.
+    """
     text = in_line(text)
     if len(text) <= most:
         return text
-    return f"{text[: most - most // 2 - 1]}\N{HORIZONTAL ELLIPSIS}{text[-(most // 2) :]}"
+    head_end = most - most // 2 - 1
+    tail_start = len(text) - most // 2
+    for digits in _NUMBER.finditer(text):
+        start, end = digits.span()
+        if end - start > _NUMBER_MAX:
+            continue
+        if start < head_end < end:
+            head_end = start
+        if start < tail_start < end:
+            tail_start = end
+    return f"{text[:head_end]}\N{HORIZONTAL ELLIPSIS}{text[tail_start:]}"
 
 
 def shorten_all(names: Sequence[str], most: int) -> list[str]:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass, replace
 
 from .._util.pickles import with_defaults
-from .._util.wording import at_least, fitting_unit, number, number_text, signed
+from .._util.wording import at_least, decimals, fitting_unit, number, number_text, signed
 from ..comparisons.benchmark_runs import short_metric
 from ..comparisons.metrics import AGAINST, is_rate
 from ..comparisons.verdicts import detectable, rounded
@@ -201,13 +202,17 @@ class CheckResult:
         Without a baseline, the string shows the new value and its interval. If neither value is
         known, the string is empty.
         """
+        return self._values("->", precision=UNKNOWN)
+
+    def _values(self, arrow: str, precision: Ends) -> str:
+        """Return `values`, with only the digits that the interval `precision` supports."""
         if self.value is None and self.reference is None and not any(self.at_least):
             return ""
         unit, unit_ms = self._unit()
 
         def text(value: float | None, least: float | None = None) -> str:
             if value:
-                value = value / unit_ms
+                value = _supported(value, precision) / unit_ms
             if least:
                 least = least / unit_ms
             return figure_text(self.metric, value, least)
@@ -216,7 +221,7 @@ class CheckResult:
         if self.reference is not None or self.at_least[0] is not None:
             before = text(self.reference, self.at_least[0])
             if self.at_least == UNKNOWN:
-                return f"{before} -> {now}{unit}"
+                return f"{before} {arrow} {now}{unit}"
             return f"was {before}, now {now}{unit}"
         low, high = self.ends
         if self.at_least[1] is not None or low == high:
@@ -247,6 +252,16 @@ class CheckResult:
         if self.words:
             parts.append(f"({self.words})")
         return " ".join(parts)
+
+
+def _supported(value: float, ends: Ends) -> float:
+    """Round a value to the second digit of its margin of error, but keep three digits."""
+    low, high = ends
+    if low is None or high is None or not 0 < high - low < math.inf or not math.isfinite(value):
+        return value
+    places = decimals([ends], digits=2, least=0, most=15)
+    third_digit = 2 - math.floor(math.log10(abs(value)))
+    return round(value, max(places, third_digit))
 
 
 def benchmark_title(name: str) -> str:

@@ -19,7 +19,6 @@ from .options import RunOptions, examples, per_month, run_options, stall_options
 from .output import output_option, picture_options, show
 from .scenario_options import (
     ScenarioSource,
-    complete_preset,
     formulas_of,
     keys_option,
     parse_axes,
@@ -60,9 +59,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
         "raftfast rank paper -L nodes=3,5 -L latency=1,20",
     ),
 )
-@click.argument(
-    "word", required=False, metavar="[SCENARIO.toml|PRESET]", shell_complete=complete_preset
-)
+@click.argument("word", required=False, metavar="[SCENARIO.toml|PRESET]")
 @strategy_option("Repeatable.  [default: all named strategies]", multiple=True)
 @heading("Search")
 @click.option(
@@ -202,14 +199,14 @@ def command(
                 **options,
             )
     except RankingInterrupted as interrupt:
-        _write(interrupt.leaderboard, settings, is_complete=False)
+        _write(interrupt.leaderboard, settings)
         raise KeyboardInterrupt from None
     except InputError as error:
         option = _OPTIONS.get(error.key or "")
         if error.source is None and option:
             raise InputError(error.problem, key=option) from None
         raise
-    _write(board, settings, is_complete=True, save=save)
+    _write(board, settings, save)
 
 
 def _announce(seconds: float) -> None:
@@ -262,25 +259,12 @@ def _environments(
     return scenarios[0], environments
 
 
-def _write(
-    board: Leaderboard, settings: RunOptions, is_complete: bool, save: str | None = None
-) -> None:
-    """Print the ranking, and write its files. After Ctrl-C, a plot has only one point per curve."""
+def _write(board: Leaderboard, settings: RunOptions, save: str | None = None) -> None:
+    """Print the ranking, and write its files."""
     from ..ranking.report import LeaderboardReport
-    from ..ranking.result import curves
-    from .progress import reporting
+    from ..ranking.saved_winner import winner_file
 
-    limit = board.needless_per_month
-    points = {
-        standing.strategy: [(limit, standing.figure(board.by))] for standing in board.standings
-    }
-    report = LeaderboardReport(board, points)
-    try:
-        if is_complete and (asked("plot") or asked("report")):
-            with reporting(0, "fits for the plot") as progress:
-                report.curves = curves(board, settings.jobs, progress)
-    finally:
-        show(report, settings.trials, board.to_dict()["seed"])
+    show(LeaderboardReport(board), settings.trials, board.to_dict()["seed"])
     if save is not None:
         if not board.standings[0].place:
             problem = "no strategy is ranked, so there is no winner to save"
@@ -288,5 +272,5 @@ def _write(
                 problem += "; to save a strategy that fails the checks, add --no-verify"
             raise InputError(problem, key="--save")
         with whole_file(save, "--save") as file:
-            file.write(board.scenario()._toml(save).encode())
+            file.write(winner_file(board.scenario(), save).encode())
         advise(f"saved {board.standings[0].strategy} as {save}")

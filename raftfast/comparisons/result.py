@@ -171,14 +171,23 @@ class Compared(Displayed):
     labels: Mapping[str, str] | None = field(default=None, compare=False)
 
     def __repr__(self) -> str:
-        """Return one line with the most important difference between the first two sides."""
-        pair, *others = self.pairs
-        row = (self.shown_rows(pair) or pair.rows)[0]
+        """Return one line with the main difference between the best side and the reference."""
+        pair, *others = sorted(self.pairs, key=self._main_cost)
+        row = self._main_row(pair)
         names = " with ".join(repr(name) for name in (pair.name, self.reference))
         words = row.verdict if row.verdict == "undecided" else row.words
         by = f"{self.by} " if self.by else ""
         more = f", and {len(others)} more" if others else ""
         return f"<Compared {by}{names}: {row.metric} {words}{more}>"
+
+    def _main_row(self, pair: PairwiseResult) -> Comparison:
+        return (self.shown_rows(pair) or pair.rows)[0]
+
+    def _main_cost(self, pair: PairwiseResult) -> float:
+        row = self._main_row(pair)
+        if row.ratio is None:
+            return math.inf
+        return -row.ratio if Metric.of(row.metric).is_better_if_larger else row.ratio
 
     def __getitem__(self, name: str) -> Result:
         """Return the run of the simulated side with this name, or raise KeyError."""

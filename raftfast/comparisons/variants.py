@@ -41,6 +41,18 @@ _OWN = "its own"
 AnySource = TypeVar("AnySource", bound=Source)
 
 
+class KeyLabel(str):
+    """A label such as "nodes=3, loss=0.1". `values` has the text of each key, by its short name."""
+
+    values: Mapping[str, str]
+
+    @classmethod
+    def of(cls, values: Mapping[str, str]) -> KeyLabel:
+        label = cls(", ".join(f"{key}={text}" for key, text in values.items()))
+        label.values = values
+        return label
+
+
 @dataclass(frozen=True)
 class Variant(Generic[AnySource]):
     """A scenario to compare.
@@ -199,7 +211,7 @@ def _variant(
     scenario = _built(source, {key: options[key] for key in varied})
     texts = dict(origin) | {key: _text(value, scenario) for key, value in values.items()}
     name = ", ".join(f"{key}={text}" for key, text in texts.items())
-    label = ", ".join(f"{short_name(key)}={text}" for key, text in texts.items())
+    label: str = KeyLabel.of({short_name(key): text for key, text in texts.items()})
     if list(texts) == ["strategy"]:
         name = label = _strategy_name(values["strategy"], base, scenario)
     return Variant(name, source, scenario, label, (*origin, *varied))

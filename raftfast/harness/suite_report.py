@@ -36,7 +36,7 @@ class FaultSuiteReport(Report):
         numbers = [f"variant {place}" for place in range(1, len(self.names) + 1)]
         rows = [row for name, fault in self.result.faults.items() for row in _rows(name, fault)]
         header = ["fault", "verdict", "result", *numbers]
-        table = Table(header, rows, left=(0, 1, 2), vital=range(len(header)))
+        table = Table(header, rows, left=(0, 1, 2))
         numbered = zip(numbers, self.names, strict=True)
         key = joined([f"{number} is {name}" for number, name in numbered])
         sections: list[list[Item]] = [[Strong(self._headline())], [table, f"V{key[1:]}."]]

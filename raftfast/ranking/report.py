@@ -8,7 +8,18 @@ from typing import Any
 
 from .._util.units import DAY_MS
 from .._util.wording import counted, joined, number, time
-from ..output.reports.document import Aside, Document, Figure, Item, Lines, Report, Strong, Table
+from ..output.reports.document import (
+    Aside,
+    Document,
+    Figure,
+    Hint,
+    Item,
+    Lines,
+    Report,
+    Strong,
+    Table,
+    Topic,
+)
 from ..output.reports.rates import crashes_text, often, stalls_text
 from ..output.reports.words import differing_keys, shell, strategy_argument
 from ..runs.long_run.stalls import own_stalls
@@ -17,7 +28,8 @@ from ..scenarios.formulas import HISTORY, names_in
 from ..scenarios.named_strategies import named
 from ..scenarios.scenario import Scenario
 from ..sweeps.export import as_text
-from .result import SHARES_STATE, Curves, Leaderboard, Standing, curves as simulate_curves
+from .result import SHARES_STATE, Leaderboard, Standing
+from .saved_winner import winner_file
 from .verification import Verification
 
 _FIGURES = {
@@ -26,7 +38,6 @@ _FIGURES = {
     "failover_p99_ms": ("p99", "99th percentile of failovers"),
 }
 """The heading and the description of each figure."""
-_NAME_MAX = 20
 _ENVIRONMENTS_MAX = 14
 _USUAL = "uniform"
 _CLOSE = 1.1
@@ -34,16 +45,13 @@ _CLOSE = 1.1
 
 
 class LeaderboardReport(Report):
-    """The ranking of strategies. Without `curves`, a plot first has to simulate them."""
+    """The ranking of strategies."""
 
-    def __init__(self, board: Leaderboard, curves: Curves | None = None) -> None:
+    def __init__(self, board: Leaderboard) -> None:
         self.board = board
-        self.curves = curves
         self.ranked = [one for one in board.standings if one.place]
         self.failed = [one for one in board.standings if one.verdict == "failed"]
         self.is_single = len(board.environments) == 1
-        long = [one.strategy for one in board.standings if len(one.strategy) > _NAME_MAX]
-        self.labels = {name: f"strategy {i}" for i, name in enumerate(long, 1)}
 
     def document(self, width: int | None = None) -> Document:
         board = self.board
@@ -58,7 +66,10 @@ class LeaderboardReport(Report):
         sections.append([self._problem(one) for one in unranked if not one.verification])
         if not self.is_single and self.ranked:
             sections.append(self._by_environment())
-        return Document([*sections, self._notes(), self.repeat()], self._about())
+        sections.append(self._notes())
+        if width is None:
+            sections.append([Topic("Verification"), *self._audits()])
+        return Document([*sections, self.repeat()], self._about())
 
     def json(self) -> object:
         return self.board.to_dict()
@@ -71,16 +82,12 @@ class LeaderboardReport(Report):
     def figure(self) -> Figure:
         from .plot import draw_leaderboard
 
-        curves = simulate_curves(self.board) if self.curves is None else self.curves
         facts = "; ".join(self._about()) + ("; geometric means" if not self.is_single else "")
         what = _FIGURES[self.board.by][1]
-        return draw_leaderboard(self.board, curves, self._findings()[0], facts, what)
+        return draw_leaderboard(self.board, _USUAL, self._findings()[0], facts, what)
 
     def files(self) -> Mapping[str, str]:
-        return {"The winner": self.board.scenario().to_toml()} if self.ranked else {}
-
-    def _name(self, one: Standing) -> str:
-        return self.labels.get(one.strategy, one.strategy)
+        return {"The winner": winner_file(self.board.scenario())} if self.ranked else {}
 
     def _about(self) -> list[str]:
         board = self.board
@@ -133,16 +140,34 @@ class LeaderboardReport(Report):
         if self.failed:
             names = [one.strategy for one in self.failed]
             texts.append(f"{joined(names)} failed the checks; see below.")
+        texts += self._verification()
         for one in self.ranked:
-            if one.place == 1 and one.verification:
-                texts += passed(one, one.verification, board.scenario(one.strategy))
-            elif one.place == 1:
-                texts.append(f"{one.strategy} was not verified under cut links or in a plain run.")
+            if one.place == 1:
+                if one.verification:
+                    texts += doubts(one, one.verification, board.scenario(one.strategy))
             elif one.on_bounds and one.figure(board.by) < _CLOSE * self.ranked[0].figure(board.by):
                 texts.append(
                     f"{one.strategy} is close behind, and was held at a bound of "
-                    f"{joined(one.on_bounds)}. With a wider range (-P), it might win."
+                    f"{joined(one.on_bounds)}. With a wider range, it might win."
                 )
+        return list(dict.fromkeys(texts))
+
+    def _verification(self) -> list[str]:
+        winners = [one for one in self.ranked if one.place == 1]
+        unverified = [one.strategy for one in winners if not one.verification]
+        if not winners:
+            return []
+        if unverified:
+            verb = "was" if len(unverified) == 1 else "were"
+            return [f"{joined(unverified)} {verb} not verified under cut links or in a plain run."]
+        subject = "The winner" if len(winners) == 1 else "The winners"
+        return [f"{subject} passed an audit by plain runs and a search for lasting faults."]
+
+    def _audits(self) -> list[str]:
+        texts = []
+        for one in self.ranked:
+            if one.verification:
+                texts += passed(one, one.verification)
         return list(dict.fromkeys(texts))
 
     def _weakness(self, best: Standing) -> str:
@@ -178,24 +203,25 @@ class LeaderboardReport(Report):
                 (fit,) = one.fits.values()
                 low_ms, high_ms = self.board.timeouts_ms(one.strategy)
                 scales = [number(fit.scale), f"{number(low_ms)} to {number(high_ms)}"]
-            label = f"{one.place or '-':>2} {self._name(one)}"
+            label = f"{one.place or '-':>2} {one.strategy}"
             rows.append([label, *cells, *scales, _setting(one)])
         has_settings = any(row[-1] for row in rows)
         setting = "setting" if has_settings else ""
         header = ["", headings[0], "+/-", *headings[1:], *factor, setting]
-        return Table(header, rows, (0, -1), is_prose=has_settings)
+        other_figures = (4, 3)
+        return Table(header, rows, (0, -1), is_prose=has_settings, spare=other_figures)
 
     def _key(self) -> list[Item]:
         text = "Times are in ms"
         text += "" if self.is_single else ", as geometric means over the environments"
         text += '. "tail" is the mean of the slowest tenth, and +/- gives a 95 % interval.'
         if self.is_single:
-            text += " The factor is timeouts.scale, and gives the timeouts that --save writes."
+            text += " The factor is timeouts.scale."
         if len({one.place for one in self.ranked}) < len(self.ranked):
             text += " Strategies with the same place tie."
         if any(one.on_bounds for one in self.board.standings):
             text += " A value with * lies on a bound of the search."
-        return [Aside(text), *(Aside(f"{label}: {name}") for name, label in self.labels.items())]
+        return [Aside(text)]
 
     def _problem(self, one: Standing) -> str:
         text = f"{one.strategy} is not ranked, because it {one.problem}."
@@ -221,13 +247,15 @@ class LeaderboardReport(Report):
         board = self.board
         names = list(board.environments)
         if len(names) > _ENVIRONMENTS_MAX:
-            return [f"To see each of the {len(names)} environments, use --format csv or json."]
+            return [
+                Hint(f"To see each of the {len(names)} environments, use --format csv or json.")
+            ]
         is_numbered = max(map(len, names)) > 10
         headings = [f"({i})" for i in range(1, len(names) + 1)] if is_numbered else names
         best = {name: _fastest(self.ranked, board.by, name) for name in names}
         rows = []
         for one in self.ranked:
-            row = [self._name(one)]
+            row = [one.strategy]
             for name in names:
                 mark = "" if board.differ(one, best[name], name) else "*"
                 row.append(mark + number(one.figure(board.by, name)))
@@ -248,13 +276,14 @@ class LeaderboardReport(Report):
             if one.on_bounds:
                 keys = joined([f"-P {key}=LOW..HIGH" for key in one.on_bounds])
                 notes.append(
-                    f"The best setting of {one.strategy} lies on a bound. To search further, add "
-                    f"{keys}. Extreme settings can fail in environments that were not simulated."
+                    f"The best setting of {one.strategy} lies on a bound. More extreme settings "
+                    "can fail in environments that were not simulated."
                 )
+                notes.append(Hint(f"To search further, add {keys}."))
             if any(fit.saved_scale > 1.002 * fit.scale for fit in one.fits.values()):
                 notes.append(
                     "Timeouts are whole ticks, so the figures are interpolated between two steps "
-                    "of the factor. --save rounds up to the next step."
+                    "of the factor. The timeouts shown are rounded up to the next step."
                 )
         larger = [
             one.strategy
@@ -270,8 +299,9 @@ class LeaderboardReport(Report):
         if board.stalls is None:
             notes.append(
                 "The lengths of the stalls are an assumption: their median is a quarter of the "
-                "shortest timeout. To describe your cluster, add --stalls and --stall-ms."
+                "shortest timeout."
             )
+            notes.append(Hint("To describe your cluster, add --stalls and --stall-ms."))
         return notes
 
 
@@ -296,14 +326,27 @@ def _setting(one: Standing) -> str:
     )
 
 
-def passed(one: Standing, checks: Verification, scenario: Scenario) -> list[str]:
-    """Return what a winner was checked for, and what the checks cannot promise."""
+def passed(one: Standing, checks: Verification) -> list[str]:
+    """Return what a strategy was checked for."""
     nodes = max(checks.scopes)
-    length = time(min(audit.each_ms for audit in checks.audits))
     texts = [
-        f"{one.strategy} passed an audit by plain runs of {length}, and the search for faults "
-        f"(with {counted(nodes, 'server')}, {checks.scopes[nodes]})."
+        f"{one.strategy} passed an audit by plain runs of {_length(checks)}, and the search for "
+        f"faults (with {counted(nodes, 'server')}, {checks.scopes[nodes]})."
     ]
+    if checks.shared_faults:
+        faults = counted(checks.shared_faults, "fault")
+        texts.append(f"Under {faults}, even uniform timeouts can stay without a working leader.")
+    return texts
+
+
+def _length(checks: Verification) -> str:
+    return time(min(audit.each_ms for audit in checks.audits))
+
+
+def doubts(one: Standing, checks: Verification, scenario: Scenario) -> list[str]:
+    """Return the weaknesses of a winner, and what its checks cannot promise."""
+    length = _length(checks)
+    texts = []
     if slow := checks.slow:
         texts.append(
             f"However, {one.strategy} is slow if the servers that usually win fail ({slow.fault}). "
@@ -312,9 +355,6 @@ def passed(one: Standing, checks: Verification, scenario: Scenario) -> list[str]
         )
     if checks.flaw:
         texts.append(checks.flaw)
-    if checks.shared_faults:
-        faults = counted(checks.shared_faults, "fault")
-        texts.append(f"Under {faults}, even uniform timeouts can stay without a working leader.")
     history = sorted(HISTORY & names_in(scenario.timeouts.formula or "0"))
     if scenario.timeouts.code or (history and one.strategy not in named()):
         reason = f"reads {joined(history)}" if history else "is code"

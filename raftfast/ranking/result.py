@@ -3,29 +3,24 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from statistics import NormalDist
 from typing import Any
 
-from .._util.aliases import Progress
 from .._util.displayed import Displayed
 from ..runs.long_run.expectation import FAILOVERS
 from ..runs.long_run.stalls import MONTH_MS, Stalls, own_stalls, steady
 from ..scenarios.scenario import Scenario
 from ..statistics.differences import ALPHA
 from ..version import VERSION
-from .bracket import SLOPE
 from .entrants import RATIO, Entrant, KeyValues
 from .fit import SCALE, Fitted
-from .scheduler import run_together
-from .search import Attempt, Contest, Steps
+from .search import Contest
 from .verification import Verification
 
 _ERROR_MIN = 0.002
 """No figure counts as more precise than this share, which is about the error of interpolating."""
-_CURVE = (4.0, 0.25)
-"""The further points of a plotted curve, as multiples of the limit on needless elections."""
 _DOWN = 10
 """In a saved scenario, a crashed server returns after this many times the p99 of the failover."""
 SHARES_STATE = "shares state between its servers, which the servers of a real cluster cannot do"
@@ -300,38 +295,3 @@ def placed(board: Leaderboard) -> Leaderboard:
 def _place_and_weakness(one: Standing) -> tuple[float, bool]:
     is_weak = one.verification is not None and one.verification.is_weak
     return one.place or math.inf, is_weak
-
-
-Curves = Mapping[str, Sequence[tuple[float, float]]]
-"""For each strategy, its needless elections a month and its failover in ms at several factors."""
-
-
-def curves(board: Leaderboard, jobs: int | None = None, progress: Progress | None = None) -> Curves:
-    """Simulate each ranked strategy at a higher and a lower limit on needless elections."""
-    contest = board._contest
-    numbers = {entrant.name: i for i, entrant in enumerate(contest.entrants)}
-    ranked = {numbers[one.strategy]: one for one in board.standings if one.place}
-    steps = {i: _curve(contest, i, one) for i, one in ranked.items()}
-    fits = dict.fromkeys(ranked, len(_CURVE) * len(board.environments))
-    found = dict(run_together(contest.run, steps, fits, jobs, progress))
-    return {one.strategy: found[i] for i, one in ranked.items()}
-
-
-def _curve(contest: Contest, entrant: int, one: Standing) -> Steps[list[tuple[float, float]]]:
-    setting = tuple(one.searched.items())
-    size = 2 * contest.search_size
-    points = [_curve_point(list(one.fits.values()), contest.limit, contest.by)]
-    for share in _CURVE:
-        guesses = enumerate(fit.guess * share ** (-1 / SLOPE) for fit in one.fits.values())
-        fits = yield [
-            Attempt(entrant, i, setting, size, guess, True, share) for i, guess in guesses
-        ]
-        if not any(fit.problem for fit in fits):
-            points.append(_curve_point(fits, share * contest.limit, contest.by))
-    return sorted(points)
-
-
-def _curve_point(fits: Sequence[Fitted], limit: float, by: str) -> tuple[float, float]:
-    """A larger factor is drawn at the limit, because its own rate may be too low to measure."""
-    rates = (limit if fit.smallest_scale else fit.expectation.needless_per_month for fit in fits)
-    return geometric_mean(rates), geometric_mean(getattr(fit.expectation, by) for fit in fits)

@@ -56,7 +56,6 @@ class Attempt(NamedTuple):
     size: int
     guess: float | None
     is_final: bool = False
-    share_of_limit: float = 1.0
 
 
 Position = tuple[float, ...]
@@ -80,14 +79,13 @@ class Contest:
         """Fit a factor. All settings meet the same random numbers, and winners meet fresh ones."""
         seed = (self.seed + 2 * attempt.environment + attempt.is_final) & SEED_MAX
         scenario = self.entrants[attempt.entrant].scenario(attempt.environment, attempt.setting)
-        limit = self.limit * attempt.share_of_limit
         crashes = self.crashes * (1 if attempt.is_final else _SEARCH_CRASHES)
         scenario = scenario.replace(seed=seed)
         return best_factor(
             scenario,
-            fit(scenario, limit, crashes, attempt.size, attempt.guess),
+            fit(scenario, self.limit, crashes, attempt.size, attempt.guess),
             self.by,
-            limit=limit,
+            limit=self.limit,
             crashes=crashes,
             size=attempt.size,
             resolution=_RESOLUTION if attempt.is_final else _SEARCH_RESOLUTION,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -143,7 +144,7 @@ def test_few_trials_do_not_show_that_something_never_occurs(here: Folder) -> Non
     words = " ".join(done.out.split())
     assert done.code == 0
     assert "no threshold is breached, but 3 could not be decided" in words
-    assert "undecided leader_changes.mean <= 0.033 0 (0 to 0.38415), about 110 more" in words
+    assert "undecided leader_changes.mean <= 0.033 0 (0 to 0.384), about 110 more" in words
     assert "no number of trials shows that a mean is 0; use needless_campaigns.max" in words
     assert "p99 needs at least 368 trials" in words
     assert "ok leader_changes.mean" in " ".join(here.check("-n", 120).out.split())
@@ -207,6 +208,29 @@ def test_a_failed_run_names_the_scenario(here: Folder, monkeypatch: pytest.Monke
     assert done.err.startswith('raftfast: scenario "lan": trial ')
     assert done.err.count("\n") == 1
     assert not (here.path / "b.json").exists()
+
+
+def test_saving_says_so_and_warns_only_of_what_will_stay_unchecked(here: Folder) -> None:
+    limits = '[thresholds]\np50 = "<= +5%"\n"leader_changes.mean" = "<= +10%"\n'
+    (here.path / "raftfast.toml").write_text(f'{limits}[[scenario]]\nname = "a"\npreset = "etcd"')
+    words = " ".join(here.check("--save", "b.json", "-n", 100).out.split())
+    assert "Baseline saved in b.json: 1 scenario; however, 1 threshold will stay unchecked" in words
+    assert re.search(r"saved election_ms.p50 <= \+5% 1\d{3} ms \(\d+ to \d+\)", words)
+    assert "unchecked leader_changes.mean" in words
+    assert "no baseline" not in words
+
+
+@pytest.mark.parametrize(
+    ("key", "named"),
+    [
+        ("election-timeout=1200", "election-timeout: 1000 in the baseline, 1200 now"),
+        ("election_ms=[1200,2400]", "timeouts.election_ms: [1000, 2000] in the baseline"),
+    ],
+)
+def test_a_change_is_named_as_the_user_gave_it(here: Folder, key: str, named: str) -> None:
+    here.check("etcd", "-n", 20, "--save", "b.json")
+    done = here.check("etcd", "-n", 20, "-p", key, "--against", "b.json", "--allow-changed")
+    assert named in done.out
 
 
 NOT_COMPARABLE = {

@@ -106,7 +106,7 @@ def test_markdown_has_one_table(here: Folder) -> None:
     assert r"a\|b, 100%: \<&> " in rows[2]
     assert "| `election_ms.p50` |" in rows[2]
     assert rows[2].endswith("| `<= +5%` | **breached** |")
-    assert any("timeouts.election" in line and line.startswith("- ") for line in lines)
+    assert any("timeouts.election" in line and line.startswith("Changed in ") for line in lines)
 
 
 def test_json_is_what_github_action_benchmark_reads(here: Folder) -> None:

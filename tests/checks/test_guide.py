@@ -48,7 +48,6 @@ PULL_REQUEST = """
 """
 
 EXPECTED = {
-    "Measured elections": (0, "Nothing changed in 2 scenarios"),
     "A benchmark suite": (
         3,
         "test[changed] 1.00 s 1.30 s +30.0 % breached test[removed] 1.00 s removed "
@@ -58,6 +57,7 @@ EXPECTED = {
         3,
         "threads.2 1.00 s 1.30 s +30.0 % breached threads.1 1.02 s 1.04 s +2.0 % ok",
     ),
+    "Measured elections": (0, "Nothing changed in 2 scenarios"),
 }
 """The exit code of each section's script, and a part of its output."""
 

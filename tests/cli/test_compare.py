@@ -249,7 +249,7 @@ def test_points_of_a_sweep_can_be_compared(here, capsys, results):
     assert rows[0].startswith("timeouts.timer,name,metric,reference,")
     assert len(rows) == 1 + len(groups)
     out = compare(capsys, results, "--by", "network.loss")
-    assert "unpaired; for a paired comparison" in out
+    assert "each, unpaired" in out
     assert "averages over 2 groups of points" in " ".join(out.split())
     assert all(len(line) <= 80 for line in out.splitlines() if results not in line)
     assert "timeouts.timer = keep" in compare(

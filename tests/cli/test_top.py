@@ -67,7 +67,7 @@ def test_the_heading_describes_the_scenario_that_all_points_share():
         assert facts(result) == "etcd-3.5, leader crash; 1 trial per point, seed 1"
 
 
-@pytest.mark.parametrize("points", [1, 3, 4])
+@pytest.mark.parametrize("points", [1, 3])
 def test_the_table_is_transposed_if_its_rows_are_too_wide(points: int):
     lines = table(ranking(*range(100, 100 + 20 * points, 20), keys=7))
     assert lines[0] == f"The points with the smallest {P99}"
@@ -270,12 +270,10 @@ def test_a_table_has_the_columns_that_fit_the_terminal(
     for width in (50, 80, 120, 250):
         monkeypatch.setenv("COLUMNS", str(width))
         text = raftfast("top", swept, "--where", "network.loss<=0").stdout
-        table, _, left_out = text.partition("single points")[2].partition(
-            "These columns are not shown:"
-        )
+        table, _, _ = text.partition("single points")[2].partition("To see ")
         assert max(map(len, table.splitlines()[3:])) <= width
         heads[width] = next(line for line in table.splitlines() if line.startswith("point")).split()
-        assert ("messages.mean" in left_out) == (width < 250)
+        assert ("messages" not in table) == (width < 250)
     assert len(heads[50]) < len(heads[80]) < len(heads[120]) < len(heads[250])
     # Columns that were asked for are never left out.
     monkeypatch.setenv("COLUMNS", "60")

@@ -162,7 +162,9 @@ def test_compare_says_if_strategies_are_not_on_equal_terms(words, warning):
 def test_the_most_available_strategy_comes_first():
     words = ["--scenario", "deaf", "--strategy", "all", "--metrics", "rate.availability", "-n", "3"]
     lines = run_command("compare", "paper", *words).stdout.splitlines()
-    shares = [float(x[1]) for line in lines if (x := re.fullmatch(r"[a-z-]+ +[*~]?([\d.]+)", line))]
+    shares = [
+        float(x[1]) for line in lines if (x := re.fullmatch(r"[a-z-]+ +[*~]?([\d.]+) .*", line))
+    ]
     assert len(shares) > 10 and shares == sorted(shares, reverse=True)
 
 

@@ -199,7 +199,7 @@ def test_the_options_of_a_single_fault_are_refused(rows, option):
 @pytest.mark.slow
 def test_the_recipe_of_the_guide_gates_a_pull_request(rows):
     guide = (ROOT / "docs/guides/checks-in-ci.md").read_text()
-    recipe = guide.partition("## From a Raft binary to a gate")[2].partition("\n## ")[0]
+    recipe = guide.partition("## From a Raft binary to a gate")[2].partition("\n##")[0]
     system, job, test = re.findall(r"```(?:toml|bash|py)\n(.*?)```", recipe, re.S)
     Path("raft.toml").write_text(system)
     Path("base").mkdir()

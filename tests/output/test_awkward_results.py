@@ -357,7 +357,8 @@ def test_the_marks_of_a_thin_tail_do_not_depend_on_the_order_of_the_sides():
     others = ["braft", "nuraft", "pysyncobj", "openraft"]
     for first in ["jraft", "ratis"], ["ratis", "jraft"]:
         text = checked_text(raftfast.compare(*first, *others, n=700))
-        assert re.search(r"jraft [\d.]+ [\d.]+ ", text) and re.search(r"ratis \*[\d.]+ \d", text)
+        assert re.search(r"jraft [\d.]+ [^*~]+ ratis|jraft [\d.]+ [^*~]+ braft", text)
+        assert re.search(r"ratis \*[\d.]+ [^*~]+ (jraft|braft)", text)
 
 
 @pytest.mark.slow

@@ -6,9 +6,7 @@ import pytest
 
 from raftfast.comparisons.metric_rows import Comparison
 from raftfast.comparisons.result import PairwiseResult
-from raftfast.output.formats import table
 from raftfast.output.reports import metrics
-from raftfast.output.reports.document import Listing
 
 
 def row(metric="election_ms.mean", reference=100.0, value=90.0, ci95=(-12.0, -8.0), **others):
@@ -116,20 +114,3 @@ def test_the_sentence_has_differences_then_equal_and_undecided_metrics():
         "any difference in messages is below 1 %",
         "the result is undecided for first terms without a leader",
     ]
-
-
-def on_terminal(*items):
-    """The lines of a report of these items."""
-    return table.text(Listing(lambda _: items)).splitlines()
-
-
-@pytest.mark.parametrize("count", [4, 7])
-def test_a_wide_table_shortens_names_and_drops_columns(count):
-    names = [f"{x}.mean" for x in ("campaigns", "messages", "needless_campaigns", "split_terms")]
-    rows = tuple(map(row, [*names, "lost.mean", "terms.mean", "pre_campaigns.mean"][:count]))
-    pairs = [PairwiseResult(f"{'b' * 30}{i}{'b' * 40}", {}, 100, True, rows) for i in range(2)]
-    pairs += [PairwiseResult("c" * 90, {}, 100, True, rows)]
-    lines = on_terminal(*metrics.SideTable("a", pairs, lambda pair: pair.rows).items(80))
-    assert max(map(len, lines)) <= 80 and "" not in lines
-    assert len({line.split()[0] for line in lines if line.startswith("b")}) == 2
-    assert "add --format md" in " ".join(lines)

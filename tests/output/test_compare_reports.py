@@ -107,12 +107,12 @@ def points(*rows, **more):
 
 def test_groups_of_points_are_counted_by_their_verdicts():
     rows = [row(verdict="higher")] * 3 + [row(more_trials=x, **OPEN) for x in (50, 1234)] + [row()]
-    expected = """100 to 2,000 trials each, unpaired; ... averages over 6 groups ...
+    expected = """100 to 2,000 trials each, unpaired ... averages over 6 groups ...
         k=5 | election_ms.mean | 1 | 3 | 0 | 2 | 0.90 / ... Left out: 4 groups ...
         each of the 6 groups"""
     assert_says(points(*rows, skipped=4), expected, ["g = 0"])
-    assert_says(points(*[row()] * 12), "g = 11", ["To see each"], width=None)
-    assert_says(points(*[row()] * 13), "To see each of the 13 groups", ["g = 0"], width=None)
+    assert_says(points(*[row()] * 12), "g = 11", ["too many"], width=None)
+    assert_says(points(*[row()] * 13), "The 13 groups are too many", ["g = 0"], width=None)
 
 
 @pytest.mark.parametrize(

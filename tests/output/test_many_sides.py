@@ -27,7 +27,7 @@ def test_every_strategy_has_a_row_and_one_without_a_leader_does_not_set_the_scal
     assert (next(iter(rows)), rows["fixed"]) == ("dynatune", "no leader")
     uniform, slots = (compared[x].estimate("election_ms.mean").value for x in ("uniform", "slots"))
     assert rows["uniform (reference)"] == f"{uniform:.0f}"
-    assert rows["slots"] == f"{slots:.0f}, \N{MINUS SIGN}{100 * (1 - slots / uniform):.0f} %"
+    assert rows["slots"] == f"{slots:.0f} (\N{MINUS SIGN}{100 * (1 - slots / uniform):.0f} %)"
     assert max(axes.get_xlim()[1] for axes in (mean, p99, curves)) < 2500
     assert len(curves.get_legend().texts) == 4
 

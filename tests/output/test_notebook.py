@@ -138,7 +138,8 @@ def test_a_sweep_prints_its_best_points(tmp_path: Path) -> None:
     with raftfast.sweep(SWEEP, tmp_path / "sweep.db", jobs=1) as sweep:
         printed = command("top", "sweep.db", cwd=tmp_path).stdout.split("\n\n")
         answer, doubts, *tables = f"{sweep}\n".split("\n\n")
-        assert [answer, *tables] == [printed[0], *printed[2:]]
+        assert printed[-1].startswith("To see 4 more columns")
+        assert [answer, *tables] == [printed[0], *printed[2:-2], f"{printed[-2]}\n"]
         assert "raftfast.sweep(" in doubts and "raftfast sweep" in printed[1]
     assert str(sweep) == repr(sweep)
 

@@ -33,7 +33,7 @@ def test_a_steady_run_reports_the_time_between_incidents():
     _, usual, most = map(time, np.sort(result.samples["longest_outage_ms"]))
     expected = f"""has {changes / 3:.2f} changes of leader ... median of {usual} and a maximum of
         {most}. ... its lease {lost:.0f} times in 3 trials,
-        ... for {time(away / lost)} on average. This excludes crashes; ...
+        ... for {time(away / lost)} on average. This excludes crashes. ...
         changes of leader | {changes / 3:.2f} | ... pre-votes | {needless / 3:.2f} |"""
     assert_says(RunReport(result), expected, ["worst trial", "--preset", "No server stalls"])
     result = result.extended(30)

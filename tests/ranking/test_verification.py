@@ -118,7 +118,7 @@ def test_rotating_slots_get_stuck_only_where_uniform_timeouts_do(pre_vote):
         "rotating-slots", scenario={"preset": "paper", "protocol.pre_vote": pre_vote}
     )
     assert board.standings[0].verdict == "passed"
-    assert ("even uniform timeouts" in text) == (pre_vote == "on")
+    assert ("even uniform timeouts" in board._repr_html_()) == (pre_vote == "on")
     assert ("rare faults" in text) == (pre_vote == "off") and "is slow" not in text
 
 

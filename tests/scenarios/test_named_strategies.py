@@ -14,6 +14,7 @@ import raftfast
 from raftfast import InputError, Scenario
 from raftfast.output.reports import metrics
 from raftfast.output.reports.comparison import ComparisonReport
+from raftfast.output.reports.side_tables import SideTables
 from raftfast.scenarios import preset
 from raftfast.scenarios.named_strategies import named
 
@@ -242,7 +243,7 @@ def test_every_cell_of_a_comparison_is_the_value_of_its_run_or_empty(variants, c
             if cell is not None and row["metric"] not in metrics.AGAINST:
                 expected = of_run(*summaries[name], row["metric"])
                 assert float(cell) == pytest.approx(expected), (name, row["metric"])
-    table = report.answer.sides(report.compared.pairs).items(80)[0]
+    table = SideTables(report.answer, report.compared.pairs, 80).values()[0]
     for name, *cells in table.rows:
         for metric, cell in zip(
             report.answer.sides(report.compared.pairs).metrics, cells, strict=True

@@ -29,7 +29,6 @@ NOT_FOLLOWED = {
         "does not apply to --suite",
         "--suite: {}",
         "::notice",
-        "--save rounds up",
         "(ping -q?)",
         "--per cannot group",
         "--failed-if overrules",

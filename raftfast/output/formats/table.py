@@ -12,14 +12,26 @@ from shutil import get_terminal_size
 
 import click
 
+from ..._util.arguments import is_command
 from ..._util.printable import in_line
-from ..._util.wording import decimals, joined, shorten_all
-from ..reports.document import Aside, Chart, Heading, Item, Lines, Report, Strong, Table, Topic
-from ..reports.table_width import PROSE_MIN, columns_of, fit
+from ..._util.wording import counted, decimals, joined, shorten_all
+from ..reports.document import (
+    Aside,
+    Chart,
+    Document,
+    Heading,
+    Hint,
+    Item,
+    Lines,
+    Report,
+    Strong,
+    Table,
+    Topic,
+)
+from ..reports.table_width import PROSE_MIN, TableLayout
 from ..reports.words import WIDTH
 
 _WIDTH_MIN = 40
-_NAMED_MAX = 4
 _PROSE_MAX = 120
 
 
@@ -32,9 +44,39 @@ def text(report: Report) -> str:
     document = report.document(width)
     sections = [
         "".join(f"{line}\n" for item in section for line in _lines(item, width))
-        for section in (document.about, *document.sections)
+        for section in (document.about, *_with_few_hints(document, width))
     ]
     return "\n".join(filter(None, sections))
+
+
+def _with_few_hints(document: Document, width: int) -> list[list[Item]]:
+    """Return the sections with the hints for which there is room. Python gets no hints."""
+    room = document.hint_lines if is_command() else 0
+    sections: list[list[Item]] = []
+    for section in (*document.sections, _hint_on_columns(document, width)):
+        sections.append([])
+        for item in section:
+            lines = len(_lines(item, width)) if isinstance(item, Hint) else 0
+            if lines == 0 or lines <= room:
+                sections[-1].append(item)
+                room -= lines
+    return sections
+
+
+def _hint_on_columns(document: Document, width: int) -> list[Item]:
+    """Return one hint on the dropped columns of all tables."""
+    names: dict[str, None] = {}
+    for section in document.sections:
+        for table in section:
+            if isinstance(table, Table) and table.spare:
+                dropped = sorted(TableLayout(table, width).dropped)
+                names |= dict.fromkeys(table.header[column].strip() for column in dropped)
+    if not names:
+        return []
+    hint = f"To see {joined(list(names))}, widen the terminal."
+    if len(hint) > width:
+        hint = f"To see {counted(len(names), 'more column')}, widen the terminal."
+    return [Hint(hint)]
 
 
 def _lines(item: Item, width: int) -> list[str]:
@@ -67,54 +109,59 @@ def _styled(line: str, kind: type[str]) -> str:
 
 
 def _table(table: Table, width: int) -> list[str]:
-    """Return the lines of a table, with shorter names and fewer columns if it is too wide."""
-    columns, header_lines = columns_of(table)
-    if not columns:
-        return []
-    dropped = fit(table, columns, width)
-    kept = [k for k in range(len(columns)) if k not in dropped]
-    rows: list[Sequence[str]] = list(zip(*(columns[k] for k in kept), strict=True))
-    first_number = next(k for k in count() if k not in table.left)
-    left_aligned = set(range(first_number))
-    if table.is_prose:
-        taken = sum(max(map(len, columns[k])) + table.gap for k in kept[:-1])
-        rows = _wrap_last_column(rows, max(PROSE_MIN, width - taken - 1))
-        left_aligned.add(kept[-1])
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    alignments = ["<" if k in left_aligned else ">" for k in kept]
+    layout = TableLayout(table, width)
+    lines: list[str] = []
+    for part in layout.parts:
+        if lines:
+            lines.append("")
+        lines += _part_of_table(table, layout, part, width)
+    return lines
+
+
+def _part_of_table(table: Table, layout: TableLayout, part: list[int], width: int) -> list[str]:
+    headings = zip(*(layout.headings[column] for column in part), strict=True)
+    header = [line for line in headings if any(line)]
+    columns = []
+    for place, column in enumerate(part):
+        cells = layout.cells[column]
+        if not layout.is_prose(column):
+            room = width - layout.width_of(part[:place]) - table.gap
+            cells = shorten_all(cells, max(room, layout.sizes[column]))
+        columns.append(cells)
+    rows: list[Sequence[str]] = [*header, *zip(*columns, strict=True)]
+    first_number = next(column for column in count() if column not in table.left)
+    alignments = ["<" if column < first_number else ">" for column in part]
+    prose_width = 0
+    if layout.is_prose(part[-1]):
+        prose_width = max(PROSE_MIN, width - layout.width_of(part[:-1]) - table.gap - 1)
+        alignments[-1] = "<"
+    sizes = [layout.sizes[column] for column in part]
     lines = []
-    for i, row in enumerate(rows):
-        cells = zip(row, alignments, widths, strict=True)
-        line = (" " * table.gap).join(f"{cell:{align}{size}}" for cell, align, size in cells)
+    for number, row in enumerate(rows):
         # An indented row belongs to the one above.
-        is_aside = i < header_lines or row[0].startswith("  ")
-        lines.append(_styled(line.rstrip(), Aside if is_aside else str))
-    return lines + _dropped_note(table, dropped, width)
+        is_aside = number < len(header) or row[0].startswith("  ")
+        for line in _row_lines(row, alignments, sizes, table.gap, prose_width):
+            lines.append(_styled(line.rstrip(), Aside if is_aside else str))
+    return lines
 
 
-def _wrap_last_column(rows: Sequence[Sequence[str]], width: int) -> list[Sequence[str]]:
-    wrapped: list[Sequence[str]] = []
-    for *cells, prose in rows:
-        first, *others = textwrap.wrap(prose, width) or [""]
-        wrapped.append([*cells, f" {first}"])
-        blanks = [""] * len(cells)
-        wrapped += ([*blanks, f" {line}"] for line in others)
-    return wrapped
-
-
-def _dropped_note(table: Table, dropped: Sequence[int], width: int) -> list[str]:
-    """Return the lines that explain how to see the dropped columns."""
-    if not table.header:
-        return []
-    headings = [table.header[k].strip() for k in sorted(dropped)]
-    names = [heading for heading in headings if heading]
-    if not names:
-        return []
-    if len(names) <= _NAMED_MAX:
-        some = joined([f'"{name}"' if " " in name else name for name in names])
-    else:
-        some = f"{len(names)} more columns"
-    return _paragraph(f"To see {some}, {table.remedy}.", Aside, width)
+def _row_lines(
+    row: Sequence[str], alignments: Sequence[str], sizes: Sequence[int], gap: int, prose_width: int
+) -> list[str]:
+    """Return the lines of a row. If there is a `prose_width`, the last cell is wrapped to it."""
+    lines = [""]
+    start = 0
+    for place, (cell, alignment, size) in enumerate(zip(row, alignments, sizes, strict=True)):
+        if cell and len(lines[-1]) > max(0, start - gap):
+            lines.append("")  # A long name has taken the room of this cell.
+        if prose_width and place == len(row) - 1:
+            first, *others = textwrap.wrap(cell, prose_width) or [""]
+            lines[-1] = f"{lines[-1]:{start}} {first}"
+            lines += (f"{'':{start}} {line}" for line in others)
+        elif cell:
+            lines[-1] = lines[-1].ljust(start) + f"{cell:{alignment}{size}}"
+        start += size + gap
+    return lines
 
 
 def _bars(chart: Chart) -> list[str]:

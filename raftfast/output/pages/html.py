@@ -6,7 +6,7 @@ import html
 from collections.abc import Sequence
 
 from ..._util.printable import in_line
-from ..reports.document import CodeText, Heading, Lines, OnPage, Report, Strong, Table
+from ..reports.document import Breach, CodeText, Heading, Lines, OnPage, Report, Strong, Table
 
 
 def fragment(report: Report) -> str:
@@ -24,6 +24,8 @@ def inline(text: str) -> str:
     if isinstance(text, CodeText):
         return f"<code>{escape(first)}</code>{space}{escape(rest)}"
     whole = escape(f"{first}{space}{rest}")
+    if isinstance(text, Breach):
+        return f'<strong class="breach">{whole}</strong>'
     return f"<strong>{whole}</strong>" if isinstance(text, Strong) else whole
 
 
@@ -50,6 +52,8 @@ def _row(table: Table, row: Sequence[str]) -> str:
         tag = "th" if row is table.header and cell.strip() else "td"
         text = inline(cell).replace(" (", " <wbr>(")
         if row is table.header:
+            if column in table.spare:
+                how += f' data-spare="{list(table.spare).index(column)}"'
             text = text.replace(".", ".<wbr>")
         cells.append(f"<{tag}{how}>{text}</{tag}>\n")
     return f"<tr>\n{''.join(cells)}</tr>\n"

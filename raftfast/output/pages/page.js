@@ -38,16 +38,47 @@ for (const heading of document.querySelectorAll("th")) {
   heading.append(button);
 }
 
+const fits = (box) => box.scrollWidth <= box.clientWidth;
+
+/** Hide spare columns until the table fits, and return whether any were hidden. */
+function hideSpareColumns(box) {
+  const spare = [...box.querySelectorAll("[data-spare]")];
+  spare.sort((a, b) => a.dataset.spare - b.dataset.spare);
+  for (const heading of spare) {
+    if (fits(box)) break;
+    for (const row of box.querySelectorAll("tr")) row.cells[heading.cellIndex].hidden = true;
+  }
+  return spare.some((heading) => heading.hidden);
+}
+
+function stack(box) {
+  const [headings, ...rows] = box.querySelectorAll("tr");
+  for (const cell of rows.flatMap((row) => [...row.cells])) {
+    cell.dataset.heading = headings.cells[cell.cellIndex].textContent;
+  }
+  box.classList.add("stacked");
+}
+
+function offerAllColumns(box) {
+  const button = document.createElement("button");
+  button.className = "more";
+  button.textContent = "Show all columns";
+  button.onclick = () => {
+    box.classList.add("whole");
+    fitTables();
+  };
+  box.append(button);
+}
+
 function fitTables() {
   for (const box of document.querySelectorAll(".table")) {
     box.classList.remove("compact", "stacked");
-    if (box.scrollWidth > box.clientWidth) box.classList.add("compact");
-    if (box.scrollWidth <= box.clientWidth) continue;
-    const [headings, ...rows] = box.querySelectorAll("tr");
-    for (const cell of rows.flatMap((row) => [...row.cells])) {
-      cell.dataset.heading = headings.cells[cell.cellIndex].textContent;
-    }
-    box.classList.replace("compact", "stacked");
+    box.querySelector(".more")?.remove();
+    for (const cell of box.querySelectorAll("[hidden]")) cell.hidden = false;
+    if (fits(box)) continue;
+    box.classList.add("compact");
+    if (!box.classList.contains("whole") && hideSpareColumns(box)) offerAllColumns(box);
+    if (!fits(box)) stack(box);
   }
 }
 

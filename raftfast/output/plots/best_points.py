@@ -36,6 +36,8 @@ _ROWS_MAX = 40
 _LABEL_MAX = 36
 _VECTORS_MAX = 5000
 _LOG_RATIO = 20
+_CHARACTER_SHARE, _LINE_SHARE = 0.01, 0.06
+"""The width of a label's character and the height of its line, as shares of the axes."""
 
 
 @style()
@@ -130,12 +132,14 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
     assert ranking.frontier is not None
     names = ranking.by, ranking.frontier
     facts += "".join(f"; only {condition}" for condition in ranking.where)
-    figure = new_figure(title, f"{facts}; grey: beaten points nearby")
-    axes = new_panels(figure)
     chosen = np.isin(result["point"], [point for group in ranking.groups for point in group.points])
     for name in names:
         chosen &= ~means_nothing(result, name)
     x, y = (result[name][chosen] * _factor(name) for name in names)
+    if x.size > len(ranking.rows):
+        facts += "; grey: beaten points nearby"
+    figure = new_figure(title, facts)
+    axes = new_panels(figure)
     axes.scatter(x, y, 8, FAINT, alpha=0.4, linewidths=0, rasterized=x.size > _VECTORS_MAX)
     rows = ranking.rows
     keys = ranking.settings
@@ -164,21 +168,57 @@ def _zoom(axes: Axes, x: Floats, y: Floats) -> None:
     """Zoom in on the frontier, which very bad points would otherwise squeeze into a corner."""
     if 0 < _LOG_RATIO * x.min() < x.max():
         plain_log_axis(axes)
-        axes.set_xlim(x.min() / 1.3, x.max() * 2)
+        axes.set_xlim(x.min() / 2, x.max() * 2)
     elif span := np.ptp(x):
-        axes.set_xlim(x.min() - 0.1 * span, x.max() + 0.25 * span)
-    if span := np.ptp(y):
-        axes.set_ylim(y.min() - 0.08 * span, y.max() + 0.2 * span)
+        axes.set_xlim(x.min() - 0.2 * span, x.max() + 0.25 * span)
+    positive = y[y > 0]
+    if positive.size and _LOG_RATIO * positive.min() < y.max():
+        _logarithmic_from(axes, positive.min(), has_zero=positive.size < y.size)
+        axes.set_ylim(top=1.8 * y.max())
+    elif span := np.ptp(y):
+        axes.set_ylim(y.min() - 0.12 * span, y.max() + 0.2 * span)
+
+
+def _logarithmic_from(axes: Axes, least: float, *, has_zero: bool) -> None:
+    """Make the vertical axis logarithmic, with a linear part below `least` for values of 0."""
+    if has_zero:
+        linear_below = 10 ** math.floor(math.log10(least))
+        axes.set_yscale("symlog", linthresh=linear_below, linscale=0.4)
+        axes.yaxis.set_major_formatter("{x:g}")
+        axes.set_ylim(bottom=-0.6 * linear_below)
+    else:
+        plain_log_axis(axes, is_vertical=True)
+        axes.set_ylim(bottom=least / 1.8)
 
 
 def _label_points(axes: Axes, x: Floats, y: Floats, labels: Sequence[str]) -> None:
-    """Label the points, skipping those that are too close to the previous label."""
+    """Label each point on a side where the label covers no neighbour, if there is such a side."""
     shares = (axes.transData + axes.transAxes.inverted()).transform(np.column_stack([x, y]))
-    last = (math.inf, math.inf)
-    for place, share, label in zip(zip(x, y, strict=True), shares.tolist(), labels, strict=True):
-        if abs(share[1] - last[1]) > 0.05 or abs(share[0] - last[0]) > 0.12:
-            axes.annotate(label, place, (5, 4), textcoords="offset points", fontsize=8)
-            last = share
+    for i, label in enumerate(labels):
+        offsets = np.delete(shares, i, axis=0) - shares[i]
+        reach = _CHARACTER_SHARE * (len(label) + 2)
+        for side, ha, va in (1, "left", "bottom"), (-1, "right", "top"):
+            across, up = (side * offsets).T
+            is_near = (across >= 0) & (across < reach) & (abs(up) < _LINE_SHARE)
+            if not is_near.any():
+                offset = 4 * side, 3 * side
+                axes.annotate(
+                    label,
+                    (x[i], y[i]),
+                    offset,
+                    textcoords="offset points",
+                    fontsize=8,
+                    ha=ha,
+                    va=va,
+                )
+                break
+        else:
+            has_column = not (abs(offsets[:, 0]) < _CHARACTER_SHARE).any()
+            if has_column and shares[i, 1] > 2 * reach:
+                upright: dict[str, Any] = {"ha": "center", "va": "top", "rotation": 90}
+                axes.annotate(
+                    label, (x[i], y[i]), (0, -6), textcoords="offset points", fontsize=8, **upright
+                )
 
 
 def _factor(name: str) -> int:

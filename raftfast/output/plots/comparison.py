@@ -16,6 +16,7 @@ from ...comparisons.metrics import AGAINST, is_rate
 from ...comparisons.result import Compared, PairwiseResult, by_metric
 from ...comparisons.sweep_points import averaged_rows
 from ...runs.result import Result
+from ...scenarios.named_strategies import named
 from .cumulative import draw_curve, mark_limits, sample_of, set_axes
 from .many_sides import Row, draw_many_sides
 from .readouts import explain
@@ -128,22 +129,37 @@ def _group_differences(
 
 
 _PANELS_MAX = 5
+_REFERENCE_MAX = 21
 _ROWS_MAX = 30
 _LINE_CHARACTERS = 100
 
 
 def draw_in_rows(
-    compared: Compared, table: Sequence[int], metrics: Sequence[str], title: str, facts: str
+    compared: Compared,
+    order: Sequence[int],
+    metrics: Sequence[str],
+    title: str,
+    facts: str,
+    *,
+    names: Sequence[str],
+    winners: Sequence[int],
+    heading: str,
 ) -> Figure:
-    """Draw a row for each scenario. `table` has the places of the sides in the report's table."""
+    """Draw a row for each side. `order` and `winners` hold the indices of sides."""
     results: dict[Row, Result] = {}
-    for place in table:
+    for place in order:
         side = compared.sides[place]
         assert side.result is not None
-        name = compared._label(side.name)
-        estimates = {metric: side.result.estimate(metric) for metric in metrics}
-        remark = "no leader" if side.censored == side.trials else ""
-        results[Row(name, estimates, place == 0, remark)] = side.result
+        strategy = side.result.scenario.strategy
+        row = Row(
+            names[place],
+            {metric: side.result.estimate(metric) for metric in metrics},
+            is_reference=place == 0,
+            remark="no leader" if side.censored == side.trials else "",
+            is_own=strategy is not None and strategy not in named(),
+            is_winner=place in winners,
+        )
+        results[row] = side.result
 
     def draw_curves(axes: Axes, styles: Mapping[Row, Mapping[str, Any]]) -> None:
         samples = [sample_of(results[row], compared.main_time) for row in styles]
@@ -152,7 +168,7 @@ def draw_in_rows(
             draw_curve(axes, sample, shade=0.1, **look)
         mark_limits(axes, samples)
 
-    return draw_many_sides(list(results), metrics, title, facts, draw_curves)
+    return draw_many_sides(list(results), metrics, title, facts, draw_curves, heading=heading)
 
 
 @style()
@@ -195,7 +211,8 @@ def draw_comparison(
         if len(row) == 1 and row[0] is not None and row[0].verdict in ("lower", "higher"):
             beside.set_title(f"{beside.get_title('left')}:\n{row[0].words}")
         if metric == metrics[-1]:
-            beside.set_xlabel(f"difference from {shorten(names[0], 18)}")
+            reference = names[0] if len(names[0]) <= _REFERENCE_MAX else "the first curve"
+            beside.set_xlabel(f"difference from {reference}")
 
     above = figure.add_subplot(grid[0, :])
     above.axis("off")

@@ -5,22 +5,23 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from textwrap import wrap
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from ..._util.wording import number, shorten, shorten_all
+from ..._util.wording import number, shorten_all
 from ...statistics.estimate import Estimate
 from ...statistics.metric import Metric
 from .readouts import explain
 from .style import (
     FAINT,
-    INK,
     draw_interval,
     line_style,
     metric_name,
     new_figure,
     new_grid,
+    new_panels,
     plain_log_axis,
     style,
 )
@@ -30,6 +31,8 @@ MANY = 6
 _ROWS_MAX = 40
 _CURVES_MAX = 3
 """The number of best sides whose curves are drawn beside the reference's."""
+_OWN_MAX = 6
+"""The number of the user's own strategies that get a colour, however they rank."""
 _NAME_MAX = 34
 _ROW_IN = 0.21
 _CURVES_IN = 2.8
@@ -42,12 +45,17 @@ DrawCurves = Callable[[Axes, Mapping["Row", Mapping[str, object]]], None]
 
 @dataclass(frozen=True, eq=False)
 class Row:
-    """One side. A side that never had a leader has a `remark` instead of `estimates`."""
+    """One side. A side that never had a leader has a `remark` instead of `estimates`.
+
+    `is_own` marks a strategy that the user wrote, and `is_winner` a side that the title names.
+    """
 
     name: str
     estimates: Mapping[str, Estimate]
     is_reference: bool = False
     remark: str = ""
+    is_own: bool = False
+    is_winner: bool = False
 
     def cost(self, metric: str) -> tuple[bool, float]:
         """Return a key that sorts the best side first, and unknown values after all others."""
@@ -70,59 +78,95 @@ def draw_many_sides(
     draw_curves: DrawCurves | None,
     made: str = "Simulated",
     name_of: Callable[[str], str] = metric_name,
+    heading: str = "",
 ) -> Figure:
-    """Draw a panel for each metric, with the rows in their order. The first metric ranks them."""
-    reference = next(row for row in rows if row.is_reference)
-    others = [row for row in rows if row is not reference]
+    """Draw a panel for each metric, with the rows in their order. The first metric ranks them.
+
+    `heading` says what the names of the rows stand for.
+    """
+    references = [row for row in rows if row.is_reference]
+    others = [row for row in rows if not row.is_reference]
     others.sort(key=lambda row: row.cost(metrics[0]))
-    shown = [row for row in rows if row is reference or row in others[: _ROWS_MAX - 1]]
+    own = [row for row in others if row.is_own][:_OWN_MAX]
+    kept = list(dict.fromkeys([*references, *own, *others]))[:_ROWS_MAX]
+    shown = [row for row in rows if row in kept]
     if len(shown) < len(rows):
         facts = f"the best {len(shown) - 1} of {len(others):,} sides and the reference; {facts}"
-    facts += f"; with 95 % intervals; percentages: change from {shorten(reference.name, 40)}"
+    facts += "; with 95 % intervals"
+    if references:
+        facts += "; percentages: change from the reference"
     estimates = (estimate for row in shown for estimate in row.estimates.values())
     if any(estimate.value is not None and None in estimate.ends for estimate in estimates):
         facts += "; arrow: too few trials for that end of the interval"
-    curved = [row for row in (reference, *others[:_CURVES_MAX]) if not row.remark]
+    coloured = dict.fromkeys([*references, *own, *others[:_CURVES_MAX]])
+    curved = [row for row in coloured if not row.remark]
     styles = {row: line_style(place) for place, row in enumerate(curved)}
-    heights_in = [0.5 + _ROW_IN * len(shown)]
+    names = dict(zip(shown, _labels([row.name for row in shown]), strict=True))
+    lines = 1 + max(name.count("\n") for name in names.values())
+    heights_in = [0.5 + _ROW_IN * lines * len(shown)]
     if draw_curves and curved:
         heights_in.append(_CURVES_IN)
     figure = new_figure(title, facts, 1.7 + sum(heights_in), made=made)
-    grid = new_grid(figure, len(heights_in), len(metrics), height_ratios=heights_in)
-    names = dict(zip(shown, shorten_all([row.name for row in shown], _NAME_MAX), strict=True))
-    for column, metric in enumerate(metrics):
-        axes = figure.add_subplot(grid[0, column])
+    if len(heights_in) == len(metrics) == 1:
+        panels = [new_panels(figure)]
+    else:
+        grid = new_grid(figure, len(heights_in), len(metrics), height_ratios=heights_in)
+        panels = [figure.add_subplot(grid[0, column]) for column in range(len(metrics))]
+    is_logarithmic = _is_logarithmic([_figures(shown, metric) for metric in metrics])
+    for axes, metric in zip(panels, metrics, strict=True):
         axes.set_title(name_of(metric))
+        _set_scale(axes, _figures(shown, metric), is_logarithmic)
         _draw_panel(axes, shown, metric, styles)
-        if column == 0:
-            _label_rows(axes, names, min(shown, key=lambda row: row.cost(metrics[0])))
+    _label_rows(panels[0], names, heading)
     if draw_curves and curved:
         below = figure.add_subplot(grid[1, :])
         looks = {row: styles[row] | {"label": names[row]} for row in curved}
-        if reference in looks:
-            looks[reference]["linewidth"] = 3.2  # It stays visible under an identical curve.
+        if curved[0].is_reference:
+            looks[curved[0]]["linewidth"] = 3.2  # It stays visible under an identical curve.
         draw_curves(below, looks)
         below.legend(loc="lower right", fontsize=9)
     return figure
 
 
-def _label_rows(axes: Axes, names: Mapping[Row, str], best: Row) -> None:
+def _labels(names: Sequence[str]) -> list[str]:
+    """Return the names on up to two lines each, or else shortened."""
+    whole = shorten_all(names, 2 * _NAME_MAX)
+    wrapped = [wrap(name, _NAME_MAX, break_long_words=False) for name in whole]
+    if all(len(lines) <= 2 and max(map(len, lines), default=0) <= _NAME_MAX for lines in wrapped):
+        return ["\n".join(lines) for lines in wrapped]
+    return shorten_all(names, _NAME_MAX)
+
+
+def _label_rows(axes: Axes, names: Mapping[Row, str], heading: str) -> None:
     texts = [f"{name} (reference)" if row.is_reference else name for row, name in names.items()]
     axes.set_yticks(range(len(texts)), texts, size=9)
-    axes.get_yticklabels()[list(names).index(best)].set_fontweight("bold")
+    axes.set_ylabel("\n".join(wrap(heading, _NAME_MAX, break_on_hyphens=False)), fontsize=9)
+    for row, label in zip(names, axes.get_yticklabels(), strict=True):
+        if row.is_winner:
+            label.set_fontweight("bold")
+
+
+def _estimates(rows: Sequence[Row], metric: str) -> list[Estimate | None]:
+    factor = 100.0 if Metric.of(metric).is_share else 1.0
+    return [None if row.remark else scaled(row.estimates[metric], factor) for row in rows]
+
+
+def _figures(rows: Sequence[Row], metric: str) -> list[float]:
+    """Return the values and the ends of the intervals that a panel draws."""
+    estimates = [estimate for estimate in _estimates(rows, metric) if estimate is not None]
+    drawn = [estimate for estimate in estimates if estimate.value is not None]
+    return [figure for estimate in drawn for figure in estimate if figure is not None]
 
 
 def _draw_panel(
     axes: Axes, rows: Sequence[Row], metric: str, styles: Mapping[Row, Mapping[str, object]]
 ) -> None:
-    factor = 100.0 if Metric.of(metric).is_share else 1.0
-    estimates = [None if row.remark else scaled(row.estimates[metric], factor) for row in rows]
-    drawn = [estimate for estimate in estimates if estimate is not None]
-    _set_scale(axes, [estimate for estimate in drawn if estimate.value is not None])
+    estimates = _estimates(rows, metric)
     axes.set_ylim(len(rows) - 0.5, -0.5)
     axes.set_yticks(range(len(rows)), [""] * len(rows))
     axes.tick_params(axis="y", length=0)
-    own = next(estimate for row, estimate in zip(rows, estimates, strict=True) if row.is_reference)
+    pairs = zip(rows, estimates, strict=True)
+    own = next((estimate for row, estimate in pairs if row.is_reference), None)
     reference = None if own is None else own.value
     if reference is not None:
         axes.axvline(reference, color=FAINT, linewidth=1, linestyle="--")
@@ -131,7 +175,7 @@ def _draw_panel(
         text = _value_text(estimate, None if row.is_reference else reference) or row.remark
         texts.append(text)
         if estimate is not None and estimate.value is not None:
-            colour = styles[row]["color"] if row in styles else INK
+            colour = styles[row]["color"] if row in styles else FAINT
             draw_interval(axes, place, estimate.value, estimate.ends, color=colour)
             ends = " to ".join("?" if end is None else number(end, 4) for end in estimate.ends)
             explain(axes, [estimate.value], [place], [f"{row.name}\n{text}\n95 % interval {ends}"])
@@ -148,10 +192,16 @@ def scaled(estimate: Estimate, factor: float) -> Estimate:
     return product
 
 
-def _set_scale(axes: Axes, estimates: Sequence[Estimate]) -> None:
-    known = [figure for estimate in estimates for figure in estimate if figure is not None]
-    low, high = min(known, default=0.0), max(known, default=0.0)
-    if low > 0 and high > _LOG_RATIO * low:
+def _is_logarithmic(panels: Sequence[Sequence[float]]) -> bool:
+    """Return whether some panel needs a logarithmic scale, and all panels can have one."""
+    if not all(figures and min(figures) > 0 for figures in panels):
+        return False
+    return any(max(figures) > _LOG_RATIO * min(figures) for figures in panels)
+
+
+def _set_scale(axes: Axes, figures: Sequence[float], is_logarithmic: bool) -> None:
+    low, high = min(figures, default=0.0), max(figures, default=0.0)
+    if is_logarithmic:
         plain_log_axis(axes)
         axes.set_xlim(low / 1.15, high * 1.15)
         axes.set_xlabel("logarithmic", color=FAINT, fontsize=9)
@@ -162,7 +212,7 @@ def _set_scale(axes: Axes, estimates: Sequence[Estimate]) -> None:
 
 
 def _value_text(estimate: Estimate | None, reference: float | None) -> str:
-    """Return a text such as "145, -14 %"."""
+    """Return a text such as "145 (-14 %)"."""
     if estimate is None:
         return ""
     if estimate.value is None:
@@ -170,9 +220,9 @@ def _value_text(estimate: Estimate | None, reference: float | None) -> str:
     if not reference:
         return number(estimate.value)
     change = round(100 * (estimate.value / reference - 1))
-    sign = ""
+    sign = "\N{PLUS-MINUS SIGN}"
     if change > 0:
         sign = "+"
     elif change < 0:
         sign = "\N{MINUS SIGN}"
-    return f"{number(estimate.value)}, {sign}{abs(change)} %"
+    return f"{number(estimate.value)} ({sign}{abs(change)} %)"

@@ -6,7 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import accumulate, chain
+from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..._util.wording import at_least, between, counted, decimals, joined
@@ -21,12 +21,24 @@ from ...sweeps.analysis.recommendation import NoRecommendation, NoSettingsError,
 from ...sweeps.analysis.regions import RELIABLE, Region
 from ...sweeps.export import as_text
 from . import importance
-from .document import CodeText, Document, Figure, FoldedTopic, Item, Report, Strong, Table, Topic
+from .document import (
+    HINT_LINES,
+    CodeText,
+    Document,
+    Figure,
+    FoldedTopic,
+    Hint,
+    Item,
+    Report,
+    Strong,
+    Table,
+    Topic,
+)
 from .metrics import listed
-from .point_cells import as_option, cells_of, column_width, heading, key_names, key_values, text
+from .point_cells import as_option, cells_of, heading, key_names, key_values, text
 from .recommendation import RecommendationReport
 from .sweep_facts import facts, facts_of_figures, faults, round_trip_notes, stalls_of
-from .table_width import visible_cells
+from .table_width import TableLayout
 
 if TYPE_CHECKING:
     from ...sweeps.analysis.importance import Importance
@@ -37,6 +49,7 @@ _FEW = 2
 """The number of extra statistics to show if the table is transposed, with a column for each
 point."""
 
+_TRANSPOSED_MAX = 3
 _UNSURE = "~"
 _UNKNOWN_NOTE = (
     'If {} has ">", it is a lower bound, because trials reached their limit (stop.limit_ms). '
@@ -48,7 +61,7 @@ _NEEDLESS = "needless_per_month"
 _GAP = 2
 _TITLE_MAX = 72
 _EMPTY_SHOWN = 5
-_POINTS_ADVICE = "To see the best single point of each row, add --format md, csv or json."
+_POINTS_ADVICE = Hint("To see the best single point of each row, add --format md, csv or json.")
 
 
 def _quantity(column: str) -> str:
@@ -83,8 +96,8 @@ def _nothing(ranking: BestPoints) -> str:
     return "No point is finished."
 
 
-def _notes(ranking: BestPoints, cells: Sequence[str], *, follows_answer: bool) -> list[str]:
-    """Return notes on the marks in the visible cells, and on the points that are left out."""
+def _notes(ranking: BestPoints, *, follows_answer: bool) -> list[str]:
+    """Return notes on the marks in the table, and on the points that are left out."""
     notes = _open_ends(ranking)
     if not follows_answer:
         notes = _few_trials(ranking) + notes
@@ -92,20 +105,19 @@ def _notes(ranking: BestPoints, cells: Sequence[str], *, follows_answer: bool) -
     if empty:
         more = f"; and {len(empty) - _EMPTY_SHOWN:,} more" if len(empty) > _EMPTY_SHOWN else ""
         notes.append(Strong(f"No point qualifies with {'; '.join(empty[:_EMPTY_SHOWN])}{more}."))
-    if any(_unsure_rows(ranking)) and any(_UNSURE in cell for cell in cells):
+    if any(_unsure_rows(ranking)):
         alike = "as bad as the worst" if ranking.worst else "as good as the best"
         notes.append(f"{_UNSURE} marks points that may be {alike}: their intervals overlap.")
-    if _RIVALS in cells:
+    if _has_rivals(ranking):
         notes.append(f'"{_RIVALS}" counts the other points whose intervals overlap.')
-    elif _has_rivals(ranking):
-        notes.append("In some rows, other points may be as good: their intervals overlap.")
     if not ranking.worst and not follows_answer:
         notes += doubts(ranking)
     notes += _bounds_note(ranking)
     if ranking.without_election:
+        omitted = counted(ranking.without_election, "point")
+        notes.append(f"The table omits {omitted} without an election.")
         notes.append(
-            f"The table omits {counted(ranking.without_election, 'point')} without an election. "
-            "For clusters that keep running, use --by unavailable_ms.mean in `raftfast top`."
+            Hint("For clusters that keep running, use --by unavailable_ms.mean in `raftfast top`.")
         )
     return notes
 
@@ -129,14 +141,15 @@ def doubts(ranking: BestPoints) -> list[str]:
     """Return the reasons why the first points may not be the best choice, if no setting is
     recommended."""
     if ranking.largest and Metric.of(ranking.by).is_time:
-        return ["With --largest, the longest time counts as the best; --worst finds the worst."]
+        return [
+            "The longest time counts as the best here.",
+            Hint("--worst finds the worst points."),
+        ]
     notes = []
     edges = [f"the {end} {short_name(key)}" for key, end in ranking.edges.items()]
     if _NEEDLESS in ranking.more and _NEEDLESS not in ranking.filtered:
-        notes.append(
-            "This order ignores needless elections. To limit them, use "
-            f"--where '{_NEEDLESS}<=1' in `raftfast top`."
-        )
+        notes.append("This order ignores needless elections.")
+        notes.append(Hint(f"To limit them, use --where '{_NEEDLESS}<=1' in `raftfast top`."))
     elif edges:
         which = "At least one of the best points" if ranking.per else "The best point"
         notes.append(
@@ -146,24 +159,21 @@ def doubts(ranking: BestPoints) -> list[str]:
     other_settings = set(ranking.settings) - set(ranking.unlike) - set(environment)
     if ranking.unlike and other_settings:
         keys = as_option([*ranking.per, *ranking.unlike, *environment])
-        notes.append(
-            f"The rows also differ in {key_names(ranking.unlike)}; to compare like with like, use "
-            f"--per {keys} in `raftfast top`."
-        )
+        notes.append(f"The rows also differ in {key_names(ranking.unlike)}.")
+        notes.append(Hint(f"To compare like with like, use --per {keys} in `raftfast top`."))
     elif environment and len(environment) < len(ranking.settings) and not ranking.frontier:
-        notes.append(
-            f"The best points may just have the mildest {key_names(environment)}; to compare like "
-            "with like, name such keys in --per."
-        )
+        notes.append(f"The best points may just have the mildest {key_names(environment)}.")
+        notes.append(Hint("To compare like with like, name such keys in --per."))
     return notes
 
 
 def _few_trials(ranking: BestPoints) -> list[str]:
     text = (
         f"A share that small needs at least {ranking.trials_needed:,} trials per point, so points "
-        "may qualify by chance. To add trials, repeat the sweep with a larger -n."
+        "may qualify by chance."
     )
-    return [Strong(text)] if ranking.trials_needed else []
+    hint = Hint("To add trials, repeat the sweep with a larger -n.")
+    return [Strong(text), hint] if ranking.trials_needed else []
 
 
 def _has_rivals(ranking: BestPoints) -> bool:
@@ -320,8 +330,7 @@ class BestPointsReport(Report):
         if self.ranking.regions and self.ranking.rows:
             return Document([*regions(self.ranking), [_POINTS_ADVICE], self.unfinished])
         recommendation = self.recommendation
-        advice = "Widen the terminal, or choose columns with -c."
-        points = sections(self.ranking, width, advice, follows_answer=recommendation is not None)
+        points = sections(self.ranking, width, follows_answer=recommendation is not None)
         parts = [*points, self.unfinished, self.limits_of_model()]
         if recommendation is None:
             return Document([self._why_no_answer(), *parts], faults(self.result.spec))
@@ -329,7 +338,13 @@ class BestPointsReport(Report):
         # With one condition and no limit, the table of settings would repeat the single points.
         if recommendation.answer.limits or recommendation.text.names.conditions:
             first.append(recommendation.table(width))
-        return Document([*first, *parts, faults(self.result.spec)])
+        sections_shown = [*first, *parts, faults(self.result.spec)]
+        return Document(sections_shown, hint_lines=self._room_for_hints)
+
+    @property
+    def _room_for_hints(self) -> int:
+        recommendation = self.recommendation
+        return HINT_LINES - (recommendation.hints if recommendation else 0)
 
     def limits_of_model(self) -> list[str]:
         """Return notes on what the figures of the best points do not show."""
@@ -503,21 +518,21 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
             cells += [""] * (len(keys) + 1)
         rows.append([*map(text, group.values.values()), *cells])
     last: str = CodeText(ranking.by)
+    hints = []
     note = "Each row has the bins with the best median, which the last column shows."
     if ranking.has_limits:
         last = "qualify"
         note = (
             f"A range is reliable if it has enough points, and at least {100 * RELIABLE:g} % of "
-            "them meet the conditions. Keys that are not shown have any value. To fix a key "
-            "yourself, add it to --per or --where."
+            "them meet the conditions. Keys that are not shown have any value."
         )
+        hints.append(Hint("To fix a key yourself, add it to --per or --where."))
     header = [*(heading(CodeText(key)) for key in (*ranking.per, *keys)), "points", last]
-    vital = [*range(len(ranking.per)), len(header) - 1]
-    table = Table(header, rows, (), spare=[len(header) - 2], vital=vital)
-    return [[Strong(regions_sentence(ranking))], [table], [*_few_trials(ranking), note]]
+    table = Table(header, rows, (), spare=[len(header) - 2], keys=range(len(ranking.per)))
+    return [[Strong(regions_sentence(ranking))], [table], [*_few_trials(ranking), note, *hints]]
 
 
-def every_point(ranking: BestPoints, width: float) -> list[Item]:
+def every_point(ranking: BestPoints) -> list[Item]:
     """Return a table with a row for each point, in sweep order and with the swept keys first."""
     rows = sorted(ranking.rows, key=lambda row: row["point"])
     cells = dict(_columns(replace(ranking, groups=[Group({}, rows=rows)])))
@@ -527,26 +542,20 @@ def every_point(ranking: BestPoints, width: float) -> list[Item]:
     metrics = [name for name in cells if name not in ("point", *ranking.keys, *ranking.settings)]
     columns |= {name: cells[name] for name in metrics}
     names = list(columns)
-    optional = {_INTERVAL}
-    if not ranking.needed:
-        optional.update(ranking.more)
-    sizes = {name: column_width(name, columns[name]) + _GAP for name in names}
-    for metric in reversed(metrics):
-        if metric in optional and sum(sizes[name] for name in names) - _GAP > width:
-            names.remove(metric)
-    lines = list(zip(*(columns[name] for name in names), strict=True))
+    lines = list(zip(*columns.values(), strict=True))
     header = [heading(name) for name in names]
-    table = Table(header, lines, (), _GAP, vital=range(len(names)))
+    keys = range(max(1, len(ranking.keys)))
+    table = Table(header, lines, (), _GAP, spare=_spare_columns(ranking, names), keys=keys)
     return [table, *_bounds_note(ranking), *_open_ends(ranking)]
 
 
 def sections(
-    ranking: BestPoints, width: float = math.inf, advice: str = "", *, follows_answer: bool = False
+    ranking: BestPoints, width: float = math.inf, *, follows_answer: bool = False
 ) -> list[Sequence[Item]]:
     """Return the values that all shown points share, and a table of the points.
 
-    The table is transposed if all points fit only in that way. If columns are left out, `advice` is
-    appended to the note that says so. If the table follows a recommendation, that has the doubts.
+    A table of very few points is transposed instead of being split. If the table follows a
+    recommendation, the recommendation has the doubts.
     """
     if not ranking.rows:
         return [[_nothing(ranking)]]
@@ -557,26 +566,12 @@ def sections(
     if common:
         title.append(f"all with {key_values(common)}")
     columns = [(name, texts) for name, texts in _columns(ranking) if name not in common]
-    needed = len(columns)
-    if not ranking.needed:
-        needed -= len(set(ranking.more) - set(ranking.filtered))
-    widths = [column_width(name, texts) + _GAP for name, texts in columns]
-    fitting = sum(end - _GAP <= width for end in accumulate(widths))
-    needed_widths = zip(widths[:needed], columns, strict=False)
-    vital_width = sum(size for size, (name, _) in needed_widths if name != _INTERVAL) - _GAP
-    is_many = len(ranking.rows) > _FEW + 1 and vital_width <= width
-    all_fit = fitting >= needed
-    shown = columns[:fitting] if all_fit else columns[: needed + _FEW]
-    table = _transposed_table(shown)
-    if all_fit or is_many or not set(table.header) <= set(visible_cells(table, width)):
-        shown = columns[: max(fitting, needed)]
-        table = _table_of_points(ranking, shown)
-    left_out = ", ".join(name for name, _ in columns[len(shown) :])
-    note = []
-    if advice and left_out:
-        note.append(f"These columns are not shown: {left_out}. {advice}")
-    notes = _notes(ranking, visible_cells(table, width), follows_answer=follows_answer)
-    return [title, [table], note, notes]
+    table = _table_of_points(ranking, columns)
+    is_split = len(TableLayout(table, width).parts) > 1
+    if is_split and len(ranking.rows) <= _TRANSPOSED_MAX:
+        needed = len(columns) - len(table.spare)
+        table = _transposed_table(columns[: needed + _FEW])
+    return [title, [table], _notes(ranking, follows_answer=follows_answer)]
 
 
 def _common_settings(ranking: BestPoints) -> dict[str, Any]:
@@ -601,12 +596,18 @@ def _table_of_points(ranking: BestPoints, columns: Sequence[tuple[str, list[str]
     first = ranking.rows[0]
     # The point number comes first, so that a terminal right-aligns every column.
     words = [i for i, name in enumerate(names) if isinstance(first.get(name), str)]
-    spare = [i for i, name in enumerate(names) if name in (_RIVALS, _INTERVAL)][::-1]
-    spare += [i for i, name in enumerate(names) if name in ranking.settings][::-1]
-    asked = {ranking.by, ranking.frontier, *ranking.per, *ranking.filtered}
-    asked |= {PART_KEYS[key][0] for key in ranking.filtered if key in PART_KEYS}
-    if ranking.is_named:
-        asked |= {*ranking.more, *ranking.settings}
-    kept = [i for i, name in enumerate(names) if name in asked]
+    identifying = ("point", *ranking.per, *ranking.settings)
+    keys = [i for i, name in enumerate(names) if name in identifying]
     header = [heading(name) for name in names]
-    return Table(header, list(zip(*cells, strict=True)), words, _GAP, spare=spare, vital=kept)
+    rows = list(zip(*cells, strict=True))
+    return Table(header, rows, words, _GAP, spare=_spare_columns(ranking, names), keys=keys)
+
+
+def _spare_columns(ranking: BestPoints, names: Sequence[str]) -> list[int]:
+    """Return the columns of the metrics that nobody asked for, from the right."""
+    if ranking.is_named:
+        return []
+    asked = {ranking.by, ranking.frontier, *ranking.filtered, *ranking.keys, *ranking.settings}
+    asked |= {PART_KEYS[key][0] for key in ranking.filtered if key in PART_KEYS}
+    spare = set(ranking.more) - asked - {_NEEDLESS}
+    return [i for i, name in enumerate(names) if name in spare][::-1]

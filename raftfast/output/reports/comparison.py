@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..._util.wording import counted, joined, plural, shorten_all
+from ..._util.wording import counted, joined, plural
 from ...comparisons.metric_rows import Comparison
 from ...comparisons.metrics import plain
 from ...comparisons.result import Compared, PairwiseResult, by_metric
@@ -17,12 +16,15 @@ from ...scenarios.caveats import short_limit
 from ...sweeps.export import as_text
 from . import metrics
 from .comparison_answer import DETAILED_MAX, ComparisonAnswer, Pairs, group_name
-from .comparison_notes import notes_on
-from .document import CodeText, Document, Figure, Item, Report, Strong, Table, Topic
+from .comparison_notes import doubts_about, notes_on
+from .document import CodeText, Document, Figure, Hint, Item, Report, Strong, Table, Topic, TwoLines
 from .prices import price_conditions, price_finding, price_notes, price_section
+from .side_tables import SideTables
 from .words import describe, fault_lines, without_stop_rule
 
 Section = Sequence[Item]
+_OTHER_COLUMNS = 38
+"""The width that a pair's table needs for the difference and the verdict."""
 
 
 class ComparisonReport(Report):
@@ -41,10 +43,16 @@ class ComparisonReport(Report):
             self.about = self._facts()
 
     def document(self, width: int | None = None) -> Document:
+        doubts = doubts_about(self.answer)
+        notes = [*doubts, *self._left_out(width), *notes_on(self.answer)]
+        hints = [note for note in notes if isinstance(note, Hint)]
+        notes = [note for note in notes if note not in (*doubts, *hints)]
         if len(self.answer.groups) > 1:
             sections = self._groups(width)
         else:
-            sections = [[Strong(self.answer.headline())], *self._tables(self.compared.pairs, width)]
+            answer: list[str] = [Strong(self.answer.headline())]
+            answer += (doubt for doubt in doubts if doubt not in hints)
+            sections = [answer, *self._tables(self.compared.pairs, width)]
         results = self.answer.results
         censored = (result for result in results.values() if result.censored)
         limits = dict.fromkeys(filter(None, (short_limit(result.scenario) for result in censored)))
@@ -60,7 +68,7 @@ class ComparisonReport(Report):
             text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
             sections.insert(0, [Strong(f"{text} what that fault costs.")])
         sections += [
-            [Topic("Notes"), *notes_on(self.answer), *self._left_out(width)],
+            [Topic("Notes"), *notes, *hints],
             self.repeat(),
         ]
         faults = fault_lines(result.scenario for result in results.values())
@@ -95,7 +103,7 @@ class ComparisonReport(Report):
         from ..plots.comparison import draw_effects
 
         means = self.answer.averages
-        facts = "; ".join([*self.about, self._pairing().partition(";")[0]])
+        facts = "; ".join([*self.about, self._pairing()])
         return draw_effects(
             self.compared, means, self.answer.largest(means), facts, self.answer.label
         )
@@ -111,13 +119,29 @@ class ComparisonReport(Report):
         if len(compared.sides) < (3 if has_stuck else MANY):
             facts = "; ".join([*self.about, self._pairing()])
             return draw_comparison(compared, title, facts, self.answer.label)
-        table = self.answer.sides(compared.pairs)
+        table = self.answer.sides(compared.pairs, only_main=not compared.asked)
         shown = [f"{compared.main_time}.mean", f"{compared.main_time}.p99"]
         if compared.asked:
             shown = table.metrics[:2] or shown
         about = self.about if len(self.about) == 1 else []  # A line for each side would not fit.
         facts = "; ".join([*about, self._pairing()])
-        return draw_in_rows(compared, table.order, shown, title, facts)
+        label = self.answer.label
+        heading = ""
+        if len(self.answer.varied_keys) > 1:
+            label = self.answer.short_label
+            heading = " / ".join(self.answer.varied_keys)
+        names = [label(side.name) for side in compared.sides]
+        winners = [table.names.index(name) for name in table.best]
+        return draw_in_rows(
+            compared,
+            table.order,
+            shown,
+            title,
+            facts,
+            names=names,
+            winners=winners,
+            heading=heading,
+        )
 
     def files(self) -> Mapping[str, str]:
         return {
@@ -126,34 +150,39 @@ class ComparisonReport(Report):
         }
 
     def _tables(self, pairs: Pairs, width: int | None) -> list[Section]:
-        """Return a table for each pair, or one table of all sides. An HTML report has both."""
-        has_sides = len(pairs) > (DETAILED_MAX if width else 1)
-        sides = [Topic("Values"), *self.answer.sides(pairs).items(width)] if has_sides else []
-        detailed = () if width and has_sides else pairs[:GROUPS_MAX]
-        details: list[Section] = [[self._details(pair, width)] for pair in detailed]
-        first = details[0] if details else []
-        return [sides, [Topic("Differences"), *first], *details[1:]]
+        """Return a table for each of a few pairs, or one table with a row for each side."""
+        tables = SideTables(self.answer, pairs, width)
+        if len(pairs) > DETAILED_MAX:
+            first, *others = tables.differences() or [[]]
+            return [[Topic("Differences"), *first], *others]
+        values = tables.values() if width is None and len(pairs) > 1 else []
+        details = [self._details(pair, width) for pair in pairs]
+        return [[Topic("Values"), *values], [Topic("Differences"), *details[0]], *details[1:]]
 
-    def _details(self, pair: PairwiseResult, width: int | None) -> Table:
-        names = list(dict.fromkeys(side.name for side in self.compared.sides))
-        labels = [self.answer.label(name) for name in names]
-        two_longest = sorted(len(label) for label in labels)[-2:]
-        if width and sum(two_longest) > width // 3:
-            values = [re.sub(r"[\w.-]+=", "", label) for label in labels]
-            if len(set(values)) == len(values):
-                labels = values
-            labels = shorten_all(labels, width // 6)
-        both = [labels[names.index(name)] for name in (self.compared.reference, pair.name)]
-        return metrics.details(self.compared.shown_rows(pair), both, width)
+    def _details(self, pair: PairwiseResult, width: int | None) -> Section:
+        """Return the table of a pair. Names that are too long for its headings precede it."""
+        answer = self.answer
+        rows = self.compared.shown_rows(pair)
+        both = self.compared.reference, pair.name
+        labels = [answer.label(name) for name in both]
+        longest_metric = max((len(row.metric) for row in rows), default=0)
+        if width is None or len("".join(labels)) + longest_metric <= width - _OTHER_COLUMNS:
+            return [metrics.details(rows, labels, width)]
+        values = [answer.short_label(name) for name in both]
+        if max(map(len, values)) > width // 4:
+            title = f"{labels[1]} against the reference {labels[0]}:"
+            return [title, metrics.details(rows, ["reference", "other"], width)]
+        table = metrics.details(rows, values, width)
+        keys = TwoLines(" / ".join(answer.varied_keys))
+        return [table._replace(header=[keys, *table.header[1:]])]
 
-    def _left_out(self, width: int | None) -> Section:
-        """Return a note on where to find the differences that are not shown."""
-        if len(self.answer.groups) > (1 if width else GROUPS_MAX):
-            return [
-                f"To see each of the {len(self.answer.groups):,} groups, use --format csv or json."
-            ]
-        if max(map(len, self.answer.groups.values())) > (DETAILED_MAX if width else GROUPS_MAX):
-            return ["To see all differences with their intervals, use --format csv or json."]
+    def _left_out(self, width: int | None) -> list[str]:
+        """Return a note on the groups of points that are not shown."""
+        count = len(self.answer.groups)
+        if width and count > 1:
+            return [Hint(f"To see each of the {count:,} groups, use --format csv or json.")]
+        if count > GROUPS_MAX:
+            return [f"The {count:,} groups are too many to list."]
         return []
 
     def _groups(self, width: int | None) -> list[Section]:
@@ -162,8 +191,9 @@ class ComparisonReport(Report):
         groups = self.answer.groups
         size = len({group_name(pair.group) for pair in averaged_pairs(self.compared)})
         averaged = f"These are averages over {counted(size, 'group')} of points."
-        counts = self._verdict_counts()
-        if any(sum(count != "0" for count in row[2:-1]) > 1 for row in counts.rows):
+        found = self._rows_of_groups()
+        counts = _verdict_counts(found, len(groups))
+        if any(len({row.verdict for row in rows}) > 1 for rows in found.values()):
             averaged += " The verdicts differ between the groups."
         averaged += self._partial_averages()
         if censored := len(groups) - size:
@@ -172,10 +202,11 @@ class ComparisonReport(Report):
             )
         sections: list[Section] = [[Strong(self.answer.largest(means)), averaged]]
         sections += self._tables(means, width)
-        sections.append([Topic("Groups of points"), counts])
+        title = "Number of groups with each verdict, and the range of their ratios:"
+        sections.append([Topic("Groups of points"), title, counts])
         if width is None and len(groups) <= GROUPS_MAX:
             for name, pairs in groups.items():
-                sections.append([Strong(name), *self.answer.sides(pairs).items(width)])
+                sections.append([Strong(name), *SideTables(self.answer, pairs, width).values()])
         return sections
 
     def _partial_averages(self) -> str:
@@ -189,8 +220,8 @@ class ComparisonReport(Report):
             return ""
         return f" Groups that cannot measure {joined(partial, 'or')} are left out of that average."
 
-    def _verdict_counts(self) -> Table:
-        """Return a table of how many groups have each verdict, by value and metric."""
+    def _rows_of_groups(self) -> dict[tuple[str, str], list[Comparison]]:
+        """Return the rows of all groups, by value and main metric."""
         found: dict[tuple[str, str], list[Comparison]] = {}
         main = {
             plain(row.metric)
@@ -203,12 +234,7 @@ class ComparisonReport(Report):
                 if plain(row.metric) in main:
                     names = self.answer.label(mean.name), CodeText(plain(row.metric))
                     found.setdefault(names, []).append(row)
-        verdicts = ("lower", "higher", "same", "undecided")
-        rows = []
-        for start, own in found.items():
-            count = Counter(row.verdict for row in own)
-            rows.append((*start, *(f"{count[verdict]:,}" for verdict in verdicts), _ratios(own)))
-        return Table(["groups", "", *verdicts, "ratio"], rows, (0, 1), 1)
+        return found
 
     def _facts(self) -> list[str]:
         """Describe the compared scenarios, in one line if they are alike or variants of one
@@ -243,10 +269,20 @@ class ComparisonReport(Report):
             return f"{head}, unpaired: the seeds differ"
         if any(pair.paired for pair in compared.pairs):
             return f"{head}, paired where both points have samples, else unpaired"
-        return (
-            f"{head}, unpaired; for a paired comparison with narrower intervals, run the sweep "
-            "with --samples"
-        )
+        return f"{head}, unpaired"
+
+
+def _verdict_counts(found: Mapping[tuple[str, str], list[Comparison]], groups: int) -> Table:
+    """Return a table of how many groups have each verdict. The counts of a row sum to `groups`."""
+    verdicts = ["lower", "higher", "same", "undecided"]
+    if any(len(own) < groups for own in found.values()):
+        verdicts.append("left out")
+    rows = []
+    for start, own in found.items():
+        count = Counter(row.verdict for row in own)
+        count["left out"] = groups - len(own)
+        rows.append((*start, *(f"{count[verdict]:,}" for verdict in verdicts), _ratios(own)))
+    return Table(["", "", *verdicts, "ratio"], rows, (0, 1), 1, keys=(0, 1))
 
 
 def _ratios(rows: Sequence[Comparison]) -> str:

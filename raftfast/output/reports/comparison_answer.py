@@ -6,22 +6,23 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
-from ..._util.wording import joined
+from ..._util.wording import joined, time
 from ...comparisons.metric_rows import Comparison, too_few_for_same
 from ...comparisons.metrics import OF_LEASES
 from ...comparisons.result import Compared, PairwiseResult
 from ...comparisons.sides import Trials
 from ...comparisons.sweep_points import averages, text_of
+from ...comparisons.variants import KeyLabel
 from ...comparisons.winner import ties_of
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from . import metrics
 
 DETAILED_MAX = 4
-"""The maximum number of scenarios whose differences are shown on a terminal. If there are more,
-only their values are shown."""
+"""The largest number of sides, apart from the reference, that get a table each."""
 
 _ANSWERED = ("unavailable_ms.mean", "leader_changes.mean", "lost_leases.mean", "rate.censored")
+_MUCH_SLOWER = 1.25
 
 Pairs = Sequence["PairwiseResult"]
 
@@ -55,6 +56,21 @@ class ComparisonAnswer:
     def label(self, name: str) -> str:
         by = self.compared.by
         return self.compared._label(name) if by is None else f"{short_name(by)}={name}"
+
+    def key_values(self, name: str) -> Mapping[str, str]:
+        """Return the value of each varied key, or nothing if the side is no variant."""
+        if self.compared.by is not None:
+            return {short_name(self.compared.by): name}
+        label = self.label(name)
+        return label.values if isinstance(label, KeyLabel) else {}
+
+    @property
+    def varied_keys(self) -> list[str]:
+        return list(self.key_values(self.compared.reference))
+
+    def short_label(self, name: str) -> str:
+        """Return a label without the names of the keys, such as "500 / 50"."""
+        return " / ".join(self.key_values(name).values()) or self.label(name)
 
     def main_rows(self, pair: PairwiseResult) -> list[Comparison]:
         """Return the rows that the answer is about. The table has the others."""
@@ -129,6 +145,28 @@ class ComparisonAnswer:
         if not stuck:
             return best
         return f"{best} That leaves out {joined(stuck)}, where all trials reached the time limit."
+
+    def tail_doubt(self) -> list[str]:
+        """Return a warning if the side with the best mean of several is much slower at p99."""
+        if len(self.results) < 3:
+            return []
+        sides = self.sides(self.compared.pairs, only_main=True)
+        tail = f"{self.compared.main_time}.p99"
+        winner = next((name for name, won in sides.best.items() if won[0] == sides.metrics[0]), "")
+        if not winner or tail not in sides.metrics:
+            return []
+        place = sides.names.index(winner)
+        marks = sides.marks[tail]
+        if marks[place] or metrics.BEST not in marks:
+            return []
+        rival = marks.index(metrics.BEST)
+        own_ms, rival_ms = sides.values[tail][place], sides.values[tail][rival]
+        if own_ms is None or rival_ms is None or own_ms < _MUCH_SLOWER * rival_ms:
+            return []
+        return [
+            f"However, {winner} takes {time(own_ms)} at p99, against {time(rival_ms)} with "
+            f"{sides.names[rival]}."
+        ]
 
     def sameness(self, names: Sequence[str]) -> str:
         is_small = too_few_for_same(self.compared.trials, self.compared.band)

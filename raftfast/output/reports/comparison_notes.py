@@ -8,16 +8,24 @@ import numpy as np
 
 from ..._util.wording import counted, joined, time
 from ...comparisons.api import MAX_TRIALS
+from ...comparisons.metric_rows import Comparison
 from ...comparisons.verdicts import rounded
 from ...runs.result import Result
 from ...runs.timeout_samples import follower_timeouts
 from ...statistics.metric import Metric
 from . import metrics
-from .comparison_answer import DETAILED_MAX, ComparisonAnswer
+from .comparison_answer import DETAILED_MAX, ComparisonAnswer, Pairs
+from .document import Hint
 from .words import few_trials
 
 _SAME = 1.05
 """Typical timeouts count as equal up to this ratio."""
+
+
+def doubts_about(answer: ComparisonAnswer) -> list[str]:
+    """Return the warnings that can change the answer, and therefore follow it at once."""
+    results = {answer.label(name): result for name, result in answer.results.items()}
+    return [*answer.tail_doubt(), *warnings_about(results)]
 
 
 def notes_on(answer: ComparisonAnswer) -> list[str]:
@@ -26,7 +34,6 @@ def notes_on(answer: ComparisonAnswer) -> list[str]:
     notes = [
         answer.sameness(names) for names in answer.identical if len(names) < len(compared.sides)
     ]
-    notes += warnings_about({answer.label(name): result for name, result in answer.results.items()})
     scenarios = [result.scenario for result in answer.results.values()]
     notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
     caveats = {
@@ -37,10 +44,8 @@ def notes_on(answer: ComparisonAnswer) -> list[str]:
         notes.append(text if len(names) == len(caveats) else f"{joined(names)}: {text}")
     strategies = {scenario.strategy for scenario in scenarios}
     if len(strategies) > 1 and len({scenario.network for scenario in scenarios}) > 1:
-        notes.append(
-            "The scenarios differ in their network as well as in their strategy. For a verdict "
-            "on the strategies alone, compare them on one network at a time, with -p."
-        )
+        notes.append("The scenarios differ in their network as well as in their strategy.")
+        notes.append(Hint("To judge the strategies alone, use one network at a time, with -p."))
     pre_votes = {scenario.protocol.pre_vote for scenario in scenarios}
     if "needless_campaigns.mean" in seen and len(pre_votes) != 1:
         notes.append("Needless campaigns include any pre-votes, which depose no leader.")
@@ -60,7 +65,14 @@ def notes_on(answer: ComparisonAnswer) -> list[str]:
         )
     notes += few_trials(compared.trials)
     notes += filter(None, [_legend(answer), _undecided_advice(answer)])
+    notes += _hints(answer)
     return notes
+
+
+def _first_rows(answer: ComparisonAnswer, pairs: Pairs) -> list[Comparison]:
+    """Return the rows whose verdicts the table of many sides shows."""
+    count = None if answer.compared.asked else 1
+    return [row for pair in pairs for row in answer.compared.shown_rows(pair)[:count]]
 
 
 def _legend(answer: ComparisonAnswer) -> str:
@@ -68,7 +80,7 @@ def _legend(answer: ComparisonAnswer) -> str:
     parts = []
     pairs = answer.averages if len(answer.groups) > 1 else compared.pairs
     shown = [row for pair in pairs for row in compared.shown_rows(pair)]
-    judged = shown if len(pairs) <= DETAILED_MAX else []
+    judged = shown if len(pairs) <= DETAILED_MAX else _first_rows(answer, pairs)
     if any(row.verdict == "same" for row in judged):
         parts.append(f'"Same" means within {100 * compared.band:g} %.')
     if len(answer.groups) > 1 or metrics.need_correction_note(judged):
@@ -76,10 +88,20 @@ def _legend(answer: ComparisonAnswer) -> str:
     if any(row.words.endswith("of cases") for row in judged):
         parts.append("In a share of cases, a tie counts as half.")
     if compared.only_shown:
-        parts.append("Only the main metrics were compared; for all, add --metrics all.")
-    elif len(shown) < sum(len(pair.rows) for pair in pairs):
-        parts.append("To see more metrics, add --metrics all.")
+        parts.append("Only the main metrics were compared.")
     return " ".join(parts)
+
+
+def _hints(answer: ComparisonAnswer) -> list[str]:
+    compared = answer.compared
+    hints = []
+    pairs = answer.averages if len(answer.groups) > 1 else compared.pairs
+    has_more = any(len(compared.shown_rows(pair)) < len(pair.rows) for pair in pairs)
+    if compared.only_shown or has_more:
+        hints.append("To see more metrics, add --metrics all.")
+    if compared.by and not any(pair.paired for pair in compared.pairs):
+        hints.append("For paired trials and narrower intervals, run the sweep with --samples.")
+    return [Hint(hint) for hint in hints]
 
 
 def _undecided_advice(answer: ComparisonAnswer) -> str:
@@ -100,7 +122,7 @@ def _undecided_advice(answer: ComparisonAnswer) -> str:
         how = "raise --max-trials" if compared.until else "use --until decided"
     if compared.by:
         how = "repeat the sweep with a larger -n"
-    return f"To add trials, {how}."
+    return Hint(f"To add trials, {how}.")
 
 
 def warnings_about(results: Mapping[str, Result]) -> list[str]:
@@ -139,6 +161,7 @@ def warnings_about(results: Mapping[str, Result]) -> list[str]:
     if strategies_differ and typical[last] > _SAME * typical[first]:
         texts.append(
             f"The median {what} is {time(typical[first])} with {first} and {time(typical[last])} "
-            f"with {last}. To compare at an equal rate of needless elections, use raftfast rank."
+            f"with {last}. Shorter timeouts cause more needless elections."
         )
+        texts.append(Hint("To compare at an equal rate of needless elections, use raftfast rank."))
     return texts

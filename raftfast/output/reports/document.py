@@ -19,6 +19,17 @@ class Strong(str):
     """The sentence or the cell that matters most."""
 
 
+class Breach(Strong):
+    """A verdict that fails a check."""
+
+
+class Hint(str):
+    """A sentence that suggests another option or command, and says nothing about the result.
+
+    Only a command's table format prints hints, and only the first that fit into `hint_lines`.
+    """
+
+
 class Aside(str):
     """Secondary text, such as the key to the marks in a table."""
 
@@ -57,9 +68,8 @@ class Table(NamedTuple):
         left: The indices of the columns that hold text. The other columns hold numbers.
         gap: The number of spaces between columns on a terminal.
         is_prose: Whether the last column holds sentences, which may be wrapped.
-        spare: The columns that a narrow terminal drops first. The others follow from the right.
-        vital: The columns that are never dropped, even if the table is then too wide.
-        remedy: How to see the columns that were dropped.
+        spare: The only columns that may be dropped for lack of room, the least needed first.
+        keys: The columns that identify a row. If the table is split, each part repeats them.
     """
 
     header: Sequence[str]
@@ -68,8 +78,7 @@ class Table(NamedTuple):
     gap: int = 2
     is_prose: bool = False
     spare: Sequence[int] = ()
-    vital: Collection[int] = ()
-    remedy: str = "add --format md"
+    keys: Sequence[int] = (0,)
 
 
 class Chart(NamedTuple):
@@ -107,6 +116,9 @@ class Page(NamedTuple):
     items: list[OnPage]
 
 
+HINT_LINES = 2
+
+
 class Document(NamedTuple):
     """The text and tables of a report, for people to read.
 
@@ -114,17 +126,19 @@ class Document(NamedTuple):
         sections: Groups of paragraphs and tables. In an HTML report, the first item is the
             headline.
         about: A description of what was simulated.
+        hint_lines: The number of lines that hints may take.
     """
 
     sections: Sequence[Sequence[Item]]
     about: Sequence[str] = ()
+    hint_lines: int = HINT_LINES
 
     def as_page(self, *, has_topics: bool = False) -> Page:
         """Return the headline, a sentence about what was simulated (or ""), and all other items
-        except charts."""
+        except charts and hints."""
         shown: list[OnPage] = []
         for section in self.sections:
-            part = [item for item in section if not isinstance(item, Chart)]
+            part = [item for item in section if not isinstance(item, Chart | Hint)]
             for item in part:
                 if not isinstance(item, Topic):
                     shown.append(item)

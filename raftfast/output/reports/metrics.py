@@ -14,8 +14,7 @@ from ...comparisons.verdicts import excludes_zero, percent
 from ...comparisons.winner import costs_of
 from ...statistics.differences import ALPHA
 from ...statistics.metric import RATE, Metric
-from .document import Aside, CodeText, Item, Strong, Table
-from .table_width import visible_cells
+from .document import CodeText, Strong, Table
 
 _LEADING_MAX = 3
 BEST = "*"
@@ -102,6 +101,18 @@ def need_correction_note(rows: Iterable[Comparison]) -> bool:
     return any(row.verdict == "undecided" and row.p < ALPHA <= row.p_corrected for row in rows)
 
 
+def verdict_cell(row: Comparison, width: int | None) -> str:
+    """Return the verdict in words. A terminal gets only the short form of an open verdict."""
+    if row.verdict in ("lower", "higher"):
+        return Strong(row.words)
+    if not width:
+        return row.words
+    is_unconfirmed = row.verdict == "undecided" and excludes_zero(row.ci95)
+    if is_unconfirmed or "too few trials" in row.words:
+        return "needs more trials"
+    return row.verdict
+
+
 def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None) -> Table:
     """Return a table with both values, the difference and the verdict of each metric.
 
@@ -111,23 +122,17 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
     cells = []
     for row in rows:
         name = f"{row.metric.removeprefix('rate.')} (%)" if is_rate(row.metric) else row.metric
-        words = row.verdict if width else row.words
-        is_unconfirmed = row.verdict == "undecided" and excludes_zero(row.ci95)
-        if row.verdict in ("lower", "higher"):
-            words = Strong(row.words)
-        elif width and (is_unconfirmed or "too few trials" in row.words):
-            words = "needs more trials"
         both = [
             value(row.metric, row.reference, row.reference_at_least),
             value(row.metric, row.value, row.value_at_least),
         ]
         p_cell = [p_value(row)] if has_p else []
-        cells.append([CodeText(name), *both, difference(row), *p_cell, words])
+        cells.append([CodeText(name), *both, difference(row), *p_cell, verdict_cell(row, width)])
     header = ["", *names, "difference (95 %)"]
     if has_p:
         header.append("p")
     header.append("" if width else "verdict")
-    return Table(header, cells, (0, -1), 1, is_prose=True, vital=(1, 2))
+    return Table(header, cells, (0, -1), 1, is_prose=True)
 
 
 def verdicts(rows: Sequence[Comparison], band: float, main_time: str = "election_ms") -> list[str]:
@@ -210,7 +215,7 @@ def deadline(ms: float) -> str:
 
 
 class SideTable:
-    """A table with a row for each scenario and a column for each metric.
+    """The values of all scenarios, with a column for each metric.
 
     BEST marks the best value of a column, and MAYBE marks values that may be as good. A cell is
     empty if the scenario has no such value, as with the mean when some elections never ended.
@@ -238,7 +243,8 @@ class SideTable:
         self.metrics.sort(key=lambda metric: metric != plain(metric) and plain(metric) in rows)
         self.names = [label(reference), *(label(pair.name) for pair in pairs)]
         self.columns: list[list[str]] = []
-        self.marked: set[str] = set()
+        self.marks: dict[str, list[str]] = {}
+        self.values: dict[str, list[float | None]] = {}
         self.best: dict[str, list[str]] = {}
         self.leading: list[str] = []  # The sides that tie in the first metric, ahead of others.
         self.order = list(range(len(self.names)))
@@ -257,7 +263,8 @@ class SideTable:
             marks = [
                 "" if number is None else mark for mark, number in zip(marks, values, strict=True)
             ]
-            self.marked.update(marks)
+            self.marks[metric] = marks
+            self.values[metric] = values
             if is_unclear:
                 if not self.columns and not all(marks):
                     self.leading = list(compress(self.names, marks))
@@ -265,7 +272,8 @@ class SideTable:
                 self.best.setdefault(self.names[marks.index(BEST)], []).append(metric)
             bounds = [known.reference_at_least]
             bounds += [row.value_at_least if row else None for row in column]
-            cells = zip(marks, values, bounds, strict=True)
+            shown_marks = _shown_marks(marks, costs, is_first=not self.columns)
+            cells = zip(shown_marks, values, bounds, strict=True)
             self.columns.append(
                 [mark + value(metric, number, least) for mark, number, least in cells]
             )
@@ -280,22 +288,15 @@ class SideTable:
             parts.insert(0, f"There is no clear winner for {listed(first, in_prose=True)}.")
         return " ".join(parts[:2])
 
-    def items(self, width: int | None) -> list[Item]:
-        heads: Iterable[str] = self.metrics
-        if width is not None:
-            heads = (name.replace("rate.", "") + (".%" if is_rate(name) else "") for name in heads)
-        rows = list(zip(self.names, *self.columns, strict=True))
-        header = ["", *map(CodeText, heads)]
-        numbered = list(enumerate(self.metrics, 1))
-        spare = [i for i, metric in numbered if metric.startswith("unavailable_ms.p")]
-        spare += [i for i, metric in numbered if Metric.of(metric).statistic == "p99.9"]
-        spare += [i for i, metric in numbered[1:] if metric.startswith("messages")]
-        table = Table(header, [rows[i] for i in self.order], spare=spare, vital=[1])
-        marks = self.marked & {cell[:1] for cell in visible_cells(table, width)}
-        if BEST not in marks:
-            return [table]
-        maybe = f", {MAYBE} may be as good" if MAYBE in marks else ""
-        return [table, Aside(f"{BEST} best{maybe}")]
+
+def _shown_marks(marks: Sequence[str], costs: Sequence[float], *, is_first: bool) -> list[str]:
+    """Give equal values the same mark. A later column gets none if most sides would have one."""
+    if not is_first and 2 * sum(map(bool, marks)) > len(marks) + 1:
+        return [""] * len(marks)
+    least = min(costs)
+    return [
+        BEST if mark and cost == least else mark for mark, cost in zip(marks, costs, strict=True)
+    ]
 
 
 def _superlatives(metrics: Sequence[str]) -> str:

@@ -60,11 +60,6 @@ def heading(name: str) -> str:
     return name if short_name(name) == name else KeyText(short_name(name))
 
 
-def column_width(name: str, cells: Iterable[str]) -> int:
-    lines = name.split(".", 1) if short_name(name) == name else [short_name(name)]
-    return max(map(len, (*lines, *cells)))
-
-
 def key_names(keys: Iterable[str]) -> str:
     return joined([short_name(key) for key in keys])
 

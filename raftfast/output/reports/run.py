@@ -28,7 +28,19 @@ from ...scenarios.scenario import Scenario
 from ...statistics.estimate import Estimate
 from ...statistics.metric import Metric
 from ...statistics.summary import rate
-from .document import Aside, Chart, CodeText, Document, Figure, Item, Report, Strong, Table, Topic
+from .document import (
+    Aside,
+    Chart,
+    CodeText,
+    Document,
+    Figure,
+    Hint,
+    Item,
+    Report,
+    Strong,
+    Table,
+    Topic,
+)
 from .words import WIDTH, assumptions, describe, fault_lines, few_trials
 
 _BARS = 8
@@ -116,7 +128,7 @@ class RunReport(Report):
             f"digest {result.digest[:_DIGEST_SHOWN]}"
         )
         headline = Strong(self._partly() + self._headline())
-        remarks = [self._remark(), scenario.strategy_note, scenario.note]
+        remarks = [*self._no_faults(), self._remark(), scenario.strategy_note, scenario.note]
         sections: list[list[Item]] = [
             [headline, *self._lost_quorum(), *self._short_limit()],
             [*self._worst(), *leases],
@@ -310,16 +322,20 @@ class RunReport(Report):
             text = self._lost_leases(lease.system, lost)
         else:
             text = f"No {lease.system} client lost its lease."
+        hints = []
         events = scenario.scenario.event
         has_repeated_faults = self.is_steady and any(event.every_ms for event in events)
         if has_repeated_faults and all(event.do != "crash" for event in events):
             # Say that crashes are excluded, or the reader would assume that these are all losses.
-            text += " This excludes crashes; to simulate them, use --scenario leader-crash."
+            text += " This excludes crashes."
+            hints.append(Hint("To simulate them, use --scenario leader-crash."))
         if result.censored:
             text += " But outages count only until the end of a trial: raise stop.limit_ms."
         if lease.holder != "client" and scenario.system != name:
-            text += f" To simulate the elections of that system too, use --preset {name}."
-        return [text]
+            hints.append(
+                Hint(f"To simulate the elections of that system too, use --preset {name}.")
+            )
+        return [text, *hints]
 
     def _lost_leases(self, system: str, lost: float) -> str:
         """Return sentences on how often a lease is lost, and on how long nobody holds it."""
@@ -404,12 +420,18 @@ class RunReport(Report):
             return True
         return name not in _NOT_STEADY and bool(self.metrics["terms"]["max"])
 
+    def _no_faults(self) -> list[str]:
+        has_changes = self.result.scenario.scenario.event or self.metrics["leader_changes"]["max"]
+        if has_changes or not self.is_steady:
+            return []
+        return [
+            "No server stalls or crashes in this scenario.",
+            Hint("To add faults, use --scenario."),
+        ]
+
     def _remark(self) -> str:
-        """Return a note on censored trials, or on the lack of faults in a scenario."""
+        """Return a note on censored trials."""
         result = self.result
-        has_changes = result.scenario.scenario.event or self.metrics["leader_changes"]["max"]
-        if self.is_steady and not has_changes:
-            return "No server stalls or crashes in this scenario. To add faults, use --scenario."
         if not 0 < result.censored < result.trials:
             return ""
         return 'A value with ">" is a lower bound, because of the censored trials.'

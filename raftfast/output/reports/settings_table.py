@@ -15,7 +15,7 @@ from ...sweeps.analysis.regret import Limit
 from .document import Aside, Item, Strong, Table, TwoLines
 from .point_cells import cells_of, key_names
 from .setting_names import SettingNames, figure, limited_figure, percent, quantity
-from .table_width import columns_of
+from .table_width import TableLayout
 
 _WINNER, _TIED, _FAILING = ">", "~", "x"
 _MEANINGS = {_WINNER: "is the answer", _TIED: "may be as good", _FAILING: "does not qualify"}
@@ -76,7 +76,7 @@ def settings_table(names: SettingNames, rows: Sequence[int], width: float) -> li
     if "_" not in title.split()[0]:  # The name of a metric keeps its case.
         title = title[0].upper() + title[1:]
 
-    table = _table([*first, *middle, *last], kept=len(first) + len(middle))
+    table = _table([*first, *middle, *last], len(names.choices), spare=len(last))
     legend = [f"{mark} {meaning}" for mark, meaning in _MEANINGS.items() if mark in marks]
     if any("?" in cells for _, cells in (*first, *middle)):
         legend.append("? is unknown")
@@ -115,18 +115,17 @@ def _regret_columns(answer: SweepRecommendation, rows: Sequence[int]) -> list[Co
     return [("slower by up to" if answer.points.shape[1] > 1 else "slower by", cells)]
 
 
-def _table(columns: Sequence[Column], kept: int = 0) -> Table:
-    """Return a table, whose first `kept` columns stay even if it is too wide."""
+def _table(columns: Sequence[Column], choices: int = 0, spare: int = 0) -> Table:
+    """Return a table with the marks, then the `choices`, and the `spare` columns at its end."""
     headings, cells = zip(*columns, strict=True)
     rows = [
         [Strong(cell) if cell else cell for cell in row] if row[0] == _WINNER else row
         for row in zip(*cells, strict=True)
     ]
     header = [TwoLines(heading) for heading in headings]
-    return Table(header, rows, (), vital=range(kept), remedy="widen the terminal")
+    last = range(len(header) - spare, len(header))
+    return Table(header, rows, (), spare=last, keys=range(1 + choices))
 
 
 def _width(columns: Sequence[Column]) -> float:
-    table = _table(columns)
-    laid_out, _ = columns_of(table)
-    return math.fsum(max(map(len, column)) + table.gap for column in laid_out) - table.gap
+    return TableLayout(_table(columns), math.inf).width_of(range(len(columns)))

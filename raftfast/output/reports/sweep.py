@@ -18,7 +18,7 @@ from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points
 from ...sweeps.analysis.settings import has_mixed_sample
 from . import importance
 from .best_points import BestPointsReport, Question, every_point, regions, sections
-from .document import Document, Figure, Item, Lines, Table
+from .document import Document, Figure, Item, Lines
 from .point_cells import as_option
 from .sweep_facts import faults
 
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from ..plots.heat_map import Layout
 
 _BEST = 3
-_HINTS_MAX = 2
 _LISTED_MAX = 40
 """The size of the largest sweep whose points are all printed."""
 _ON_PAGE = 100
@@ -66,11 +65,11 @@ class SweepReport(BestPointsReport):
             parts += self._points(width)
         if not self._has_choice:
             parts.append(self._effects_of_keys())
-        # The Markdown format of a sweep is an export, which lacks these tables.
-        parts = [[_with_remedy(item, "widen the terminal") for item in part] for part in parts]
-        parts += [faults(self.result.spec), self.limits_of_model(), self._next()]
+        next_steps = self._next()
+        parts += [faults(self.result.spec), self.limits_of_model(), next_steps]
         done = self._progress()
-        return Document(parts, [f"{self.path}: {done}" if self.path else done])
+        hint_lines = 0 if self.path else self._room_for_hints
+        return Document(parts, [f"{self.path}: {done}" if self.path else done], hint_lines)
 
     @property
     def _has_choice(self) -> bool:
@@ -86,7 +85,7 @@ class SweepReport(BestPointsReport):
         """Return a table of all points, or of the best points if there are many."""
         ranking = self.ranking
         if self.result.spec.size <= _LISTED_MAX and ranking.rows:
-            return [every_point(ranking, width)]
+            return [every_point(ranking)]
         groups = [replace(group, rows=group.rows[:_BEST]) for group in ranking.groups]
         follows_answer = self.recommendation is not None
         return sections(replace(ranking, groups=groups), width, follows_answer=follows_answer)
@@ -184,11 +183,5 @@ class SweepReport(BestPointsReport):
             lines[0] += f" --per {as_option(per)}"
         if alone:
             lines.append(f"raftfast compare {path} --by {as_option(alone[:1])}")
-        room = _HINTS_MAX - (recommendation.hints if recommendation else 0)
+        room = self._room_for_hints
         return ["Next:", Lines(lines[:room])] if room > 0 else []
-
-
-def _with_remedy(item: Item, remedy: str) -> Item:
-    if isinstance(item, Table):
-        return item._replace(remedy=remedy)
-    return item

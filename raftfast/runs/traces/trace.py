@@ -60,7 +60,7 @@ class Transcript(Displayed):
 
     def summary_lines(self) -> list[str]:
         """Return the summary of the terms and faults as lines of text, with times in ms."""
-        return self._framed(summary_lines(self.summary(), self.events))
+        return self._framed(summary_lines(self.summary(), self.events), places=1)
 
     @property
     def heading(self) -> str:
@@ -71,13 +71,13 @@ class Transcript(Displayed):
         rank = "" if self.slowest_of is None else f", the slowest of {self.slowest_of:,}"
         return f"{name}trial {self.trial} of seed {self.seed}{rank}"
 
-    def _framed(self, lines: list[str]) -> list[str]:
+    def _framed(self, lines: list[str], places: int = 6) -> list[str]:
         """Return the lines with the heading added before them and the outcome after them."""
         leader = self.final_leader
         end = "nobody leads" if leader is None else f"S{leader[0]} leads in term {leader[1]}"
         if self.scenario.stop.lasting_ms is not None:
             end += f"; no working leader for {self.outcome['unavailable_ms']:.1f} ms"
-        return [f"{self.heading}; times in ms", *lines, self._result(), f"at the end, {end}"]
+        return [f"{self.heading}; times in ms", *lines, self._result(places), f"at the end, {end}"]
 
     @property
     def final_leader(self) -> tuple[int, int] | None:
@@ -92,7 +92,7 @@ class Transcript(Displayed):
                 terms.pop(event.server, None)
         return max(terms.items(), key=lambda item: item[1], default=None)
 
-    def _result(self) -> str:
+    def _result(self, places: int) -> str:
         outcome = self.outcome
         campaigns = outcome["campaigns"] or 0
         messages = outcome["messages"] or 0
@@ -104,11 +104,11 @@ class Transcript(Displayed):
             return f"censored at the limit of {self.scenario.stop.limit_ms:g} ms: {counts}"
         if self.scenario.scenario.kind == "steady":
             return f"S{outcome['leader']} led at the beginning: {counts}"
-        end = f"S{outcome['leader']} became leader after {outcome['election_ms']:.6f} ms"
+        end = f"S{outcome['leader']} became leader after {outcome['election_ms']:.{places}f} ms"
         if outcome["followed_ms"] is not None:
-            end += f", followed by all after {outcome['followed_ms']:.6f} ms"
+            end += f", followed by all after {outcome['followed_ms']:.{places}f} ms"
         if outcome["committed_ms"] is not None:
-            end += f", and committed its first entry after {outcome['committed_ms']:.6f} ms"
+            end += f", and committed its first entry after {outcome['committed_ms']:.{places}f} ms"
         return f"{end}: {counts}"
 
     def to_dict(self) -> dict[str, Any]:

@@ -102,7 +102,6 @@ class BestPoints:
         ranges: The range-valued keys that have a swept part, such as the lower end.
         ends: The columns that hold the confidence interval of `by`.
         more: Additional columns, most important first.
-        needed: Whether all additional columns should be shown.
         edges: The timeout keys for which a best point lies at the edge of the sweep. Each key maps
             to "smallest" or "largest".
         has_limits: Whether a condition is about results, and not only about keys.
@@ -122,7 +121,6 @@ class BestPoints:
     ranges: Sequence[str]
     ends: Sequence[str]
     more: Sequence[str]
-    needed: bool = False
     edges: Mapping[str, str] = field(default_factory=dict)
     has_limits: bool = False
     regions: Sequence[str] = ()
@@ -295,7 +293,6 @@ def best_points(
         [key for key in ranges if key not in swept],
         result.interval_of(by),
         others,
-        needed=more is not None,
         has_limits=has_limits,
         is_named=is_named,
         trials_needed=_trials_needed(result, where),

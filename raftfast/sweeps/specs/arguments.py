@@ -10,6 +10,7 @@ from typing import Any
 
 from ..._util.arguments import warn_unused
 from ..._util.plain_data import plain_data
+from ..._util.wording import counted
 from ...errors import InputError
 from ...scenarios import builtin, preset as presets
 from ...scenarios.keywords import (
@@ -28,6 +29,7 @@ from .axes import Axis, read_axes
 from .parser import SpecParser, with_preset
 from .spec import Spec
 from .time_unit import with_common_unit
+from .validation import Conflict
 
 _NAMED_MAX = 10
 
@@ -123,8 +125,14 @@ def _values(key: str, values: object) -> object:
 
 def left_out(reasons: Sequence[str], size: int) -> list[str]:
     """Return the lines that name the points that `Spec.without_conflicts` has left out."""
-    named = list(reasons[:_NAMED_MAX])
-    if len(reasons) > _NAMED_MAX:
-        named.append(f"and {len(reasons) - _NAMED_MAX:,} more")
+    alike: dict[str, list[str]] = {}
+    for line in reasons:
+        alike.setdefault(line.reason if isinstance(line, Conflict) else line, []).append(line)
+    groups = list(alike.values())
+    named = []
+    for first, *others in groups[:_NAMED_MAX]:
+        named.append(f"{first} (and {counted(len(others), 'similar point')})" if others else first)
+    if rest := sum(map(len, groups[_NAMED_MAX:])):
+        named.append(f"and {rest:,} more")
     lines = [f"  {line}" for line in named]
     return [f"left out {len(reasons):,} of {size:,} points:", *lines]

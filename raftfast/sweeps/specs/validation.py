@@ -22,6 +22,12 @@ _PROGRESS_EVERY = 1000
 _REBUILT = 12
 
 
+class Conflict(str):
+    """A line with the values of an invalid point and the `reason`, which other points may share."""
+
+    reason: str
+
+
 class PointChecker:
     """Checks the scenarios of a sweep, and remembers what it has checked."""
 
@@ -57,7 +63,9 @@ class PointChecker:
                     raise self._scenarios.point_error(point, error) from None
                 # Leave out the error's source: it names the file, but the values came from options.
                 reason = InputError(error.problem, key=error.key)
-                yield point.values, f"{shown_values(point)}: {reason}"
+                conflict = Conflict(f"{shown_values(point)}: {reason}")
+                conflict.reason = str(reason)
+                yield point.values, conflict
 
     def _check_points(self, points: Sequence[int], progress: Progress | None) -> None:
         for index in self._reporting(points, progress):

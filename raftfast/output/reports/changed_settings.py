@@ -1,0 +1,39 @@
+"""Names the changes since a baseline by the system's own settings, as the user gave them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import PurePath
+from typing import TYPE_CHECKING
+
+from ...errors import InputError
+from ...scenarios.given import SETTINGS, Layer
+from ...scenarios.layers import merge_layers
+from ...scenarios.setting_values import in_force
+from ...sweeps.specs.identity import KeyChange
+
+if TYPE_CHECKING:
+    from ...checks.record import Record
+    from ...scenarios.scenario import Scenario
+
+
+def changed_settings(
+    scenario: Scenario, before: Record, changes: Iterable[KeyChange | str]
+) -> tuple[dict[str, tuple[float, float]], list[KeyChange | str]]:
+    """Return the old and new value of each changed setting, and the changes of other keys."""
+    declared = scenario.declared_settings
+    behind = {key for name in scenario.settings for key in declared[name].sets}
+    values = {key: before.scenario[key] for key in behind & before.scenario.keys()}
+    try:
+        then = in_force(merge_layers([Layer(None, PurePath(), {**values, SETTINGS: declared})]))
+    except InputError:  # The scenario sets the keys of some setting directly.
+        return {}, list(changes)
+    settings = {
+        name: (then[name], now)
+        for name, now in scenario.given_settings.items()
+        if now != then.get(name, now)
+    }
+    if not settings:
+        return {}, list(changes)
+    others = [change for change in changes if isinstance(change, str) or change.key not in behind]
+    return settings, others

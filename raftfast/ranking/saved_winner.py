@@ -1,0 +1,61 @@
+"""The scenario file that `rank --save` writes."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import Any
+
+from .._util import toml
+from ..errors import InputError
+from ..scenarios import rules
+from ..scenarios.description import preset_of
+from ..scenarios.scenario import Scenario, toml_sections
+
+Tables = dict[str, Any]
+
+_COMMENT = [
+    "# The winner of a ranking, with its factor (timeouts.scale). Each trial is one of the",
+    "# ranking's long runs, in which the leader stalls and crashes.",
+]
+
+
+def winner_file(winner: Scenario, path: str | None = None) -> str:
+    """Return a file with the preset and the values that differ from it.
+
+    File names are relative to the file `path`, if it is given.
+    """
+    tables = winner.to_dict()
+    # The scenario also holds the parameters that the user gave for other strategies.
+    parameters = tables["timeouts"].pop("parameters", {})
+    if winner.parameters:
+        tables["timeouts"]["parameters"] = {name: parameters[name] for name in winner.parameters}
+    if preset := preset_of(winner.description.layers()):
+        tables = _on_preset(tables, preset)
+    if path is not None:
+        tables = dict(rules.with_relative_paths(tables, os.path.dirname(path)))
+    return toml.file_text([_COMMENT, *toml_sections(tables)])
+
+
+def _on_preset(tables: Tables, preset: str) -> Tables:
+    """Return the preset and its changes, or all tables if changes cannot express them."""
+    short: Tables = {"preset": preset}
+    with suppress(InputError):
+        # A change can move a default that depends on it, which a second round puts back.
+        for _ in range(2):
+            _add_changes(short, tables, Scenario.from_dict(short).to_dict())
+        if Scenario.from_dict(short).to_dict() == tables:
+            return short
+    return tables
+
+
+def _add_changes(short: Tables, wanted: Tables, found: Tables) -> None:
+    for name, value in wanted.items():
+        if value == found.get(name):
+            continue
+        if not isinstance(value, dict):
+            short[name] = value
+            continue
+        known = found.get(name, {})
+        changes = {key: own for key, own in value.items() if own != known.get(key)}
+        short.setdefault(name, {}).update(changes)

@@ -81,7 +81,7 @@ def test_any_limit_catches_a_fivefold_slowdown(here, statistic):
 @pytest.mark.slow
 def test_the_example_catches_long_outages(here):
     here.write(template())
-    assert "all thresholds hold" in here.check("-n100", "--save", "b.json").out
+    assert "saved in b.json: 2 scenarios.\n" in here.check("-n100", "--save", "b.json").out
     options = "-n100", "--against", "b.json", "--allow-changed", "--strict"
     assert here.check(*options, "--seed", "2").code == 0
     formula = '\ntimeouts.formula = "uniform_ms if u < 0.6 else 30000"\nelection-timeout'

@@ -270,7 +270,7 @@ def test_a_table_has_the_columns_that_fit_the_terminal(
     for width in (50, 80, 120, 250):
         monkeypatch.setenv("COLUMNS", str(width))
         text = raftfast("top", swept, "--where", "network.loss<=0").stdout
-        table, _, _ = text.partition("single points")[2].partition("To see ")
+        table = text.partition("single points")[2].partition("To see ")[0]
         assert max(map(len, table.splitlines()[3:])) <= width
         heads[width] = next(line for line in table.splitlines() if line.startswith("point")).split()
         assert ("messages" not in table) == (width < 250)

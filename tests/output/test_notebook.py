@@ -138,8 +138,9 @@ def test_a_sweep_prints_its_best_points(tmp_path: Path) -> None:
     with raftfast.sweep(SWEEP, tmp_path / "sweep.db", jobs=1) as sweep:
         printed = command("top", "sweep.db", cwd=tmp_path).stdout.split("\n\n")
         answer, doubts, *tables = f"{sweep}\n".split("\n\n")
-        assert printed[-1].startswith("To see 4 more columns")
-        assert [answer, *tables] == [printed[0], *printed[2:-2], f"{printed[-2]}\n"]
+        hint = "\nTo see 4 more columns, widen the terminal."
+        assert hint in "".join(printed)
+        assert [answer, *tables] == [part.replace(hint, "") for part in (printed[0], *printed[2:])]
         assert "raftfast.sweep(" in doubts and "raftfast sweep" in printed[1]
     assert str(sweep) == repr(sweep)
 

@@ -142,10 +142,10 @@ def test_a_strategy_that_elects_no_leader_is_ranked_last():
     text = command(
         "compare", "paper", "--strategy", "all", "-n50", "--metrics", "election_ms.mean"
     ).stdout
-    rows = re.findall(r"^([a-z-]+) +[*~]?(\d+\.\d|-)(?: |$)", text, re.MULTILINE)
+    rows = re.findall(r"^([a-z-]+) +[*~]?(\d+\.\d|> \d+)(?: |$)", text, re.MULTILINE)
     assert {name for name, _ in rows} == {*named()}
     means = [float(mean) for _, mean in rows[:-1]]
-    assert (means, rows[-1]) == (sorted(means), ("fixed", "-"))
+    assert (means, rows[-1]) == (sorted(means), ("fixed", "> 60000"))
 
 
 def test_a_scenario_with_a_formula_is_compared_with_the_strategies():

@@ -53,17 +53,21 @@ def _with_few_hints(document: Document, width: int) -> list[list[Item]]:
     """Return the sections with the hints for which there is room. Python gets no hints."""
     room = document.hint_lines if is_command() else 0
     sections: list[list[Item]] = []
-    for section in (*document.sections, _hint_on_columns(document, width)):
+    for section in document.sections:
         sections.append([])
         for item in section:
             lines = len(_lines(item, width)) if isinstance(item, Hint) else 0
             if lines == 0 or lines <= room:
                 sections[-1].append(item)
                 room -= lines
+    hint = _hint_on_columns(document, width)
+    if hint and len(_lines(hint, width)) <= room:
+        with_tables = [own for own in sections if any(isinstance(item, Table) for item in own)]
+        with_tables[-1].append(hint)
     return sections
 
 
-def _hint_on_columns(document: Document, width: int) -> list[Item]:
+def _hint_on_columns(document: Document, width: int) -> Hint | None:
     """Return one hint on the dropped columns of all tables."""
     names: dict[str, None] = {}
     for section in document.sections:
@@ -72,11 +76,11 @@ def _hint_on_columns(document: Document, width: int) -> list[Item]:
                 dropped = sorted(TableLayout(table, width).dropped)
                 names |= dict.fromkeys(table.header[column].strip() for column in dropped)
     if not names:
-        return []
+        return None
     hint = f"To see {joined(list(names))}, widen the terminal."
     if len(hint) > width:
         hint = f"To see {counted(len(names), 'more column')}, widen the terminal."
-    return [Hint(hint)]
+    return Hint(hint)
 
 
 def _lines(item: Item, width: int) -> list[str]:

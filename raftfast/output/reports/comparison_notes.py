@@ -161,7 +161,7 @@ def warnings_about(results: Mapping[str, Result]) -> list[str]:
     if strategies_differ and typical[last] > _SAME * typical[first]:
         texts.append(
             f"The median {what} is {time(typical[first])} with {first} and {time(typical[last])} "
-            f"with {last}. Shorter timeouts cause more needless elections."
+            f"with {last}. Campaigning sooner can cause more needless elections."
         )
         texts.append(Hint("To compare at an equal rate of needless elections, use raftfast rank."))
     return texts

@@ -147,8 +147,10 @@ class RecommendationText:
             column = int(self.decision.regrets[self.first].argmax())
             rival = self.names.brief(int(self.decision.leaders[column]))
             loss = percent(answer.regret(self.first))
-            start = f"The compromise costs most{self.names.within(column)}"
-            sentences.append(f"{start}, where it is {loss} slower than {rival}.")
+            sentences.append(
+                f"In each condition, it is at most {loss} slower than the best setting. The gap is "
+                f"largest{self.names.within(column)}, where {rival} is best."
+            )
         return sentences
 
     def _no_winner(self) -> list[str]:

@@ -287,8 +287,8 @@ class RunReport(Report):
         slowest = joined([str(trial) for trial in self.result.slowest_trials])
         return [
             "These trials do not fit into memory, so only histograms were kept, and percentiles "
-            f"are within 0.05 %. The slowest trials are {slowest}; to replay one, use `raftfast "
-            "trace --trial` with the same scenario and seed."
+            f"are within 0.05 %. The slowest trials are {slowest}.",
+            Hint("To replay one, use `raftfast trace --trial` with the same scenario and seed."),
         ]
 
     def _worst(self) -> list[Item]:

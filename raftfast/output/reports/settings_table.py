@@ -18,7 +18,7 @@ from .setting_names import SettingNames, figure, limited_figure, percent, quanti
 from .table_width import TableLayout
 
 _WINNER, _TIED, _FAILING = ">", "~", "x"
-_MEANINGS = {_WINNER: "is the answer", _TIED: "may be as good", _FAILING: "does not qualify"}
+_MEANINGS = {_WINNER: "is the best setting", _TIED: "may be as good", _FAILING: "does not qualify"}
 _CONDITIONS_MAX = 12
 
 Column = tuple[str, list[str]]
@@ -77,9 +77,9 @@ def settings_table(names: SettingNames, rows: Sequence[int], width: float) -> li
         title = title[0].upper() + title[1:]
 
     table = _table([*first, *middle, *last], len(names.choices), spare=len(last))
-    legend = [f"{mark} {meaning}" for mark, meaning in _MEANINGS.items() if mark in marks]
+    legend = [f'"{mark}" {meaning}' for mark, meaning in _MEANINGS.items() if mark in marks]
     if any("?" in cells for _, cells in (*first, *middle)):
-        legend.append("? is unknown")
+        legend.append('"?" is unknown')
     return [f"{title}:", table, Aside(f"{'; '.join(legend)}.")]
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+import os
 import signal
 import threading
 import zlib
@@ -96,7 +97,6 @@ def test_the_time_limit_is_the_lower_bound_of_a_censored_quantile() -> None:
     assert estimated("followed_ms.p50", hopeless).value is None
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize("paired", [True, False])
 def test_a_difference_is_found_by_its_name(name: str, paired: bool) -> None:
@@ -142,9 +142,8 @@ def test_throughput_is_the_median_turn_with_an_interval_of_order_statistics(monk
 @in_own_process
 def test_an_interrupt_ends_a_measurement_in_the_midst_of_a_trial() -> None:
     stop = {"on": "duration", "duration_ms": 1e9}
-    minutes = Scenario.from_dict(
-        {"node": {"process_ms": 0.001}, "scenario": {"kind": "steady"}, "stop": stop}
-    )
+    os.environ["RAFTFAST_EVERY_EVENT"] = "1"  # A shortcut would end the trial at once.
+    minutes = Scenario.from_dict({"scenario": {"kind": "steady"}, "stop": stop})
 
     run_trials = Worker.run
 

@@ -56,7 +56,7 @@ def test_a_terminal_shows_the_eight_largest_steps_in_their_order():
     assert about == "b.json: 11 versions, from v0 (day 0) to v10 (day 10)."
     assert [row[0] for row in table.rows] == [f"v{i}" for i in (1, 3, 4, 5, 6, 8, 9, 10)]
     assert table.rows[4] == ["v6", "-2.0 %", "+90.0 %", "Edit 6"]
-    assert "the other 2," in note
+    assert note == "These are only the largest steps."
     assert len(both.document().as_page()[2][-1].rows) == 10
 
 
@@ -116,7 +116,6 @@ def test_an_earlier_value_is_not_passed_off_as_the_last(tmp_path):
     assert mean.total.difference == pytest.approx(last.value - first.value)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("body", [0.8, 1])
 def test_a_new_tail_is_the_headline_whatever_the_median_does(tmp_path, body):
     rng = np.random.default_rng(1)

@@ -31,7 +31,6 @@ def files(tmp_path, monkeypatch):
     Path("mine.py").write_text("def late(draw):\n    return draw.uniform_ms + 50")
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("words", "options"),
     [
@@ -48,11 +47,12 @@ def test_python_and_the_command_describe_measured_times_identically(capsys, word
     flags = [f"--{name.replace('_', '-')}={value}" for name, value in options.items()]
     assert main(["compare", *words.split(), *flags]) == 0
     compared = pickle.loads(pickle.dumps(compare(*words.split(), **options)))
-    assert str(compared) == capsys.readouterr().out.partition("\n\nTo repeat")[0]
+    printed = capsys.readouterr().out.partition("\n\nTo repeat")[0]
+    hint = "\nFor one benchmark in full, add --column NAME."  # Python shows no hints.
+    assert str(compared) == printed.removesuffix(hint)
     assert compared.rows() and json.dumps(compared.to_dict(), allow_nan=False)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "names"),
     [

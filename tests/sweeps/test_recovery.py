@@ -32,7 +32,6 @@ ENDLESS = """
 trials = 10
 [base]
 cluster.nodes = 101
-node.process_ms = 0.001
 scenario.kind = "steady"
 stop.on = "duration"
 [sweep]
@@ -57,7 +56,8 @@ def undisturbed(spec, tmp_path_factory):
 
 
 @pytest.fixture
-def endless(tmp_path):
+def endless(tmp_path, monkeypatch):
+    monkeypatch.setenv("RAFTFAST_EVERY_EVENT", "1")  # A shortcut would end the long trials at once.
     path = tmp_path / "endless.toml"
     path.write_text(ENDLESS)
     return path

@@ -103,7 +103,6 @@ def test_a_baseline_stores_the_distribution_of_its_run(here: Folder) -> None:
         np.testing.assert_allclose(np.sort(saved[name]), np.sort(values), rtol=5e-4)
 
 
-@pytest.mark.slow
 def test_without_a_relative_threshold_everything_is_compared_with_the_baseline(
     here: Folder,
 ) -> None:

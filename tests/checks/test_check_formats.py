@@ -219,7 +219,7 @@ def test_a_change_of_a_shared_file_is_one_cause(here: Folder) -> None:
     assert "(near)" in found and "(far)" in found
 
 
-@pytest.mark.slow
+@pytest.mark.sampled
 @pytest.mark.parametrize("system", sorted({one for all_ in known().values() for one in all_}))
 def test_changes_are_described_by_the_settings_of_the_system(system: str) -> None:
     before = Scenario.preset(system)
@@ -247,7 +247,6 @@ WRONG = {
 }
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("case", WRONG)
 def test_invalid_input_and_stale_baselines_are_annotated_at_their_line(
     here: Folder, case: str
@@ -345,7 +344,6 @@ def test_the_template_finds_a_mistake_in_each_scenario(here: Folder) -> None:
         ]
 
 
-@pytest.mark.slow
 def test_a_new_baseline_does_not_hide_half_the_timeout(here: Folder) -> None:
     here.write(checklist.template().replace(TIMEOUT, "election-timeout = 500"))
     assert here.check("-n", 300, "--save", "b.json").code == 3

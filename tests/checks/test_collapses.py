@@ -61,7 +61,6 @@ def test_no_relative_limit_holds_while_failures_multiply(metric, loss, limit_ms)
     assert not verdict and verdict.results[0].status != "ok"
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("column", ["election_ms", "unavailable_ms", "longest_outage_ms"])
 def test_censored_trials_miss_a_deadline_at_their_limit_also_in_histograms(column):
     keys = {"n": 300, "limit": 400, "thresholds": f"{column}.over_400ms<=+5%"}

@@ -32,7 +32,6 @@ def saved_by(version):
     Path("b.json").write_text(json.dumps(baseline))
 
 
-@pytest.mark.slow
 def test_the_earlier_preset_is_judged_and_the_current_one_is_saved(here):
     mongodb = CUT.replace("etcd-3.5", "mongodb")
     here.save(f"{mongodb}protocol.check_quorum = false")
@@ -48,7 +47,6 @@ def test_the_earlier_preset_is_judged_and_the_current_one_is_saved(here):
     assert here.check("--against", "b.json", "--allow-changed").code == 3
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("version", "metric", "is_named"),
     [

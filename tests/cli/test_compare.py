@@ -66,7 +66,6 @@ def test_presets_are_compared_across_five_regions_in_a_builtin_scenario(here, ca
         assert side["digest"] == run(scenario, trials=400).digest
 
 
-@pytest.mark.slow
 def test_a_file_applies_to_every_preset_and_a_preset_to_every_file(here, capsys):
     over = document(capsys, "etcd-3.4", "consul", "--file", "lan.toml", "-n", "50")
     varied = document(capsys, "lan.toml", "-L", "preset=etcd-3.4,consul", "-n", "50")
@@ -88,7 +87,6 @@ def test_all_sides_use_the_trials_and_seed_of_the_reference(here, capsys):
     assert {(side["trials"], side["seed"]) for side in found["sides"]} == {(77, 2)}
 
 
-@pytest.mark.slow
 def test_lists_vary_one_scenario_in_every_combination(here, capsys):
     lists = ["-L", "timeouts.timer=redraw,keep", "-L", "cluster.nodes=3,5"]
     found = document(capsys, "lan.toml", *lists, "-n", "50")
@@ -214,7 +212,6 @@ def test_equal_scenarios_need_no_correction(here, capsys):
     assert "give identical results" in said
 
 
-@pytest.mark.slow
 def test_until_decided_adds_trials(here, capsys):
     words = ["before.toml", "-L", "network.latency_ms={uniform=[1,5]},{uniform=[1,9]}"]
     words += ["--band", "0", "--metrics", "election_ms.p99.9"]
@@ -239,7 +236,6 @@ def results(tmp_path_factory: pytest.TempPathFactory) -> str:
     return str(path)
 
 
-@pytest.mark.slow
 def test_points_of_a_sweep_can_be_compared(here, capsys, results):
     found = document(capsys, results, "--by", "network.loss")
     assert (found["by"], found["reference"], found["paired"]) == ("network.loss", "0.0", False)
@@ -308,7 +304,6 @@ def two_files(here: Path) -> list[str]:
     return ["before.csv", "after.csv"]
 
 
-@pytest.mark.slow
 def test_two_files_of_measured_elections_can_be_compared(two_files, capsys):
     out = compare(capsys, *two_files)
     words = " ".join(out.split())
@@ -416,7 +411,6 @@ BAD = {
 }  # fmt: skip
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("words", "says"), BAD.values(), ids=BAD)
 def test_bad_input_is_one_line_and_exit_2(here, capsys, words, says):
     Path("bad.csv").write_text("failover_ms\n120\nsoon\n")
@@ -492,7 +486,6 @@ def test_a_metric_without_a_description_appears_only_in_the_table(here, capsys):
     assert "against etcd-3.4: ." not in out
 
 
-@pytest.mark.slow
 def test_identical_variants_are_called_identical_and_advice_is_one_line(capsys):
     same = compare(capsys, "-L", "stop.limit_ms=9000,20000", "-n", "400")
     assert "give identical results" in same
@@ -502,7 +495,6 @@ def test_identical_variants_are_called_identical_and_advice_is_one_line(capsys):
     assert sum(line.startswith("slots  ") for line in lines) == 1
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("metric", ["mean", "p50", "detect_ms.mean", "terms.mean"])
 def test_a_few_tied_trials_of_different_scenarios_are_not_called_the_same(metric):
     """Five servers elect 20 % faster, but the first four trials tie in these metrics."""

@@ -124,7 +124,6 @@ def test_a_sweep_without_a_file_shows_its_best_points():
     assert "were not saved." in done.stdout
 
 
-@pytest.mark.slow
 def test_a_sweep_prints_its_points_in_every_format(tmp_path: Path):
     out = str(tmp_path / "out.db")
     rows = raftfast("sweep", *VARIED, "-o", out, "--format", "csv").stdout
@@ -154,7 +153,6 @@ def top(file: str, *arguments: str) -> list[dict[str, Any]]:
     return rows
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("order", ["--smallest", "--largest"])
 @pytest.mark.parametrize(
     ("key", "values"),
@@ -232,7 +230,6 @@ def test_importance_names_the_key_with_the_largest_effect(swept: str) -> None:
     assert nothing.stdout.startswith("Nothing can be said about election_ms.p99: no finished point")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("condition", "says"),
     [

@@ -203,7 +203,6 @@ def test_repeated_looks_share_the_significance_level():
         assert row.p_corrected == pytest.approx(min(1.0, 7 * row.p))
 
 
-@pytest.mark.slow
 def test_looking_many_times_raises_no_more_false_alarms_than_looking_once():
     """A scenario is compared with itself, with another seed, at up to five numbers of trials. At
     most 33 of 400 may differ: 5 % and 3 standard errors. Looks at 5 % each exceed that."""

@@ -241,7 +241,7 @@ ANY = [
 ]
 
 
-@pytest.mark.slow
+@pytest.mark.sampled
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("seed", [1, 2])
 @pytest.mark.parametrize("scenario", ANY)

@@ -55,7 +55,6 @@ def test_scenarios_have_stalls_of_their_own():
         prices(FAST, SLOW, stalls="own")
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not HAS_COMPILED, reason="a compiled function")
 def test_prices_use_the_strategy_function_of_the_run(rough_rates):
     @ctypes.CFUNCTYPE(ctypes.c_int64, *[ctypes.c_int64] * 6, ctypes.c_double)

@@ -43,7 +43,6 @@ def test_groups_have_all_other_keys_in_common(tmp_path):
     assert [side.point for side in found.sides] == [0, 2, 4, 1, 3, 5, 6, 8, 10, 7, 9, 11]
 
 
-@pytest.mark.slow
 def test_the_reference_may_be_any_value(tmp_path):
     with swept(tmp_path) as result:
         by_text = raftfast.compare(result, by="timeouts.timer", reference="keep")

@@ -95,7 +95,6 @@ def test_reports_of_awkward_measured_times_are_consistent(seed):
     assert len({float(f"{float(x):.2g}") for x in re.findall(r"mean ([\d.]+) ", text)}) <= 1, text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(examples(10)))
 def test_reports_of_awkward_checks_are_consistent(seed, tmp_path):
     draw, baseline = random.Random(seed), tmp_path / "b.json"
@@ -106,7 +105,7 @@ def test_reports_of_awkward_checks_are_consistent(seed, tmp_path):
     assert ("All thresholds hold" in text) == all(x.status == "ok" for x in verdict.results)
 
 
-@pytest.mark.slow
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(examples(12)))
 def test_reports_of_awkward_simulations_are_consistent(seed):
     draw = random.Random(seed)
@@ -128,7 +127,6 @@ def test_reports_of_awkward_simulations_are_consistent(seed):
         assert "Not one" not in text or result.censored == result.trials
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("size", [3, 30])
 def test_no_shift_ends_elections_before_the_crash(tmp_path, size):
     # The times have the shape of the simulated times, but begin at 1 ms.
@@ -141,7 +139,6 @@ def test_no_shift_ends_elections_before_the_crash(tmp_path, size):
     assert "p99" not in str(compared)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     "line",
     [
@@ -158,7 +155,6 @@ def test_a_usual_report_fits_on_a_screen(tmp_path, line):
     assert (done.returncode, len(lines) <= 35, max(map(len, lines)) <= 80) == (0, True, True)
 
 
-@pytest.mark.slow
 def test_curves_of_different_orders_of_magnitude_get_a_logarithmic_axis():
     for other, scale in ({"loss": 1}, "log"), ({"nodes": 3}, "linear"):
         sides = {"a": raftfast.Scenario.of("paper"), "b": raftfast.Scenario.of("paper", **other)}
@@ -181,7 +177,6 @@ def test_an_answer_does_not_hide_the_opposite_result():
         assert "direction" in str(raftfast.compare(points, by="election-timeout"))
 
 
-@pytest.mark.slow
 def test_a_cluster_without_a_leader_never_looks_good():
     sides = [raftfast.Scenario.of("etcd", loss=loss) for loss in (0, 0.99, 1)]
     assert "all trials reached" in checked_text(raftfast.compare(*sides[1:], trials=10))
@@ -214,7 +209,6 @@ def test_a_faster_median_does_not_hide_a_slower_tail(every):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1, 9))
 def test_few_trials_show_neither_sameness_nor_a_winner(seed):
     # With 5 % loss, the true mean is 1.3 % longer.
@@ -270,7 +264,6 @@ def test_the_predicted_trials_settle_a_rate_of_zero():
     assert result(20 + result(20).more_trials).status == "ok"
 
 
-@pytest.mark.slow
 def test_one_event_in_the_baseline_is_not_treated_as_an_exact_rate(tmp_path):
     raftfast.check("etcd", n=500, save=(baseline := tmp_path / "b.json"))
     changed = {"n": 500, "latency": "80..120", "against": baseline, "allow_changed": True}
@@ -304,7 +297,6 @@ def test_a_group_without_any_leader_does_not_dilute_an_average():
     assert "In 1 other group, all trials" in checked_text(compared)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_the_bound_of_a_search_is_not_called_an_optimum():
     line = "tune etcd --stalls 1/month --stall-ms 100..3000 --goal availability --latency-ms 40"
@@ -312,7 +304,6 @@ def test_the_bound_of_a_search_is_not_called_an_optimum():
     assert "No timeout was tried below 800 ms" in said
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("asked", [{}, {"metrics": ["all"]}])
 def test_a_side_without_clients_does_not_win_on_lost_leases(asked):
     with raftfast.sweep(vary={"preset": ["etcd", "pd"]}, n=50, executor="threads") as points:
@@ -333,7 +324,6 @@ def test_the_interval_of_a_difference_is_not_shown_beside_a_value(tmp_path):
     ]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("line", ["run etcd", "check etcd --threshold mean<=9s", "compare etcd pd"])
 def test_a_few_trials_come_with_a_note(line):
     outputs = (command(*line.split(), f"-n{trials}").stdout for trials in (3, 30))
@@ -352,7 +342,6 @@ def test_failures_do_not_hide_a_slowdown_that_is_certain():
     assert "mean is 2.5 times as long, if each" in text
 
 
-@pytest.mark.slow
 def test_the_marks_of_a_thin_tail_do_not_depend_on_the_order_of_the_sides():
     others = ["braft", "nuraft", "pysyncobj", "openraft"]
     for first in ["jraft", "ratis"], ["ratis", "jraft"]:
@@ -361,7 +350,6 @@ def test_the_marks_of_a_thin_tail_do_not_depend_on_the_order_of_the_sides():
         assert re.search(r"ratis \*[\d.]+ [^*~]+ (jraft|braft)", text)
 
 
-@pytest.mark.slow
 def test_an_undecided_verdict_beside_a_clear_interval_is_explained():
     old, note = [*range(100, 200)], "allow for the number of tests"
     for shift, is_borderline in (9, True), (0.5, False):
@@ -384,14 +372,12 @@ def test_a_side_without_a_leader_makes_no_slow_tail_look_good():
     assert "\nescape has the shortest" in text and re.search(r"\nphi-accrual +[\d.]+ +\d", text)
 
 
-@pytest.mark.slow
 def test_no_downtime_is_shown_as_zero_and_not_as_unknown():
     sides = ["etcd-3.4", "etcd", "raft-rs", "nuraft", "kafka", "jraft"]
     text = checked_text(raftfast.compare(*sides, under="bridge", n=100))
     assert " - " not in text and " kafka 0.0 " in text
 
 
-@pytest.mark.slow
 def test_a_value_that_is_beaten_elsewhere_is_not_called_the_best(tmp_path):
     sweep = "sweep ratis -L nodes=3,4,5 -L loss=0,0.2,0.6 -n 300 -j1 -o a.db"
     command(*sweep.split(), cwd=tmp_path)
@@ -410,7 +396,6 @@ def test_a_profile_of_openshift_is_not_passed_off_as_other_settings(timeout_ms):
     assert ("differs from the advice" in text) == (timeout_ms != 1000)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("others", [[], ["all"]])
 @pytest.mark.parametrize("named", ["lost_leases", "lost_leases.mean", "leaseless_ms.p50"])
 def test_a_named_metric_of_leases_is_compared_with_a_warning(named, others):

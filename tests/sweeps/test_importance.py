@@ -188,7 +188,6 @@ def test_intervals_hold_for_the_largest_of_many_differences() -> None:
     assert missed <= 0.05 * 500 + 3 * math.sqrt(0.05 * 0.95 * 500)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("shared", [True, False])
 def test_intervals_allow_for_values_that_are_compared_through_others(shared: bool) -> None:
     """Value k and k + 1 are both there only in column k; `shared`: all copies have equal errors."""

@@ -34,7 +34,6 @@ def points():
         yield result
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("metric", ["mean", "availability"])
 def test_a_replay_narrows_only_the_interval_of_an_undecided_effect(points, metric):
     (timeout, latency), before = points.importance(metric).effects, unpaired(points, metric)
@@ -42,7 +41,6 @@ def test_a_replay_narrows_only_the_interval_of_an_undecided_effect(points, metri
     assert 0 == before[1].ci95[0] < latency.ci95[0] < latency.ci95[1] < before[1].ci95[1]
 
 
-@pytest.mark.slow
 def test_samples_narrow_all_effects_without_a_replay(points, monkeypatch):
     timeout, latency = points.importance().effects
     monkeypatch.delattr(point_scores, "Worker")
@@ -52,7 +50,6 @@ def test_samples_narrow_all_effects_without_a_replay(points, monkeypatch):
     assert effects[1] == latency and 1.04 < latency.relative.ci95[0] < 1.09
 
 
-@pytest.mark.slow
 def test_a_larger_grid_with_gaps_is_paired_on_some_of_its_lines():
     axes = {**TIMEOUTS, "nodes": [3, 5, 7], "latency": [1, 25, 50]}
     with swept(axes, tables={"exclude": [{"nodes": 7, "latency": 25}]}) as points:
@@ -71,7 +68,6 @@ def uniform(draw):
     return draw.uniform_ms
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     "options",
     [

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..scenarios.caveats import late_events
+from ..scenarios.event_warnings import added_partitions
 from ..scenarios.scenario import Scenario
 from ..sweeps.heartbeats import rounding_notes
 from ..sweeps.specs.spec import Spec
@@ -21,7 +22,9 @@ def warn(spec: Spec) -> None:
     caveat_points = _caveat_points(spec)
     notes = list(rounding_notes(spec))
     for point in caveat_points:
-        notes += spec.scenario(point).caveats
+        scenario = spec.scenario(point)
+        notes += added_partitions(scenario)
+        notes += scenario.caveats
     advise_once(notes)
 
 

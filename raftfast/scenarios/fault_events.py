@@ -17,6 +17,9 @@ _TARGETS = {
     "follower": constants.RANDOM_FOLLOWER,
     "random": constants.RANDOM_SERVER,
 }
+RANDOM_SIDES = "random"
+"""The value of `groups` that draws two sides whenever the partition begins."""
+
 _LINK = ("from", "to")
 # The required keys (apart from the time) and the optional keys for each kind of event.
 _KEYS: Mapping[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
@@ -136,7 +139,7 @@ def rows(
         amount = ns(event.add_ms or 0.0)
         if event.do == "partition":
             amount = len(groups)
-            group_of = _group_numbers(event)
+            group_of = group_numbers(event)
             groups += [group_of.get(server, 0) for server in range(nodes)]
         do: int = getattr(constants, f"FAULT_{event.do.upper()}".replace("-", "_"))
         for who, to in _ends(event) or [(constants.NONE, 0)]:
@@ -146,10 +149,12 @@ def rows(
 
 def _ends(event: Event) -> list[tuple[int, int]]:
     """Return the fields "who or from" and "to" of each row. Some events name no server."""
+    if event.groups == RANDOM_SIDES:
+        return [(constants.NONE, constants.RANDOM_GROUPS)]
     if event.do == "partition":
         # If a group contains one of _TARGETS, record that target and its group. The engine
         # chooses the actual server when the partition begins.
-        group_of = _group_numbers(event)
+        group_of = group_numbers(event)
         return [(who, group_of[name]) for name, who in _TARGETS.items() if name in group_of]
     if event.do == "transfer":
         (transferee,) = _ids(event.to) or (constants.RANDOM_SERVER,)
@@ -159,13 +164,18 @@ def _ends(event: Event) -> list[tuple[int, int]]:
     return [(server, 0) for server in _ids(event.who)]
 
 
-def _group_numbers(event: Event) -> dict[int | str, int]:
+def group_numbers(event: Event) -> dict[int | str, int]:
     """Return the group of each listed server, from 1. All other servers are in group 0."""
-    return {server: number for number, group in enumerate(event.groups, 1) for server in group}
+    numbered = enumerate(_listed_groups(event), 1)
+    return {server: number for number, group in numbered for server in group}
 
 
 def _grouped(event: Event) -> list[int | str]:
-    return [server for group in event.groups for server in group]
+    return [server for group in _listed_groups(event) for server in group]
+
+
+def _listed_groups(event: Event) -> tuple[tuple[int | str, ...], ...]:
+    return () if isinstance(event.groups, str) else event.groups
 
 
 def _ids(servers: str | tuple[int, ...] | None) -> tuple[int, ...]:

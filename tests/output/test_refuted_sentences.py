@@ -57,10 +57,10 @@ def test_a_timeout_of_term_zero_is_no_timeout_of_a_follower():
 
 
 def test_a_refused_value_is_not_suggested():
-    event = {"do": "partition", "groups": "random", "at_ms": 5}
-    with pytest.raises(InputError, match=r'\[\["random"\]\] cuts that one server off'):
+    event = {"do": "partition", "groups": "leader", "at_ms": 5}
+    with pytest.raises(InputError, match=r'\[\["leader"\]\] cuts that one server off'):
         Scenario.of("paper", event=[event])
-    Scenario.of("paper", event=[{**event, "groups": [["random"]]}])
+    Scenario.of("paper", event=[{**event, "groups": [["leader"]]}])
 
 
 def test_a_key_that_decides_which_timeouts_are_allowed_cannot_be_ignored(tmp_path):

@@ -173,6 +173,9 @@ FAULTS: dict[str, tuple[int, Tables]] = {
         _event("partition", every_ms=120, groups=[[1, 2], [3]], for_ms={"exponential": 100}),
         _event("heal", every_ms=200),
     ),
+    "random sides that replace each other": _steady(
+        200, _event("partition", every_ms=150, groups="random", for_ms={"exponential": 300}),
+    ),
     "blocked one way": _steady(
         300,
         _event(

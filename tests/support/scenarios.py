@@ -193,7 +193,8 @@ def events(draw: st.DrawFn, nodes: int, transferee: int) -> dict[str, Any]:
         event["who"] = draw(st.lists(ids, min_size=1, max_size=2))
     elif do == "partition":
         group: list[Any] = sorted(draw(st.sets(ids, min_size=1, max_size=3)))
-        event["groups"] = [group + draw(st.sampled_from([[], ["leader"], ["random"]]))]
+        groups = [[group], [[*group, "leader"]], [[*group, "random"]], "random"]
+        event["groups"] = draw(st.sampled_from(groups))
     elif do == "transfer":
         if draw(st.booleans()):
             event["to"] = transferee

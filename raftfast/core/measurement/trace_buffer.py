@@ -24,6 +24,8 @@ class TraceBuffer:
     - TRACE_LINKS: `kind` is the kind of link fault (FAULT_PARTITION or higher), negated if the
       fault ends. `server`, `peer` and `payload` are the fault's `who`, `to` and `amount` (see
       world/faults.py).
+    - TRACE_SIDE: `kind` is the server's group in a partition, and `peer` is its side under all
+      cuts. One such row for each server precedes the TRACE_LINKS row of a partition or its end.
 
     Callers must check `enabled` before they record anything.
     """

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from ..._util.limits import NS_PER_MS
@@ -58,6 +58,8 @@ _LINK_TEXTS = {
 _REQUESTS = (constants.PACKET_VOTE_REQUEST, constants.PACKET_PRE_VOTE_REQUEST)
 _ANSWERS = (constants.PACKET_VOTE_RESPONSE, constants.PACKET_PRE_VOTE_RESPONSE)
 
+Sides = tuple[tuple[int, ...], ...]
+
 
 @dataclass(frozen=True)
 class TraceEvent:
@@ -85,10 +87,12 @@ class TraceEvent:
         broadcast_ms: The time at which the initial leader sent its last heartbeat.
         repeated_ms: The time at which a lost message will be sent again.
         written_ms: The time at which a slow write finishes.
-        groups: The servers on each side of a partition.
+        groups: The servers in each group of the partition that begins or ends.
         add_ms: The extra latency of a slow link.
         longer_log: For a received vote request or pre-vote request, whether the receiver's log is
             longer than the candidate's.
+        sides: The sides that exist once a partition has begun or ended, given all cuts that are in
+            force. No message can pass between two sides.
     """
 
     at_ms: float
@@ -104,9 +108,10 @@ class TraceEvent:
     broadcast_ms: float | None = None
     repeated_ms: float | None = None
     written_ms: float | None = None
-    groups: tuple[tuple[int, ...], ...] | None = None
+    groups: Sides | None = None
     add_ms: float | None = None
     longer_log: bool | None = None
+    sides: Sides | None = None
 
     def line(self) -> str:
         return f"{self.at_ms:12.6f}  {self.place():4} {self.words()}"
@@ -183,53 +188,70 @@ def link_fault_text(events: Sequence[TraceEvent]) -> str:
     """Return one description for several link faults that differ only in their link."""
     event = events[0]
     if event.groups is not None:
-        verb = "partition" if event.event == "partition" else "partition ends"
-        sides = " | ".join(servers_text(group) for group in event.groups)
-        return f"{verb}: {sides}"
+        return _partition_text(event.event, event.groups, event.sides or event.groups)
     if event.event == "heal":
         return "all links healed"
     if event.peer is None:
-        return _LINK_TEXTS[event.event].format(f"S{event.server}")
+        servers = " ".join(f"S{event.server}" for event in events)
+        return _LINK_TEXTS[event.event].format(servers)
     links = ", ".join(f"S{event.server} -> S{event.peer}" for event in events)
     delay = "" if event.add_ms is None else f"{event.add_ms:g} ms"
     noun = "link" if len(events) == 1 else "links"
     return _LINK_TEXTS[event.event].format(f"{noun} {links}", delay)
 
 
-def events_of(
-    rows: Sequence[int], nodes: int, group_of_each: Sequence[int]
-) -> Iterator[TraceEvent]:
-    """Yield the events in the rows of a `TraceBuffer`, skipping the rows that set timers.
+def _partition_text(name: str, groups: Sides, sides: Sides) -> str:
+    if name == "partition":
+        note = "" if sides == groups else " (earlier cuts remain)"
+        return f"partition: {_sides_text(sides)}{note}"
+    if len(sides) == 1:
+        return f"partition ends: {_sides_text(groups)}"
+    return f"partition ends: {_sides_text(groups)} (other cuts leave {_sides_text(sides)})"
 
-    `group_of_each` is `EngineConfig.groups`, which holds each server's group for each partition.
-    """
+
+def _sides_text(sides: Sides) -> str:
+    return " | ".join(servers_text(side) for side in sides)
+
+
+def events_of(rows: Sequence[int]) -> Iterator[TraceEvent]:
+    """Yield the events in the rows of a `TraceBuffer`, skipping the rows that set timers."""
+    group_of: dict[int, int] = {}
+    side_of: dict[int, int] = {}
     for i in range(0, len(rows), 8):
         row = rows[i : i + 8]
-        at_ns, event, server, peer, kind, term, payload, arrival_ns = row
+        at_ns, event, server, peer, kind, _, payload, _ = row
         at_ms = at_ns / NS_PER_MS
         if event == constants.TRACE_TIMER:
             continue
-        if event == constants.TRACE_LINKS:
-            groups = list(group_of_each[payload : payload + nodes])
-            if server != constants.NONE and groups:
-                groups[server] = peer
-            yield _link_fault(at_ms, _LINK_FAULTS[kind], server, peer, payload, groups)
-            continue
-        name = _EVENTS[event]
-        if name in ("send", "lose", "receive"):
-            yield _message_event(name, row)
-        elif name == "become":
-            yield TraceEvent(at_ms, server, name, term, role=_ROLES[kind], before=_ROLES[peer])
-        elif name == "vote":
-            yield TraceEvent(at_ms, server, name, term, peer=peer)
-        elif name == "write":
-            yield TraceEvent(at_ms, server, name, term, written_ms=arrival_ns / NS_PER_MS)
-        elif name == "timeout":
-            yield TraceEvent(at_ms, server, name, term, role=_ROLES[kind])
-        elif event in (constants.TRACE_INITIAL_CRASH, constants.TRACE_INITIAL_LEADER):
-            yield TraceEvent(at_ms, server, name, term, broadcast_ms=arrival_ns / NS_PER_MS)
+        if event == constants.TRACE_SIDE:
+            group_of[server] = kind
+            side_of[server] = peer
+        elif event in (constants.TRACE_SENT, constants.TRACE_LOST, constants.TRACE_RECEIVED):
+            yield _message_event(_EVENTS[event], row)
+        elif event != constants.TRACE_LINKS:
+            yield _server_event(row)
+        elif abs(kind) == constants.FAULT_PARTITION:
+            name = _LINK_FAULTS[kind]
+            yield TraceEvent(at_ms, None, name, groups=_sides(group_of), sides=_sides(side_of))
         else:
-            yield TraceEvent(at_ms, server, name, term)
+            yield _link_fault(at_ms, _LINK_FAULTS[kind], server, peer, payload)
+
+
+def _server_event(row: Sequence[int]) -> TraceEvent:
+    at_ns, event, server, peer, kind, term, _, arrival_ns = row
+    at_ms = at_ns / NS_PER_MS
+    name = _EVENTS[event]
+    if name == "become":
+        return TraceEvent(at_ms, server, name, term, role=_ROLES[kind], before=_ROLES[peer])
+    if name == "vote":
+        return TraceEvent(at_ms, server, name, term, peer=peer)
+    if name == "write":
+        return TraceEvent(at_ms, server, name, term, written_ms=arrival_ns / NS_PER_MS)
+    if name == "timeout":
+        return TraceEvent(at_ms, server, name, term, role=_ROLES[kind])
+    if event in (constants.TRACE_INITIAL_CRASH, constants.TRACE_INITIAL_LEADER):
+        return TraceEvent(at_ms, server, name, term, broadcast_ms=arrival_ns / NS_PER_MS)
+    return TraceEvent(at_ms, server, name, term)
 
 
 def _message_event(name: str, row: Sequence[int]) -> TraceEvent:
@@ -258,16 +280,17 @@ def _message_event(name: str, row: Sequence[int]) -> TraceEvent:
     )
 
 
-def _link_fault(
-    at_ms: float, name: str, sender: int, to: int, amount: int, group_of: Sequence[int]
-) -> TraceEvent:
+def _sides(label_of: Mapping[int, int]) -> Sides:
+    """Group the servers that have the same label."""
+    sides: dict[int, list[int]] = {}
+    for server, label in label_of.items():
+        sides.setdefault(label, []).append(server)
+    return tuple(tuple(side) for side in sides.values())
+
+
+def _link_fault(at_ms: float, name: str, sender: int, to: int, amount: int) -> TraceEvent:
     if name == "heal":
         return TraceEvent(at_ms, None, name)
-    if name in ("partition", "partition end"):
-        sides: dict[int, list[int]] = {}
-        for server, group in enumerate(group_of):
-            sides.setdefault(group, []).append(server)
-        return TraceEvent(at_ms, None, name, groups=tuple(tuple(side) for side in sides.values()))
     if name in ("isolate", "isolate end"):
         return TraceEvent(at_ms, sender, name)
     add_ms = amount / NS_PER_MS if name in ("slow", "slow end") else None

@@ -12,7 +12,7 @@ from typing import Any
 from ..._util.wording import counted, joined
 from ...scenarios.scenario import Scenario
 from .campaigns import Answer, Campaign, campaigns
-from .events import TraceEvent, link_fault_text, servers_text
+from .events import Sides, TraceEvent, link_fault_text, servers_text
 
 _WIDTH = 80
 _TERM_COLUMN = 11
@@ -174,9 +174,9 @@ def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
                 yield at_ms, f"S{event.server} steps down: {why}"
 
 
-def _fault_key(event: TraceEvent) -> tuple[float, str, float | None, bool]:
+def _fault_key(event: TraceEvent) -> tuple[float, str, float | None, Sides | None]:
     """Return a grouping key that is equal for link faults that differ only in their link."""
-    return event.at_ms, event.event, event.add_ms, event.is_link_fault and event.groups is None
+    return event.at_ms, event.event, event.add_ms, event.groups
 
 
 def _votes(campaign: Campaign) -> str:

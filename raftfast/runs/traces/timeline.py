@@ -16,7 +16,6 @@ _BEGINS = {"pause": "paused", "partition": "cut off", "block": "cut off", "isola
 _ENDS = {
     "resume": "paused",
     "crash": "paused",
-    "partition end": "cut off",
     "block end": "cut off",
     "unblock": "cut off",
     "isolate end": "cut off",
@@ -203,9 +202,18 @@ def _roles(transcript: Transcript) -> Iterator[Stretch]:
 def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
     """Yield the periods in which servers were paused, cut off or busy with a slow write."""
     began: dict[tuple[int, str], float] = {}
+    separated: set[int] = set()
     for (at_ms, name), group in groupby(events, lambda event: (event.at_ms, event.event)):
         troubles = list(group)
-        if name in _BEGINS:
+        if sides := troubles[-1].sides:
+            before = separated
+            separated = set().union(*sorted(sides, key=len)[:-1])
+            for server in before - separated:
+                if (server, "cut off") in began:
+                    yield Stretch(server, "cut off", began.pop((server, "cut off")), at_ms)
+            for server in separated:
+                began.setdefault((server, "cut off"), at_ms)
+        elif name in _BEGINS:
             for server in _affected(troubles):
                 began.setdefault((server, _BEGINS[name]), at_ms)
         elif name in _ENDS:
@@ -223,9 +231,6 @@ def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
 
 def _affected(events: Sequence[TraceEvent]) -> set[int]:
     """Return the servers that these faults affect. For link faults, return the smaller side."""
-    if events[0].groups is not None:
-        smaller_groups = sorted(events[0].groups, key=len)[:-1]
-        return set().union(*smaller_groups)
     senders = {event.server for event in events if event.server is not None}
     receivers = {event.peer for event in events if event.peer is not None}
     return min(senders, receivers or senders, key=len)

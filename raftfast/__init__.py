@@ -15,7 +15,7 @@ from .version import VERSION as __version__
 
 SUPPORTED = (
     "run", "sweep", "merge", "compare", "rank", "measure", "check", "history", "trace", "tune",
-    "Scenario", "Spec", "Draw", "Raft",
+    "Scenario", "Spec", "Draw", "Rules", "Raft",
     "Result", "SweepResult", "Compared", "Leaderboard", "Failovers", "SuiteResult", "Verdict",
     "History", "Transcript", "Recommendation",
     "RaftfastError", "InputError", "RunError", "BaselineError", "Interrupted", "Notice",

@@ -28,6 +28,7 @@ from .harness.api import MeasurementInterrupted as MeasurementInterrupted, measu
 from .harness.verdicts import FaultResult as FaultResult, SuiteResult as SuiteResult
 from .ranking.api import RankingInterrupted as RankingInterrupted, rank as rank
 from .ranking.result import Leaderboard as Leaderboard, Standing as Standing
+from .rules import Rules as Rules
 from .runs.api import RunInterrupted as RunInterrupted, run as run
 from .runs.live.machine import Raft as Raft, Ready as Ready, Role as Role
 from .runs.live.messages import (

@@ -20,7 +20,7 @@ from .._util.toml import inline
 from ..errors import InputError
 from ..scenarios import builtin
 from ..scenarios.layers import split_override
-from ..scenarios.named_strategies import NAMED_FORMULA
+from ..scenarios.named_strategies import NAMED_FORMULA, is_rules_only
 from ..scenarios.preset import full_name, is_file, label as preset_label
 from ..scenarios.scenario import Scenario
 from ..scenarios.schema import FORMULA
@@ -231,11 +231,16 @@ def _with_value(source: AnySource, key: str, value: Any, option: str | None) -> 
 
 
 def _with_strategy(source: AnySource, strategy: Any) -> AnySource:
-    """Set a strategy. A formula among the keys belongs to the unchanged scenario only."""
-    overrides = [text for text in source.overrides if split_override(text)[0] != FORMULA]
-    keys = {name: value for name, value in source.keys.items() if full_key(name) != FORMULA}
+    """Set a strategy. A formula among the keys applies only to sides without other timeouts."""
+    from ..scenarios.strategy_code import loaded
+
     if isinstance(strategy, int | float):
         strategy = str(strategy)  # A constant is a formula, too.
+    reference, _ = loaded(strategy)
+    if is_rules_only(reference):
+        return replace(source, strategy=strategy)
+    overrides = [text for text in source.overrides if split_override(text)[0] != FORMULA]
+    keys = {name: value for name, value in source.keys.items() if full_key(name) != FORMULA}
     return replace(source, strategy=strategy, overrides=tuple(overrides), keys=keys)
 
 

@@ -43,7 +43,7 @@ class TrialRows:
         self.row = 0
         self.ensemble.now = 0
         # Keep the GIL for a Python strategy, which would otherwise have to take it for each call.
-        if self.ensemble.strategy.kind == STRATEGY_PYTHON:
+        if self.ensemble.strategy.calls_python:
             return self.run_rows(seed, first, count, settled)
         with nogil:
             done = self.run_rows(seed, first, count, settled)

@@ -413,7 +413,9 @@ def run_command(scenario: Scenario) -> list[str]:
     words = ["raftfast", "run", name]
     if strategy := scenario.timeouts.strategy:
         words += ["--strategy", strategy_argument(scenario)]
-        known["timeouts"] |= {"strategy": strategy, "formula": scenario.timeouts.formula}
+        known["timeouts"]["strategy"] = strategy
+        if not scenario.timeouts.code:  # Beside rules, a formula is a key of its own.
+            known["timeouts"]["formula"] = scenario.timeouts.formula
     known["stop"]["stable_ms"] = scenario.stop.stable_ms  # It follows from the timeouts.
     words += differing_keys(scenario, known)
     return [*words, "-n", str(scenario.trials), "-s", str(scenario.seed)]

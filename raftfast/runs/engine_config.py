@@ -241,7 +241,7 @@ def server_fields(
         "synchronised": start.crash_phase == "synchronised",
         "leader": leader,
         "terms": list(cluster.terms or ()),
-        "strategy": strategy_config(timeouts, _priorities(protocol, nodes), rtts_ms),
+        "strategy": strategy_config(timeouts, cluster, _priorities(protocol, nodes), rtts_ms),
         "lease": _lease(clients, timeouts),
         "every_event": engine.simulates_every_event(),
     }
@@ -273,7 +273,8 @@ def retimed(fields: dict[str, Any], scenario: Simulated) -> dict[str, Any]:
     nodes = fields["nodes"]
     strategy = fields["strategy"]
     if timeouts.formula is not None:
-        strategy = strategy_config(timeouts, _priorities(protocol, nodes), round_trips_ms(scenario))
+        priorities = _priorities(protocol, nodes)
+        strategy = strategy_config(timeouts, scenario.cluster, priorities, round_trips_ms(scenario))
     return {
         "timeout_ranges": _timeout_ranges(timeouts, protocol, nodes),
         "heartbeat_ns": heartbeat_interval_ns(timeouts),

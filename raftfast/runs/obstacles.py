@@ -39,6 +39,7 @@ KEYS = {
     "timers.redraw_on": "timeouts.redraw_on timeouts.restart_on timeouts.timer",
     "timers.restart_on": "timeouts.timer",
     "strategy.kind": "timeouts.strategy",
+    "strategy.rules": "timeouts.strategy",
     "strategy.formula": "timeouts.strategy timeouts.formula",
     "strategy.has_history": "timeouts.strategy timeouts.formula",
     "backoff.decay": "protocol.priority",

@@ -1,12 +1,15 @@
-"""Finds out whether a strategy class gives other timeouts when it gets the same draws again."""
+"""Finds out whether a strategy class acts differently when it gets the same calls again."""
 
 from __future__ import annotations
 
 import io
 import random
+import re
 import warnings
+from collections.abc import Callable, Iterator
 from contextlib import redirect_stdout, suppress
-from functools import cache
+from copy import deepcopy
+from functools import partial
 from typing import Any, NamedTuple
 from weakref import WeakSet
 
@@ -14,7 +17,10 @@ import numpy as np
 from msgspec.structs import replace
 
 from .. import engine
+from .._util.wording import joined
+from ..core.config import EngineConfig
 from ..errors import Notice, RaftfastError
+from ..rules import METHODS, _Action
 from ..scenarios.simulated import Simulated
 from .engine_config import engine_config
 from .worker import Worker
@@ -22,43 +28,61 @@ from .worker import Worker
 _TRIALS = 20
 _CALLS = 2000
 _HEARTBEATS = 200
+_ADDRESS = re.compile(r" at 0x\w+")
 _checked: WeakSet[object] = WeakSet()
 
 
+class _Call(NamedTuple):
+    method: str
+    arguments: tuple[Any, ...]
+    outcome: str
+
+
 class _Recorder:
-    """Calls the strategy of a `Callback` as the simulator does, and keeps the calls."""
+    """Stands in for one server's instance of a strategy, and keeps the calls of its methods."""
 
-    def __init__(self, callback: Any, fixes_randomness: bool) -> None:
-        self.trial = 0
+    def __init__(self, maker: Callable[[], Any], fixes_randomness: bool) -> None:
+        self.calls: list[_Call] = []
         self._fixes_randomness = fixes_randomness
-        self.calls: list[tuple[int, tuple[Any, ...], float]] = []
-        self._callback = callback
-        self._instance = cache(lambda trial, server: callback.makers[server]())
+        if fixes_randomness:
+            _seed_generators(None)  # The constructor may draw, too.
+        self._instance = maker()
 
-    def timeout_ms(self, *fields: Any) -> float:
-        callback = self._callback
-        arguments = callback.select(fields) if callback.select else [callback.draw_type(*fields)]
-        try:
-            if self._fixes_randomness:
-                _seed_generators(None)  # The constructor may draw, too.
-                _seed_generators(self._instance(self.trial, fields[0]))
-            result = self._instance(self.trial, fields[0]).timeout_ms(*arguments)
-        except BaseException as error:
-            result = callback.fail(error, fields)
-        wait_ms: float = callback.as_float(result)
-        self.calls.append((self.trial, fields, wait_ms))
-        return wait_ms
+    def __getattr__(self, method: str) -> Callable[..., Any]:
+        return partial(self.call, method)
+
+    def call(self, method: str, *arguments: Any) -> Any:
+        if self._fixes_randomness:
+            _seed_generators(self._instance)
+        if method == "timeout_ms":
+            wait_ms = self._instance.timeout_ms(*arguments)
+            self.calls.append(_Call(method, arguments, f"{float(wait_ms):g} ms"))
+            return wait_ms
+
+        # Keep copies, because the call adds actions to `me`, and may change a note.
+        me, *messages = arguments
+        copies = [replace(message, note=deepcopy(message.note)) for message in messages]
+        result = getattr(self._instance, method)(*arguments)
+        outcome = joined([_without_addresses(action) for action in me._actions] or ["nothing"])
+        self.calls.append(_Call(method, (replace(me, _actions=[]), *copies), outcome))
+        return result
+
+
+def _without_addresses(action: _Action) -> str:
+    """Describe an action in a way that is the same for two equal notes."""
+    arguments = ", ".join(map(repr, action.arguments))
+    return f"{action.name}({_ADDRESS.sub('', arguments)})"
 
 
 def _seed_generators(instance: Any) -> None:
     """Seed the global random generators, and those that an instance can reach by a name."""
     random.seed(0)
     np.random.seed(0)
-    method = getattr(instance, "timeout_ms", None)
+    methods = [getattr(instance, name, None) for name in ("timeout_ms", *METHODS)]
     namespaces = (
         getattr(instance, "__dict__", {}),
         vars(type(instance)),
-        getattr(method, "__globals__", {}),
+        *(getattr(method, "__globals__", {}) for method in methods),
     )
     for namespace in namespaces:
         for value in namespace.values():
@@ -70,27 +94,34 @@ def _seed_generators(instance: Any) -> None:
 
 class _Difference(NamedTuple):
     server: int
-    first_ms: float
-    second_ms: float
+    method: str
+    first: str
+    second: str
 
 
 def warn_if_unrepeatable(scenario: Simulated) -> None:
-    """Warn if a replay of the draws gives other timeouts. Code is checked only once."""
+    """Warn if a replay of the calls gives other timeouts or actions. Code is checked only once."""
     code = scenario.timeouts.code
     if code is None or not code.is_class_or_function or code in _checked:
         return
     _checked.add(code)
     difference = _replay(scenario, fixes_randomness=False)
-    if difference:
-        server, first_ms, second_ms = difference
-        problem = f"gave server {server} {first_ms:g} ms and then {second_ms:g} ms for one draw"
-        remedy = "take random numbers from draw.u, and share no state between the servers"
-        message = f"{code.name} {problem}, so its results cannot be repeated; {remedy}"
-        warnings.warn(message, Notice, stacklevel=3)
+    if difference is None:
+        return
+    server, method, first, second = difference
+    outcomes = f"{first} and then {second}"
+    problem = f"gave server {server} {outcomes} for one draw"
+    source = "draw.u"
+    if method != "timeout_ms":
+        problem = f"chose {outcomes} for one call of {method} at server {server}"
+        source = "me.u"
+    remedy = f"take random numbers from {source}, and share no state between the servers"
+    message = f"{code.name} {problem}, so its results cannot be repeated; {remedy}"
+    warnings.warn(message, Notice, stacklevel=3)
 
 
 def shares_state(scenario: Simulated) -> bool:
-    """Return whether a replay gives other timeouts, and random generators do not explain that."""
+    """Return whether a replay has other outcomes, and random generators do not explain that."""
     code = scenario.timeouts.code
     if code is None or not code.is_class_or_function:
         return False
@@ -106,31 +137,52 @@ def shares_state(scenario: Simulated) -> bool:
 
 
 def _replay(scenario: Simulated, *, fixes_randomness: bool) -> _Difference | None:
-    """Begin the first trials, replay their draws, and return the first difference."""
+    """Begin the first trials, replay their calls, and return the first difference."""
     config = engine_config(scenario)
+    makers = config.strategy.function().makers
+    # The real run shows the prints and reports the errors.
+    with redirect_stdout(io.StringIO()):
+        recorded = _record(config, scenario.seed, fixes_randomness)
+        # Replaying one server after another also reveals state that the servers share.
+        for server, recorder in sorted(recorded, key=lambda pair: pair[0]):
+            replayed = _outcomes(makers[server], recorder.calls, fixes_randomness)
+            for call, outcome in zip(recorder.calls, replayed, strict=False):
+                if outcome != call.outcome:
+                    return _Difference(server, call.method, call.outcome, outcome)
+    return None
+
+
+def _record(config: EngineConfig, seed: int, fixes_randomness: bool) -> list[tuple[int, _Recorder]]:
+    """Begin the first trials, and return each instance of the strategy with its server."""
     limit_ns = min(config.limit_ns, _HEARTBEATS * config.heartbeat_ns)
     # Without a crash, a running cluster would never ask for a candidate's timeout.
     config = replace(config, limit_ns=limit_ns, steady=0, crash=config.crash or config.steady)
+    recorded: list[tuple[int, _Recorder]] = []
 
-    recorder = _Recorder(config.strategy.function(), fixes_randomness)
-    replayer = _Recorder(config.strategy.function(), fixes_randomness)
+    def make(server: int, maker: Callable[[], Any]) -> _Recorder:
+        recorder = _Recorder(maker, fixes_randomness)
+        recorded.append((server, recorder))
+        return recorder
+
     callback = config.strategy.function()
-    callback.makers = [lambda: recorder] * config.nodes
-    callback.select = tuple
+    callback.makers = [partial(make, server, maker) for server, maker in enumerate(callback.makers)]
     strategy = replace(config.strategy, function=lambda: callback)
     worker = Worker(replace(config, strategy=strategy), engine.name())
-    # The real run shows the prints and reports the errors.
-    with redirect_stdout(io.StringIO()):
-        with suppress(RaftfastError):
-            for trial in range(_TRIALS):
-                if len(recorder.calls) < _CALLS:
-                    recorder.trial = trial
-                    worker.run(scenario.seed, trial, 1)
-        # Replaying one server after another also reveals state that the servers share.
-        by_server = sorted(recorder.calls, key=lambda call: call[1][0])
-        for trial, fields, first_ms in by_server:
-            replayer.trial = trial
-            second_ms = replayer.timeout_ms(*fields)
-            if repr(second_ms) != repr(first_ms):  # Unlike the numbers, two texts "nan" are equal.
-                return _Difference(fields[0], first_ms, second_ms)
-    return None
+    with suppress(RaftfastError):
+        for trial in range(_TRIALS):
+            if sum(len(recorder.calls) for _, recorder in recorded) < _CALLS:
+                worker.run(seed, trial, 1)
+    return recorded
+
+
+def _outcomes(
+    maker: Callable[[], Any], calls: list[_Call], fixes_randomness: bool
+) -> Iterator[str]:
+    """Make the same calls on a new instance, and yield their outcomes."""
+    try:
+        replayer = _Recorder(maker, fixes_randomness)
+        for call in calls:
+            replayer.call(call.method, *call.arguments)
+            yield replayer.calls[-1].outcome
+    except Exception as error:
+        yield type(error).__name__

@@ -17,7 +17,7 @@ from .clients import LEASES, Clients
 from .fault_events import check_events
 from .formulas import names_in
 from .given import Given
-from .named_strategies import is_code
+from .named_strategies import has_custom_timeouts, is_code
 from .schema import (
     EVENTS,
     FORMULA,
@@ -175,7 +175,8 @@ def _check_formula(merged: Given, structs: Mapping[str, Any]) -> None:
     try:
         program(timeouts.formula, parameters)
     except InputError as error:
-        raise merged.error(error.problem, STRATEGY if timeouts.strategy else FORMULA) from None
+        is_from_strategy = timeouts.strategy and not is_code(timeouts.strategy)
+        raise merged.error(error.problem, STRATEGY if is_from_strategy else FORMULA) from None
 
 
 def _check_parameters(merged: Given, structs: Mapping[str, Any]) -> None:
@@ -212,8 +213,8 @@ def uses_parameter(timeouts: Timeouts, name: str) -> bool:
 
     If the strategy's code has not been loaded, every name counts as used.
     """
-    if is_code(timeouts.strategy):
-        return timeouts.code is None or timeouts.code.takes(name)
+    if is_code(timeouts.strategy) and (timeouts.code is None or timeouts.code.takes(name)):
+        return True
     return timeouts.formula is not None and name in names_in(timeouts.formula)
 
 
@@ -374,7 +375,7 @@ def _shortest_timeout_ms(timeouts: Timeouts) -> float:
     own = [entry.election_ms[0] for entry in timeouts.server if entry.election_ms is not None]
     low_ms = min([timeouts.election_ms[0], *own])
     # A formula or a class need not keep to the range, so a factor says nothing about its timeouts.
-    if timeouts.formula or is_code(timeouts.strategy):
+    if has_custom_timeouts(timeouts):
         return low_ms
     return (timeouts.scale or 1) * low_ms
 

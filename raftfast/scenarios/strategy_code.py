@@ -29,7 +29,9 @@ from .._util import prints
 from .._util.files import read_text
 from .._util.wording import joined
 from ..errors import InputError
-from .named_strategies import CODE_FILE
+from ..rules import Rules
+from .named_strategies import CODE_FILE, RULES_ONLY
+from .rule_methods import check_methods
 
 _UNVERSIONED = "compiled"
 _HASH_DIGITS = 12
@@ -41,7 +43,7 @@ Imports = tuple[tuple[str, str, str], ...]
 
 @dataclass(frozen=True, eq=False)
 class Code:
-    """A loaded strategy, which is a class, an instance or a function that draws timeouts.
+    """A loaded strategy, which is a class, an instance or a function.
 
     Attributes:
         name: The name of the strategy in reports.
@@ -64,6 +66,8 @@ class Code:
     @property
     def reference(self) -> str:
         """The value of the key `strategy` in scenarios that use this code."""
+        if self.has_rules and not self.has_timeouts:
+            return f"{self.name}@{self.version}{RULES_ONLY}"
         return f"{self.name}@{self.version}"
 
     @property
@@ -79,6 +83,14 @@ class Code:
     @property
     def is_python(self) -> bool:
         return callbacks.is_python(self.implementation)
+
+    @property
+    def has_timeouts(self) -> bool:
+        return callbacks.has_timeouts(self.implementation)
+
+    @property
+    def has_rules(self) -> bool:
+        return callbacks.has_rules(self.implementation)
 
     @property
     def is_class_or_function(self) -> bool:
@@ -156,6 +168,7 @@ def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
 
 def _of_object(strategy: object) -> Code:
     name = callbacks.name_of(strategy)
+    check_methods(strategy, name)
     if not callbacks.is_python(strategy):
         callbacks.address(strategy)
         return Code(name, _UNVERSIONED, strategy)
@@ -226,19 +239,22 @@ def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Co
             f"{path}:{key}" for key, value in vars(module).items() if _is_strategy(key, value)
         ]
         problem = f"does not define {name}" if name else "needs the name of a class"
-        remedy = f"use {joined(classes, 'or')}" if classes else "no class has a method timeout_ms"
+        remedy = "no class has a method timeout_ms, or derives from raftfast.Rules"
+        if classes:
+            remedy = f"use {joined(classes, 'or')}"
         raise InputError(f"{problem}; {remedy}", source=path)
     strategy = vars(module)[name]
+    shown = f"{os.path.basename(path)}:{name}"
+    check_methods(strategy, shown)
     if not callbacks.is_python(strategy):
         callbacks.address(strategy)
-    shown = f"{os.path.basename(path)}:{name}"
     return Code(shown, version, strategy, (path, source, name), imports, earlier)
 
 
 def _is_strategy(name: str, value: object) -> bool:
     """Return whether a global of a strategy's file is worth suggesting as the strategy."""
     if isinstance(value, type):
-        return callbacks.is_python(value) and name != "Strategy"
+        return callbacks.is_python(value) and name != "Strategy" and value is not Rules
     return inspect.isfunction(value) and value.__code__.co_varnames[:1] == ("draw",)
 
 
@@ -287,7 +303,7 @@ def _class_members(cls: type) -> dict[str, object]:
     """Return the methods and attributes that the user defined in a class and its bases."""
     members = {}
     for base in reversed(cls.__mro__):
-        if base.__module__ == "builtins":
+        if base.__module__ == "builtins" or base is Rules:
             continue
         for name, member in vars(base).items():
             if name in ("__init__", "__post_init__") or not name.startswith(("__", "_abc", "_is_")):

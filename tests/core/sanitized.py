@@ -21,9 +21,9 @@ from raftfast.runs.worker import Worker
 from raftfast.scenarios import builtin, preset
 from raftfast.statistics.histograms.histograms import Histograms, count_block, new_builder
 
-from ..support import shortcut_scenarios, shortcuts
+from ..support import rules, shortcut_scenarios, shortcuts
 from ..support.columns import columns
-from ..support.examples import examples
+from ..support.examples import SEED, examples
 from ..support.scenarios import scenarios
 
 EXAMPLES = examples(100)
@@ -96,6 +96,17 @@ def test_presets_under_built_in_scenarios(number: int) -> None:
             if scenario.stop.duration_ms > DURATION_MAX_MS:
                 scenario = scenario.replace(**{"stop.duration_ms": DURATION_MAX_MS})
             run(scenario, 1)
+
+
+@pytest.mark.parametrize("name", preset.names())
+def test_rules_with_random_actions(name: str) -> None:
+    scenario = rules.with_random_actions(name, SEED)
+    run(scenario, 2)
+    raftfast.trace(scenario)
+
+
+def test_rules_in_a_large_cluster() -> None:
+    run(Scenario.of("paper", nodes=301, limit_ms=1000, strategy=rules.RandomActions), 1)
 
 
 @pytest.mark.parametrize("nodes", [33, 65, 301])

@@ -19,7 +19,7 @@ from raftfast.sweeps.runner import sweep
 from raftfast.version import VERSION
 
 from ..support.command import raftfast as run_command, without_advice
-from ..support.sweeps import SPEC, TOML, contents, sweep_command
+from ..support.sweeps import SPEC, TOML, contents, sweep_command, sweep_of_rules
 from ..support.time_limits import PATIENCE_S
 
 BIG = {**SPEC, "trials": 10_000}
@@ -119,10 +119,16 @@ def test_lost_workers_wrong_versions_and_a_lost_scheduler_are_handled(
     monkeypatch.setattr("raftfast.sweeps.session._ALONE_S", 0)
     monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 5)
     address, (first, second, scheduler) = cluster
+    gives_the_same_results_with_rules(address, tmp_path)
     gives_the_same_results_also_when_a_worker_is_killed(address, first, tmp_path)
     refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_path)
     set_version_of_workers(address, VERSION)
     reports_lost_workers_and_a_lost_scheduler(address, second, scheduler, tmp_path)
+
+
+def gives_the_same_results_with_rules(address, tmp_path):
+    alone = sweep_of_rules(tmp_path, "alone.db", jobs=1)
+    assert sweep_of_rules(tmp_path, "dask.db", executor="dask", scheduler=address) == alone
 
 
 def gives_the_same_results_also_when_a_worker_is_killed(address, worker, tmp_path):

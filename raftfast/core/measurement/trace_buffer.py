@@ -21,6 +21,7 @@ class TraceBuffer:
       heartbeat.
     - TRACE_WRITE: `arrival_ns` is when the write is done.
     - TRACE_TIMER: an election timer was set; `arrival_ns` is when it expires.
+    - TRACE_RULE: a user's rule has acted; `RuleCaller.traced` has the actions.
     - TRACE_LINKS: `kind` is the kind of link fault (FAULT_PARTITION or higher), negated if the
       fault ends. `server`, `peer` and `payload` are the fault's `who`, `to` and `amount` (see
       world/faults.py).

@@ -13,7 +13,8 @@ class FreeRunning:
     """Decides whether the expiry of such a timer starts a campaign.
 
     Attributes:
-        last_contact: When each server last heard from a leader or granted a vote.
+        last_contact: When each server last heard from a leader or granted a vote, or -NEVER
+            after `forget_contact`.
         slow_until: When `start_factor` stops applying to each server, or 0.
     """
 
@@ -31,12 +32,18 @@ class FreeRunning:
         elif timer_events & (ON_CAMPAIGN | ON_PRE_CAMPAIGN):
             self.slow_until[server] = 0
 
+    def forget_contact(self, server: int) -> None:
+        """Let the next expiry start a campaign, unless the server has a new contact before it."""
+        self.last_contact[server] = -NEVER
+
     def is_overdue(self, server: int, now: int) -> bool:
         """Return whether the expiry of a follower's free-running timer starts a campaign.
 
         If the last contact with a leader is too recent (see `TimersConfig.free_running`), the timer
         is restarted instead.
         """
+        if self.last_contact[server] == -NEVER:
+            return True
         age_min = (
             self.timeouts.election_low[server] if self.kind == 1 else self.timeouts.timeout[server]
         )

@@ -12,6 +12,7 @@ from ...comparisons.metric_rows import Comparison
 from ...comparisons.verdicts import rounded
 from ...runs.result import Result
 from ...runs.timeout_samples import follower_timeouts
+from ...scenarios.named_strategies import has_custom_timeouts
 from ...statistics.metric import Metric
 from . import metrics
 from .comparison_answer import DETAILED_MAX, ComparisonAnswer, Pairs
@@ -133,7 +134,7 @@ def warnings_about(results: Mapping[str, Result]) -> list[str]:
     samples = {name: follower_timeouts(scenario) for name, scenario in scenarios.items()}
     texts = []
     for name, sample in samples.items():
-        if not (scenarios[name].timeouts.formula or scenarios[name].timeouts.code):
+        if not has_custom_timeouts(scenarios[name].timeouts):
             continue
         start = f"With {name}, followers can time out after {time(sample.shortest_ms)}"
         heartbeat_ms = sample.heartbeat_ms

@@ -450,13 +450,14 @@ def _are_alike(entry: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
 
 
 def _rivals(scenario: Scenario) -> list[int]:
-    """Return the servers that may win, if they differ in priority, place, log or timeouts."""
+    """Return the servers that may win, if they can differ in their chances."""
     cluster = scenario.cluster
     timeouts = scenario.timeouts
     is_own = timeouts.server or {"server", "priority"} & names_in(timeouts.formula or "0")
     has_logs = isinstance(cluster.log, tuple) and len(set(cluster.log)) > 1
     is_placed = scenario.network.matrix or scenario.network.link
-    servers_differ = is_own or has_logs or is_placed or scenario.protocol.priorities
+    has_rules = timeouts.code and timeouts.code.has_rules
+    servers_differ = is_own or has_rules or has_logs or is_placed or scenario.protocol.priorities
     if scenario.scenario.kind == "steady" or not servers_differ:
         return []
     cannot_win = {*cluster.learners, *cluster.witnesses, *cluster.down}

@@ -59,6 +59,7 @@ def describe(scenario: Scenario) -> list[str]:
     """Describe a scenario in phrases such as "5 servers", "leader crash" and "election timeout 1000
     to 2000 ms"."""
     from ...runs.engine_config import drawn_range_ms
+    from ...scenarios.named_strategies import has_custom_timeouts, is_rules_only
 
     timeouts = scenario.timeouts
     is_scaled = timeouts.scale not in (None, 1)
@@ -74,7 +75,7 @@ def describe(scenario: Scenario) -> list[str]:
     if faults:
         facts.append(f"faults: {', '.join(dict.fromkeys(faults))}")
     # A strategy or a factor turns the configured range into other timeouts, before ticks apply.
-    is_transformed = timeouts.formula or timeouts.code or is_scaled
+    is_transformed = has_custom_timeouts(timeouts) or is_scaled
     range_ms = timeouts.election_ms if is_transformed else drawn_range_ms(timeouts)
     ends = dict.fromkeys(f"{end:g}" for end in range_ms)
     facts.append(f"election timeout {' to '.join(ends)} ms")
@@ -82,6 +83,8 @@ def describe(scenario: Scenario) -> list[str]:
         values = [f"{name} = {parameter(value)}" for name, value in scenario.parameters.items()]
         with_values = f" with {joined(values)}" if values else ""
         facts.append(f"strategy {scenario.strategy}{with_values}")
+    if timeouts.formula and is_rules_only(timeouts.strategy):
+        facts.append(f"formula {' '.join(timeouts.formula.split())}")
     if is_scaled:
         facts.append(f"timeouts multiplied by {timeouts.scale:g}")
     return facts

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from ...scenarios.scenario import Scenario
@@ -10,6 +10,7 @@ from ...scenarios.schema import Protocol
 from .events import TraceEvent
 
 _ON_THE_WAY = ("sent", "lost", "down")
+_BY_RULE = "by a rule"
 
 
 @dataclass
@@ -19,7 +20,8 @@ class Answer:
     Attributes:
         state: How far the request got. Initially this is "sent", "lost" (in transit), "down" (the
             voter was down) or "received". It may then become "ignored", "granted" or "refused",
-            depending on what the voter did. "answer lost" means that the response was lost.
+            depending on what the voter did. "answer lost" means that the response was lost, and
+            "answer ignored" that a rule of the candidate dropped it.
         reason: Why the voter refused or ignored the request, or "" if that is unknown.
         counted: Whether the response has reached the candidate.
     """
@@ -84,8 +86,8 @@ class _TracedServer:
     handling: Answer | None = None  # The answer to the request that has just arrived.
     pre_votes: dict[int, int] = field(default_factory=dict)  # the last term granted to each server
 
-    def refusal(self, event: TraceEvent, is_pre: bool, protocol: Protocol) -> str:
-        """Return why the server might refuse the request it has just received, or "" if unknown."""
+    def refusal(self, event: TraceEvent, is_pre: bool) -> str:
+        """Return why Raft's own rules refuse the request that has just arrived, or ""."""
         assert event.term is not None
         if event.term < self.term or (is_pre and event.term == self.term):
             return f"in term {self.term}"
@@ -94,6 +96,10 @@ class _TracedServer:
             return "voted for itself" if own else f"voted for S{self.voted_for}"
         if event.longer_log:
             return "longer log"
+        return ""
+
+    def refusal_by_option(self, is_pre: bool, protocol: Protocol) -> str:
+        """Return why an option might refuse the request that has just arrived, or "" if unknown."""
         if is_pre and protocol.priority != "tie-break":
             return self.protection(is_pre)
         if "refuse-new-term" in protocol.quirks and self.role in ("candidate", "pre-candidate"):
@@ -114,9 +120,21 @@ class _TracedServer:
 def campaigns(scenario: Scenario, events: Iterable[TraceEvent]) -> list[Campaign]:
     """Return the campaigns of a trial in the order in which they began."""
     reader = _CampaignReader(scenario)
-    for event in events:
-        reader.read(event)
+    for event, actions in _with_actions(events):
+        reader.read(event, actions)
     return reader.campaigns
+
+
+def _with_actions(events: Iterable[TraceEvent]) -> list[tuple[TraceEvent, list[str]]]:
+    """Pair each event with the actions that a rule took before Raft handled the event."""
+    pairs: list[tuple[TraceEvent, list[str]]] = []
+    for event in events:
+        if event.action is None:
+            pairs.append((event, []))
+        else:
+            _, actions = pairs[-1]
+            actions.append(event.action)
+    return pairs
 
 
 class _CampaignReader:
@@ -124,12 +142,15 @@ class _CampaignReader:
 
     def __init__(self, scenario: Scenario) -> None:
         self.protocol = scenario.protocol
+        self.votes_needed = scenario.cluster.votes_needed
+        self.actions: Sequence[str] = ()  # those of a rule, for the event that is being read
         down = scenario.cluster.down
         self.servers = [_TracedServer(alive=i not in down) for i in range(scenario.cluster.nodes)]
         self.campaigns: list[Campaign] = []
 
-    def read(self, event: TraceEvent) -> None:
+    def read(self, event: TraceEvent, actions: Sequence[str]) -> None:
         """Update the servers and campaigns with the next event."""
+        self.actions = actions
         if event.server is None or event.term is None:
             return
         server = self.servers[event.server]
@@ -142,6 +163,8 @@ class _CampaignReader:
             server.role = "leader"
         if event.message is not None:
             self._read_message(event, server)
+        elif event.event == "timeout":
+            self._time_out(event, server)
         elif event.event == "adopt":
             server.term = event.term
             server.voted_for = None
@@ -161,6 +184,17 @@ class _CampaignReader:
             server.alive = True
             server.term = event.term
             server.leader_term = None
+
+    def _time_out(self, event: TraceEvent, server: _TracedServer) -> None:
+        """End a campaign that a rule abandons. The next role could make it look like a win."""
+        if server.campaign is None:
+            return
+        has_quorum = len(server.campaign.votes) >= self.votes_needed
+        starts_anew = "skip_pre_vote()" in self.actions and "ignore()" not in self.actions
+        if "give_up()" in self.actions:
+            self._end(server, "stopped", event.at_ms)
+        elif starts_anew and not has_quorum:
+            self._end(server, "repeated", event.at_ms)
 
     def _change_role(self, event: TraceEvent, server: _TracedServer) -> None:
         assert event.server is not None and event.term is not None
@@ -227,10 +261,18 @@ class _CampaignReader:
         self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
     ) -> None:
         assert event.peer is not None and event.term is not None
-        refusal = server.refusal(event, is_pre, self.protocol)
+        answer = _answer(campaign, event.server, event.term)
+        if "ignore()" in self.actions:
+            if answer is not None and answer.state in _ON_THE_WAY:
+                answer.state = "ignored"
+                answer.reason = _BY_RULE
+            return
+        refusal = server.refusal(event, is_pre)
+        if "refuse()" in self.actions:
+            refusal = refusal or _BY_RULE
+        refusal = refusal or server.refusal_by_option(is_pre, self.protocol)
         protection = server.protection(is_pre)
         server.asked[event.peer, is_pre] = _Request(event.term, refusal, protection)
-        answer = _answer(campaign, event.server, event.term)
         server.handling = answer
         if answer is not None and answer.state in _ON_THE_WAY:
             # This state is provisional. A response may follow at once, or after a disk write.
@@ -274,7 +316,10 @@ class _CampaignReader:
         if campaign is None or event.peer not in campaign.answers:
             return
         answer = campaign.answers[event.peer]
-        if event.granted:
+        if "ignore()" in self.actions:
+            if not answer.counted:
+                answer.state = "answer ignored"
+        elif event.granted:
             term = peer.pre_votes.get(event.server) if is_pre else event.term
             if term == campaign.term and event.peer not in campaign.votes:
                 campaign.votes.append(event.peer)

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from ..._util.limits import NS_PER_MS
 from ...core import constants
+
+if TYPE_CHECKING:
+    from ..rule_caller import RuleCaller
 
 _ROLES = {
     constants.ROLE_FOLLOWER: "follower",
@@ -74,6 +78,7 @@ class TraceEvent:
         event: The kind of event. Message events are send, receive and lose (sent, but lost in
             transit). Server events are timeout, become (a new role), adopt (a new term), vote, lead
             (the leader at the start), write (of entries), commit, crash, restart, pause and resume.
+            The event rule is an action of a user's rule, for the preceding message or timeout.
             Link faults are partition, heal, block, unblock, slow, isolate, partition end,
             block end, slow end and isolate end.
         term: The term of the message or of the server.
@@ -91,6 +96,7 @@ class TraceEvent:
         add_ms: The extra latency of a slow link.
         longer_log: For a received vote request or pre-vote request, whether the receiver's log is
             longer than the candidate's.
+        action: What a rule has called, such as "refuse()" or "set_timer(150)".
         sides: The sides that exist once a partition has begun or ended, given all cuts that are in
             force. No message can pass between two sides.
     """
@@ -112,6 +118,7 @@ class TraceEvent:
     add_ms: float | None = None
     longer_log: bool | None = None
     sides: Sides | None = None
+    action: str | None = None
 
     def line(self) -> str:
         return f"{self.at_ms:12.6f}  {self.place():4} {self.words()}"
@@ -141,6 +148,8 @@ class TraceEvent:
         return self._state_text()
 
     def _state_text(self) -> str:
+        if self.event == "rule":
+            return f"calls {self.action}"
         if self.event == "write":
             return f"writes to its disk until {self.written_ms:.6f}"
         if self.broadcast_ms is None:
@@ -213,13 +222,14 @@ def _sides_text(sides: Sides) -> str:
     return " | ".join(servers_text(side) for side in sides)
 
 
-def events_of(rows: Sequence[int]) -> Iterator[TraceEvent]:
+def events_of(rows: Sequence[int], rules: RuleCaller | None) -> Iterator[TraceEvent]:
     """Yield the events in the rows of a `TraceBuffer`, skipping the rows that set timers."""
+    rule_actions = iter(rules.traced if rules else ())
     group_of: dict[int, int] = {}
     side_of: dict[int, int] = {}
     for i in range(0, len(rows), 8):
         row = rows[i : i + 8]
-        at_ns, event, server, peer, kind, _, payload, _ = row
+        at_ns, event, server, peer, kind, term, payload, _ = row
         at_ms = at_ns / NS_PER_MS
         if event == constants.TRACE_TIMER:
             continue
@@ -227,7 +237,10 @@ def events_of(rows: Sequence[int]) -> Iterator[TraceEvent]:
             group_of[server] = kind
             side_of[server] = peer
         elif event in (constants.TRACE_SENT, constants.TRACE_LOST, constants.TRACE_RECEIVED):
-            yield _message_event(_EVENTS[event], row)
+            yield _message_event(_EVENTS[event], row, rules)
+        elif event == constants.TRACE_RULE:
+            for action in next(rule_actions):
+                yield TraceEvent(at_ms, server, "rule", term, action=action)
         elif event != constants.TRACE_LINKS:
             yield _server_event(row)
         elif abs(kind) == constants.FAULT_PARTITION:
@@ -254,9 +267,11 @@ def _server_event(row: Sequence[int]) -> TraceEvent:
     return TraceEvent(at_ms, server, name, term)
 
 
-def _message_event(name: str, row: Sequence[int]) -> TraceEvent:
+def _message_event(name: str, row: Sequence[int], rules: RuleCaller | None) -> TraceEvent:
     """Return the event for a row in which a message is sent, lost or received."""
     at_ns, _, server, peer, kind, term, payload, arrival_ns = row
+    if rules and kind in (*_REQUESTS, *_ANSWERS):
+        payload = rules.unpack(payload).payload
     arrives_ms = repeated_ms = longer_log = None
     if name == "send":
         arrives_ms = arrival_ns / NS_PER_MS

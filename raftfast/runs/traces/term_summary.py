@@ -137,10 +137,11 @@ def summary(scenario: Scenario, events: Sequence[TraceEvent]) -> list[Term]:
     return list(terms.values())
 
 
-def summary_lines(terms: Iterable[Term], events: Iterable[TraceEvent]) -> list[str]:
+def summary_lines(terms: Iterable[Term], events: Sequence[TraceEvent]) -> list[str]:
     """Return the terms and faults in chronological order, as lines of at most 80 columns."""
     entries = [(term.at_ms, f"term {term.number:<3} {term.words()}") for term in terms]
     entries += faults(events)
+    entries += _rule_actions(events)
     entries.sort(key=lambda entry: entry[0])
     indent = " " * (_TERM_COLUMN + 9)
     wrapper = textwrap.TextWrapper(_WIDTH, subsequent_indent=indent, break_on_hyphens=False)
@@ -148,6 +149,19 @@ def summary_lines(terms: Iterable[Term], events: Iterable[TraceEvent]) -> list[s
     for at_ms, text in entries:
         lines += wrapper.wrap(f"{at_ms:9.1f}  {text}")
     return lines
+
+
+def _rule_actions(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
+    """Yield when each server first took each action of a rule, and how often it did so."""
+    times_ms: dict[tuple[int | None, str], list[float]] = {}
+    for event in events:
+        if event.action is not None:
+            name, _, _ = event.action.partition("(")
+            times_ms.setdefault((event.server, name), []).append(event.at_ms)
+    for (server, name), own_ms in times_ms.items():
+        often = f" {len(own_ms):,} times, last at {own_ms[-1]:.1f}" if len(own_ms) > 1 else ""
+        if name != "attach":  # A note alone changes nothing.
+            yield own_ms[0], f"S{server} calls {name}(){often}"
 
 
 def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
@@ -219,6 +233,7 @@ def _reason(campaign: Campaign, answer: Answer) -> str:
         "down": "{voters} down",
         "lost": "{requests} to {voters} lost",
         "answer lost": "answers of {voters} to {candidate} lost",
+        "answer ignored": "{candidate} ignored the answers of {voters}",
     }
     if answer.state in texts:
         return texts[answer.state]
@@ -262,12 +277,16 @@ def caption(term: Term) -> str:
     return "; ".join([f"{term.failure}: {', '.join(votes)}, {term.needed} needed", *reasons])
 
 
-def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: float) -> str:
+def finding(
+    terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: float, has_rules: bool = False
+) -> str:
     """Return one or two sentences on how long an election took, and why.
 
     `terms` are the terms between `from_ms` and `to_ms`. `leader` is the server that has led since
     `from_ms`, or None.
     """
+    # A rule may have ignored expired timers.
+    quiet = "no server campaigned" if has_rules else "no election timer expired"
     winner = next((term.winner for term in reversed(terms) if term.winner is not None), None)
     took_ms = to_ms - from_ms
     if winner is not None and winner.end_ms is not None:
@@ -281,7 +300,7 @@ def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: fl
     if reasons:
         return f"{result}: {'; '.join(reasons)}."
     if not terms:
-        return f"{result}." if leader is not None else f"{result}: no election timer expired."
+        return f"{result}." if leader is not None else f"{result}: {quiet}."
     first = _first_campaign(terms)
     waited_ms = first.at_ms - from_ms
     voted_ms = took_ms - waited_ms
@@ -291,7 +310,7 @@ def finding(terms: Sequence[Term], leader: int | None, from_ms: float, to_ms: fl
     if waited_ms <= 0:
         return f"{result}."
     slowness = "" if is_quick else f", and voting took {voted_ms:,.0f} ms"
-    return f"{result}: no election timer expired for {waited_ms:,.0f} ms{slowness}."
+    return f"{result}: {quiet} for {waited_ms:,.0f} ms{slowness}."
 
 
 def _failure_reasons(terms: Iterable[Term]) -> list[str]:

@@ -114,8 +114,9 @@ def timeline(transcript: Transcript) -> Timeline:
     leader = None
     if transcript.final_leader and not failed_ms:
         leader, _ = transcript.final_leader
+    has_rules = any(event.action for event in transcript.events)
     return Timeline(
-        finding(shown, leader, failed_ms, to_ms),
+        finding(shown, leader, failed_ms, to_ms, has_rules),
         transcript.scenario.cluster.nodes,
         from_ms,
         to_ms,

@@ -152,7 +152,7 @@ def trace(
     values, _ = interruptible(partial(worker.run, scenario.seed, trial, 1), worker.stop)
     buffer = worker.ensemble.trace_buffer
     rows = list(buffer.rows[: 8 * buffer.size])
-    events = tuple(events_of(rows))
+    events = tuple(events_of(rows, worker.ensemble.rules.caller))
     outcome: dict[str, float | int | None] = {}
     for name, value in zip(COLUMNS, values[:, 0].tolist(), strict=True):
         if value < 0:

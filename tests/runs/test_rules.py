@@ -1,0 +1,235 @@
+"""Rules as a strategy: mistakes in them, the scenario's timeouts, traces and sweeps."""
+
+from __future__ import annotations
+
+import random
+import warnings
+from pathlib import Path
+
+import pytest
+
+import raftfast
+from raftfast import InputError, Notice, Rules, Scenario
+from raftfast.runs.repeatable import shares_state
+from raftfast.runs.traces.timeline import timeline
+
+from ..support import rules
+from ..support.command import raftfast as run_command
+from ..support.sweeps import RULES, contents, sweep_of_rules
+
+FORMULA = "low_ms + step * server + u"
+
+
+@pytest.fixture
+def veto(in_tmp_path):
+    Path("veto.py").write_text(RULES)
+    return "veto.py:Veto"
+
+
+def rules_with(method, body, bases=(Rules,)):
+    return type("Mine", bases, {method: body})
+
+
+# Mistakes.
+
+
+@pytest.mark.parametrize(
+    ("method", "says"),
+    [
+        ("on_reqest", "never calls on_reqest; rename it to on_request, or to _on_reqest"),
+        ("onTimeout", "rename it to on_timeout,"),
+        ("timeouts_ms", "rename it to timeout_ms,"),
+        ("on_vote", "rename it to on_timeout, on_request or on_response,"),
+    ],
+)
+def test_a_misspelt_method_is_refused(method, says):
+    with pytest.raises(InputError, match=says):
+        Scenario.of({}, strategy=rules_with(method, lambda self: None))
+
+
+@pytest.mark.parametrize("helper", ["_on_vote", "my_request", "timeout"])
+def test_a_helper_is_no_mistake(helper):
+    assert Scenario.of({}, strategy=rules_with(helper, lambda self: None)).strategy == "Mine"
+
+
+def test_rules_without_the_base_class_are_reported():
+    forgetful = rules_with("on_request", lambda self, me, request: None, ())
+    with pytest.raises(InputError, match=r"write class Mine\(raftfast.Rules\)"):
+        Scenario.of({}, strategy=forgetful)
+    with_timeouts = rules_with("timeout_ms", lambda self, draw: 200, (forgetful,))
+    with pytest.warns(Notice, match="never calls on_request"):
+        Scenario.of({}, strategy=with_timeouts)
+
+
+@pytest.mark.parametrize(
+    ("body", "says"),
+    [
+        (lambda self, me: me.refuse(), r"on_timeout cannot call refuse\(\); only on_request can"),
+        (lambda self, me: False, "on_timeout returned False; return nothing"),
+        (lambda self, me: me.set_timer(0), r"set_timer\(0\): the time must be from 0.001"),
+        (lambda self, me: setattr(me, "term", 9), "AttributeError"),
+        (lambda self, me: 1 / 0, r"test_rules.py:\d+: ZeroDivisionError.* for server \d at"),
+    ],
+)
+def test_a_failed_call_ends_the_run_with_one_line(body, says, engine):
+    with pytest.raises(InputError, match=says):
+        raftfast.run({}, trials=1, strategy=rules_with("on_timeout", body), engine=engine)
+
+
+def test_rules_that_cannot_be_repeated_get_a_warning():
+    class Gambling(Rules):
+        def on_request(self, me, request):
+            me.set_timer(1000 + random.random())  # This would never show in the results.
+
+    class Gossiping(Rules):
+        candidates = {}  # noqa: RUF012
+
+        def on_timeout(self, me):
+            self.candidates["last"] = me.id
+
+        def on_request(self, me, request):
+            me.attach(self.candidates["last"])
+
+    for careless, shares in ((Gambling, False), (Gossiping, True)):
+        scenario = Scenario.of({}, nodes=3, strategy=careless)
+        with pytest.warns(Notice, match="of on_request at server .* random numbers from me.u"):
+            raftfast.run(scenario, trials=1)
+        assert shares_state(scenario) is shares
+
+
+def test_notes_without_equality_are_no_reason_for_a_warning():
+    class Anonymous(Rules):
+        def on_request(self, me, request):
+            me.attach([object(), me.u])
+
+        def on_response(self, me, response):
+            response.note.append(me.id)
+            me.attach(len(response.note))
+
+    with warnings.catch_warnings(action="error"):
+        assert raftfast.run({}, trials=1, nodes=3, strategy=Anonymous).trials == 1
+
+
+# The scenario's timeouts.
+
+
+def test_rules_keep_a_formula_from_any_layer_and_in_stored_scenarios():
+    keys = {"formula": FORMULA, "parameters.step": 20}
+    plain = Scenario.of({}, **keys)
+    together = Scenario.of({}, **keys, strategy=rules.Empty)
+    stored = Scenario.from_dict(together.to_dict())
+    assert stored.timeouts.formula == FORMULA
+    for scenario in (
+        together,
+        plain.with_strategy(rules.Empty),
+        Scenario.of({}, strategy=rules.Empty).replace(**keys),
+        stored.with_strategy(rules.Empty),
+    ):
+        assert scenario.strategy == "Empty" and not scenario.without_effect()
+        assert raftfast.run(scenario, 20).digest == raftfast.run(plain, 20).digest
+
+
+def test_rules_replace_a_named_strategy_and_their_own_timeouts_replace_a_formula():
+    slots = Scenario.of({}, strategy="slots")
+    for scenario in (slots, Scenario.from_dict(slots.to_dict())):
+        assert scenario.with_strategy(rules.Empty).timeouts.formula is None
+    timed = rules_with("timeout_ms", lambda self, draw: 200)
+    assert Scenario.of({}, formula="low_ms + u").with_strategy(timed).timeouts.formula is None
+
+
+def test_both_sides_of_a_comparison_keep_the_formula(veto):
+    done = run_command(
+        "compare", "paper", "-p", "formula=low_ms + 9*u", "--strategy", veto, "-n", "20", cwd=Path()
+    )
+    assert "identical" in done.stdout
+
+
+def test_a_note_on_a_preset_admits_that_rules_may_fill_the_gap():
+    plain = Scenario.of("nats", log="distinct")
+    *notes, added = plain.with_strategy(rules.Empty).caveats
+    assert notes == plain.caveats and "do not take Empty into account" in added
+    assert Scenario.of("paper", strategy=rules.Empty).caveats == []
+
+
+def test_a_file_stores_no_code(veto):
+    stored = Scenario.from_dict(Scenario.of({}, strategy=veto).to_dict())
+    with pytest.raises(InputError, match=r"never loads; add --strategy veto\.py:Veto"):
+        raftfast.run(stored, 1)
+
+
+@pytest.mark.slow
+def test_a_sweep_has_the_same_results_with_spawned_workers_and_when_resumed(tmp_path, monkeypatch):
+    alone = sweep_of_rules(tmp_path, "alone.db", jobs=1)
+    assert len(set(alone.values())) == 4
+
+    sweep_of_rules(tmp_path, "resumed.db", jobs=1, shard=(1, 2))
+    assert len(contents(tmp_path / "resumed.db")) < 4
+    assert sweep_of_rules(tmp_path, "resumed.db", jobs=1) == alone
+
+    monkeypatch.setattr("raftfast._util.processes.forks", lambda: False)
+    assert sweep_of_rules(tmp_path, "spawned.db", jobs=2, executor="processes") == alone
+
+
+# Traces.
+
+
+def trace_of(strategy, **keys):
+    first = [{"id": 2, "election_ms": 100}]
+    keys = {"nodes": 3, "kind": "cold-start", "timeouts.server": first, "latency": 5, **keys}
+    return raftfast.trace({}, strategy=strategy, limit_ms=140, **keys)
+
+
+def summary_of(strategy, **keys):
+    return " ".join(" ".join(trace_of(strategy, **keys).summary_lines()).split())
+
+
+def test_a_trace_lists_the_actions_and_reads_messages_with_notes():
+    class Talking(Rules):
+        def on_timeout(self, me):
+            me.attach("hello\n")
+
+        def on_request(self, me, request):
+            me.attach(me.id)
+            me.set_timer(500)
+
+    events = trace_of(Talking, log=[3, 2, 2]).events
+    actions = [(event.server, event.action) for event in events if event.event == "rule"]
+    assert actions[:3] == [(2, r"attach('hello\n')"), (0, "attach(0)"), (0, "set_timer(500)")]
+    received = [event for event in events if event.event == "receive"]
+    assert [event.longer_log for event in received[:2]] == [True, False]
+    assert [event.granted for event in received[2:4]] == [False, True]
+
+
+@pytest.mark.parametrize("pre_vote", ["off", "on"])
+@pytest.mark.parametrize(
+    ("method", "body", "says"),
+    [
+        ("on_request", lambda self, me, _: me.refuse(), "S0 and S1 refused it (by a rule)"),
+        ("on_request", lambda self, me, _: me.ignore(), "S0 and S1 ignored it (by a rule)"),
+        ("on_response", lambda self, me, _: me.ignore(), "it ignored the answers of S0 and S1"),
+        ("on_response", lambda self, me, _: me.wait(), "110.0 S2 calls wait() 2 times"),
+        ("on_timeout", lambda self, me: me.ignore(), "100.0 S2 calls ignore()"),
+    ],
+)
+def test_a_summary_names_a_rule_as_the_cause(method, body, says, pre_vote):
+    assert says in summary_of(rules_with(method, body), pre_vote=pre_vote)
+
+
+def test_a_summary_does_not_blame_a_rule_for_a_longer_log():
+    assert "refused it (longer log)" in summary_of(rules.PriorityVeto, log=[2, 2, 1])
+
+
+def test_a_skipped_pre_vote_was_not_won():
+    class Tired(Rules):
+        def on_timeout(self, me):
+            me.set_timer(5)
+            if me.role == "pre-candidate":
+                me.skip_pre_vote()
+
+    (pre_campaign, *_) = trace_of(Tired, pre_vote="on").summary()[0].pre_campaigns
+    assert pre_campaign.end == "repeated"
+
+
+def test_an_ignored_timeout_is_not_reported_as_a_timer_that_never_expired():
+    idle = rules_with("on_timeout", lambda self, me: me.ignore())
+    assert timeline(trace_of(idle)).finding == "No leader within 140 ms: no server campaigned."

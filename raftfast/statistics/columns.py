@@ -40,7 +40,7 @@ BLOCK = 5000
 """The number of trials in each block of a digest. A power of two is avoided because it would make a
 block's columns compete for the same cache lines."""
 
-CHUNK_MAX = 4 * BLOCK
+CHUNK_MAX = 8 * BLOCK
 """The maximum number of trials that are stored or counted at once. With smaller chunks, threads
 would wait for each other in Python. Larger chunks would not fit into the CPU caches."""
 

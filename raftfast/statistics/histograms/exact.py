@@ -30,7 +30,7 @@ from .bins import BinnedSeries, bin_edges, merged_bins
 from .counted import CountedTrials
 from .histograms import Histograms
 
-_TASK_TRIALS = 25 * CHUNK_MAX
+_TASK_TRIALS = 12 * CHUNK_MAX
 """The number of trials in each worker task. A task takes a few hundredths of a second."""
 
 _MERGED_VALUES = 50_000

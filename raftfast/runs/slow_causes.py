@@ -63,21 +63,20 @@ def diagnose(scenarios: Sequence[Scenario]) -> Diagnosis:
 
 
 def _by_timing(scenarios: Sequence[Scenario]) -> Diagnosis:
-    timed = _most_varied(scenarios)
-    times_s = [_seconds(scenario) for scenario in timed]
-    least_s = _SLOW_SHARE * max(times_s)
-    slow = [scenario for scenario, s in zip(timed, times_s, strict=True) if s >= least_s]
+    timings = [(scenario, _seconds(scenario)) for scenario in _most_varied(scenarios)]
+    least_s = _SLOW_SHARE * max(seconds for _, seconds in timings)
+    slow = [scenario for scenario, seconds in timings if seconds >= least_s]
+    settings = [setting for scenario in slow for setting, _ in _suspects(scenario)]
+    total_s = sum(seconds for _, seconds in timings)
     causes = []
-    for setting in dict.fromkeys(
-        setting for scenario in slow for setting, _ in _suspects(scenario)
-    ):
-        without_s = sum(map(_seconds_without, timed, times_s, [setting] * len(timed)))
-        if sum(times_s) >= _FACTOR_MIN * without_s:
-            causes.append(Cause(setting, sum(times_s) / without_s))
+    for setting in dict.fromkeys(settings):
+        without_s = sum(_seconds_without(*timing, setting) for timing in timings)
+        if total_s >= _FACTOR_MIN * without_s:
+            causes.append(Cause(setting, total_s / without_s))
     causes.sort(key=lambda cause: -cause.factor)
-    one_each_s = sum(s / scenario.trials for scenario, s in zip(timed, times_s, strict=True))
-    trials = sum(times_s) / one_each_s
-    return Diagnosis(_obstacles(slow), causes, trials, is_complete=len(timed) == len(scenarios))
+    one_each_s = sum(seconds / scenario.trials for scenario, seconds in timings)
+    is_complete = len(timings) == len(scenarios)
+    return Diagnosis(_obstacles(slow), causes, total_s / one_each_s, is_complete)
 
 
 def _most_varied(scenarios: Sequence[Scenario]) -> list[Scenario]:

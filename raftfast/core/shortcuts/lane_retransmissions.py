@@ -78,7 +78,8 @@ class LaneRetransmissions:
     def resend_response(self, kind: int, resends: Mask, written_at: list[Ints]) -> None:
         """Send the lost response of the last slot that has one again.
 
-        A response to a vote request is sent at `written_at` if it grants the vote.
+        A response to a vote request is sent at `written_at` if it grants the vote. If a response is
+        lost again, its `way_back` stays LATE, so that the caller still sees the loss.
         """
         responder = every(NONE)
         ordinal = every(0)
@@ -96,7 +97,6 @@ class LaneRetransmissions:
         if not any_lane(resends):
             return
         delay_ns = self.resend(kind, later(responder, 0), self.servers.id[0], ordinal)
-        resends &= delay_ns < LATE
         self.response_at = pick(resends, sent_at + self.wait_ns, LATE)
         self.responder = pick(resends, responder, NONE)
         for slot in range(1, self.slots):

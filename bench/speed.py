@@ -68,6 +68,11 @@ def rows(folder: Path, presets: Sequence[str]) -> dict[str, Workload]:
     return workloads
 
 
+def rounded(number: float) -> str:
+    """The number with two significant digits, as both documents state it."""
+    return f"{float(f'{number:.2g}'):,g}"
+
+
 def table(workloads: Mapping[str, Workload], gate: Gate, is_compared: bool) -> list[str]:
     """The table in Markdown."""
     first, new, old = next(iter(workloads)), gate.new, gate.old if is_compared else None
@@ -81,7 +86,7 @@ def table(workloads: Mapping[str, Workload], gate: Gate, is_compared: bool) -> l
         elif old:
             ratio = f"the old version cannot run this: {old.errors[name]}"
         elif name.startswith((first, "the same")):
-            ratio = amount(seconds / new.median_s(first))
+            ratio = rounded(seconds / new.median_s(first))
         rate = amount(1 / seconds) if workload.size > 1 else ""
         lines.append([name, f"{amount(factor * seconds)} {unit}", rate, ratio])
     return [f"| {' | '.join(cells)} |" for cells in lines]
@@ -90,18 +95,15 @@ def table(workloads: Mapping[str, Workload], gate: Gate, is_compared: bool) -> l
 def headline(seconds: Mapping[str, float]) -> str:
     """The README's rows on speed."""
     first = next(iter(seconds.values()))
-
-    def rounded(number: float) -> str:
-        return f"{float(f'{number:.2g}'):,g}"
-
     return (
         f"| Speed on one core of {_processor()} | {rounded(1e-6 / first)} million elections a "
         "second, each a cold start of five servers, or "
         f"{rounded(1e-6 / seconds['leader crash, etcd-3.5'])} million crashes of etcd's leader |\n"
         f"| Speed of a sweep on that core | {rounded(seconds[MIXED_SWEEP])} s for 2,000 settings "
         "of etcd (sizes, timeouts, latencies and loss), with 10,000 crashes each |\n"
-        f"| Speed relative to other programs | {seconds[IN_C] / first:.1f} times a hand-tuned "
-        f"event loop in C, and {rounded(seconds[IN_SIMPY] / first)} times a SimPy model |\n"
+        f"| Speed relative to other programs | {rounded(seconds[IN_C] / first)} times a "
+        f"hand-tuned event loop in C, and {rounded(seconds[IN_SIMPY] / first)} times a SimPy "
+        "model |\n"
         "| Speed without a C compiler | The same source runs as plain Python with the same "
         f"results. It takes {rounded(seconds[INTERPRETED] / first)} times as long for those "
         f"elections, and {rounded(seconds[INTERPRETED_FAULT] / seconds[FAULT])} times as long for "

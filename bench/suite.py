@@ -35,6 +35,22 @@ _STRATEGIES = ("slots", "exponential-backoff", "adaptive", "escape", "priority")
 _FAULTS = {name: 3000 for name in builtin.names() if name != "leader-crash"}
 _FAULTS |= {"flaky-link": 500, "slow-member": 1000, "slow-disk": 50_000, "site-loss": 20_000}
 
+# The slow cases that performance.md lists: a preset, a fault, and the number of trials to time.
+_SLOW_PAIRS = [
+    ("figure16", "member-down", 10),
+    ("consul", "flaky-link", 50),
+    ("rabbitmq-ra", "flaky-link", 50),
+    ("braft", "member-down", 50),
+    ("ratis", "member-down", 50),
+]
+_MEMBER_DOWN = {"under": "member-down"}
+_SLOW_KEYS = {
+    "etcd under member-down, 0.1 % loss": trials(20, ETCD | _MEMBER_DOWN | {"network.loss": 0.001}),
+    "consul under member-down, process_ms = 0.05": trials(
+        1, {"preset": "consul", "node.process_ms": 0.05} | _MEMBER_DOWN
+    ),
+}
+
 _FIRST_RESULT = """
 import os, raftfast
 def end(progress):
@@ -117,6 +133,11 @@ def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
         "leader crash, etcd with 51 servers": trials(3000, ETCD | {"cluster.nodes": 51}),
         "leader crash, etcd with 101 servers": trials(1000, ETCD | {"cluster.nodes": 101}),
         **{f"etcd under {name}": trials(n, ETCD | {"under": name}) for name, n in _FAULTS.items()},
+        **{
+            f"{name} under {fault}": trials(n, {"preset": name, "under": fault})
+            for name, fault, n in _SLOW_PAIRS
+        },
+        **_SLOW_KEYS,
         **{f"ten minutes, {name}": trials(4000, x) for name, x in TEN_MINUTES.items()},
         **{name: trials(200, x) for name, x in HOURS.items()},
         **{

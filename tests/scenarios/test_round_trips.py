@@ -21,7 +21,7 @@ LIMITS_MS = {
     "nuraft": 250,
     "openraft": 50,
     "openraft-0.9.9": 50,
-    "rabbitmq-ra": 1000,
+    "rabbitmq-ra": 5000,
     "vault": 2500,
 }
 LIMITED = [name for name in preset.names() if round_trips.rules_of(name)]
@@ -58,6 +58,18 @@ def test_a_preset_warns_from_its_limit_on_until_the_named_setting_is_raised(name
     # The system requires some of its other settings to be at least as long.
     raised |= {x: 2 * ms for x, ms in beyond.settings.items() if ms > beyond.settings[setting]}
     assert round_trips.warning_of(beyond.replace(**raised)) is None
+
+
+@pytest.mark.parametrize(("round_trip_ms", "warns"), [(990, False), (1200, True)])
+def test_a_long_election_timeout_does_not_lift_the_limit_on_connecting(round_trip_ms, warns):
+    scenario = at("jraft", round_trip_ms).replace(electionTimeoutMs=10_000)
+    assert ("rpcConnectTimeoutMs" in (round_trips.warning_of(scenario) or "")) is warns
+
+
+@pytest.mark.parametrize(("name", "warns"), [("openraft", False), ("openraft-0.9.9", True)])
+def test_only_the_older_openraft_counts_a_write_as_a_part_of_the_round_trip(name, warns):
+    scenario = at(name, 30).replace(node={"persist_ms": 30})
+    assert bool(round_trips.warning_of(scenario)) is warns
 
 
 @pytest.mark.parametrize(("far", "warns"), [([3, 4], False), ([2, 3, 4], True)])

@@ -133,6 +133,36 @@ def test_rebooting_followers_are_not_blamed_on_the_leader(tmp_path):
     assert "crash" not in text and "Keep 1000 ms" in text
 
 
+@pytest.mark.sampled
+@pytest.mark.parametrize("has_standard_output", [True, False])
+def test_only_the_crash_of_a_new_vault_is_an_unplanned_change(tmp_path, has_standard_output):
+    files = logs(tmp_path, "vault-seals-5")
+    if not has_standard_output:  # The option log_file leaves out these lines.
+        for file in files:
+            file.write_text(re.sub(r"(?m)^==> .*\n", "", file.read_text()))
+    data = read_cluster(files)
+    assert [x.cause for x in data.elections] == ["first", *["transfer"] * 4, "restart"]
+    assert data.leader_errors == data.outages == data.shutdowns == ()
+
+
+@pytest.mark.parametrize(
+    ("name", "layout", "expected"),
+    [
+        pytest.param("etcd34-mixed-3", "excerpt-4", (10, (), 1), id="a brief leader"),
+        pytest.param("consul-once-3", "excerpt-8", (30, ("m3.log",), 0), id="a cut follower"),
+    ],
+)
+def test_an_outage_lasts_until_a_leader_stays(tmp_path, name, layout, expected):
+    (outage,) = read_cluster(logs(tmp_path, name, layout)).outages
+    assert (round(outage.end_s - outage.start_s), outage.members, outage.brief_leaders) == expected
+
+
+def test_the_leader_alone_shows_a_rejoin_in_the_next_term(tmp_path):
+    leader = recorded("etcd34-rejoins-5").episodes[1]["leader"]
+    file = logs(tmp_path, "etcd34-rejoins-5", "excerpt-1")[leader - 1]
+    assert [(x.term, x.cause) for x in read_cluster([file]).elections] == [(3, "rejoin")]
+
+
 @pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
 def test_transfers_of_nomad_are_no_reason_to_upgrade(tmp_path):

@@ -100,8 +100,10 @@ class Cluster:
         name = f"m{member}"
         web, raft = self.address(member, "http"), self.address(member, "raft")
         (self.folder / name).mkdir(exist_ok=True)
+        peers = [{"leader_api_addr": f"http://{self.address(x, 'http')}"} for x in MEMBERS]
+        storage = {"path": str(self.folder / name), "node_id": name, "retry_join": peers}
         config = {
-            "storage": {"raft": {"path": str(self.folder / name), "node_id": name}},
+            "storage": {"raft": storage},
             "listener": {"tcp": {"address": web, "cluster_address": raft, "tls_disable": True}},
             "api_addr": f"http://{web}",
             "cluster_addr": f"https://{raft}",
@@ -110,26 +112,32 @@ class Cluster:
         (self.folder / f"{name}.json").write_text(json.dumps(config))
         return ["server", "-config", f"{name}.json"]
 
-    def unseal(self) -> None:
-        """Unseal all members of Vault. The first call also initialises the cluster."""
+    def unseal(self, *members: int) -> None:
+        """Unseal members of Vault. The first call also initialises the cluster."""
+        while not all(map(self.is_listening, members)):
+            self.watch(1)
         is_new = not self.secrets
         if is_new:
             shares = json.dumps({"secret_shares": 1, "secret_threshold": 1})
-            self.secrets = self.ask(MEMBERS[0], "PUT", "/v1/sys/init", shares, 60)
+            self.secrets = self.ask(members[0], "PUT", "/v1/sys/init", shares, 60)
         key = json.dumps({"key": self.secrets["keys"][0]})
-        first = json.dumps({"leader_api_addr": f"http://{self.address(MEMBERS[0], 'http')}"})
-        for member in MEMBERS:
-            if is_new and member != MEMBERS[0]:
-                self.watch(15)
-                self.ask(member, "POST", "/v1/sys/storage/raft/join", first, 60)
+        for member in members:
+            if is_new and member != members[0]:
+                self.watch(15)  # The member must have reached the first member by retry_join.
             self.ask(member, "PUT", "/v1/sys/unseal", key, 60)
+
+    def is_listening(self, member: int) -> bool:
+        if self.processes[member].poll() is not None:
+            raise RuntimeError(f"member {member} of {self.system} has exited")
+        try:
+            self.ask(member, "GET", "/v1/sys/seal-status")
+        except FAILURES:
+            return False
+        return True
 
     def boot(self) -> int:
         """Start all members, and return the leader once it is stable."""
         self.start(*MEMBERS)
-        if self.system == "vault":
-            self.watch(5)
-            self.unseal()
         self.watch(15)
         return self.settle()
 
@@ -151,6 +159,8 @@ class Cluster:
                     start_new_session=True,
                     env={"PATH": os.environ["PATH"], "TZ": "UTC", "CHECKPOINT_DISABLE": "1"},
                 )
+        if self.system == "vault":
+            self.unseal(*members)
 
     def stop(self, how: signal.Signals, *members: int) -> None:
         ending = [self.processes.pop(member) for member in members]
@@ -165,6 +175,18 @@ class Cluster:
         self.watch(seconds)
         self.paused.clear()
         os.killpg(self.processes[member].pid, signal.SIGCONT)
+
+    def cut_off(self, member: int) -> None:
+        self.network.cut((member, x) for x in MEMBERS if x != member)
+
+    def wait_for_campaign(self, member: int) -> None:
+        """Return as soon as a member of etcd has given up its leader."""
+        for _ in range(100 * self.timeout_s):
+            time.sleep(0.05)
+            with suppress(*FAILURES):
+                if "leader" not in self.ask(member, "POST", "/v3/maintenance/status", "{}"):
+                    return
+        raise RuntimeError(f"member {member} of {self.system} still has a leader")
 
     def ask(
         self, member: int, method: str, path: str, body: str | None = None, limit_s: float = 0.7
@@ -288,13 +310,21 @@ class Cluster:
         elif action == "pause":
             self.pause(who[0], seconds)
         elif action == "cut":
-            self.network.cut((who[0], x) for x in MEMBERS if x != who[0])
+            self.cut_off(*who)
             self.watch(seconds)
             self.poll()
             self.network.cut([])
+        elif action == "cut-briefly":
+            self.cut_off(*who)
+            self.wait_for_campaign(*who)
+            self.network.cut([])
+        elif action == "seal":
+            self.ask(leader, "PUT", "/v1/sys/seal", None, 20)
+            self.watch(seconds)
+            self.unseal(leader)
         elif action == "reboot":  # The member starts a little before its network works.
             self.stop(signal.SIGTERM, *who)
-            self.network.cut((who[0], x) for x in MEMBERS if x != who[0])
+            self.cut_off(*who)
             self.start(*who)
             self.watch(rng.uniform(1.5, 3) * self.timeout_s)
             self.network.cut([])

@@ -26,6 +26,7 @@ RIGHT = {
     "stop leader": {"restart", "transfer"},
     "leave leader": {"restart", "transfer"},
     "move leader": {"transfer"},
+    "seal leader": {"transfer"},
     "pause leader": {"stall"},
     "pause leader+restart": {"stall"},
     "pause leader+writes": {"stall"},

@@ -45,6 +45,8 @@ SCHEDULES = {
     "leaves": ["leave leader"] * 3,
     "moves": ["move leader"] * 3,
     "writes": ["pause leader+writes"] * 5,
+    "rejoins": ["cut-briefly follower"] * 10,
+    "seals": ["seal leader", "stop leader"] * 2 + ["restart follower", "kill leader"],
 }
 RESTARTED = ("leaves", "moves", "writes")
 """The schedules whose logs begin with the start of a cluster that has run before."""
@@ -65,6 +67,8 @@ PLAN = [
     "consul:leaves",
     "consul:writes",
     "vault:moves",
+    "vault:seals",
+    "etcd34:rejoins",
 ]
 
 
@@ -103,6 +107,7 @@ def record(job: str, seed: int, out: Path) -> None:
         "version": version,
         "schedule": schedule,
         "seed": seed,
+        "is_new": schedule not in RESTARTED,
         "timeout_s": cluster.timeout_s,
         "ids": {x: f"{int(y):x}" for x, y in cluster.ids.items()},
         "episodes": episodes,

@@ -39,7 +39,9 @@ class Recording:
         self.starts_s = [int(x["start_s"]) for x in self.episodes.values()]
         self.lines = {x: [*self.read(folder / f"m{x}.log.gz")][::-1] for x in MEMBERS}
         self.changes = {x: self.true_changes(x) for x in self.episodes}
-        self.has_plain_start = len(self.winners(0)) == 1
+        # Vault elects its first member during the initialisation, and again after unsealing.
+        is_initialised = self.truth["system"] == "vault" and self.truth.get("is_new", False)
+        self.has_plain_start = len(self.winners(0)) == (2 if is_initialised else 1)
 
     def read(self, path: Path) -> Iterator[tuple[int, str]]:
         """Yield each line with its episode, last first. An undated line goes with the next one."""

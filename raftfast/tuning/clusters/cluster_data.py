@@ -119,6 +119,8 @@ class Outage:
     """The members without a leader. It is empty if the whole cluster had no leader."""
     is_ongoing: bool
     """Whether the outage lasted until the end of the data."""
+    brief_leaders: int = 0
+    """The number of leaders that were elected during the outage, and lost again at once."""
 
 
 @dataclass(frozen=True)

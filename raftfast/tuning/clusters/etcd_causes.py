@@ -11,6 +11,7 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from itertools import chain
 from operator import attrgetter
 
 from .cluster_data import FIRST_TERM, OPENING_S, Cause, Election, Stall
@@ -108,7 +109,7 @@ class EtcdCauses:
             cause = "stall"
         elif has_stepped_down:
             cause = "quorum"
-        elif returned := self._returned(change):
+        elif returned := self._returned(change, timeout_ms):
             return replace(election, cause="rejoin", returned=returned)
         else:
             kept_running = end is not None and end.kind != "started"
@@ -178,7 +179,7 @@ class EtcdCauses:
             for stall in self._stalls[first:last]
         )
 
-    def _returned(self, change: Succession) -> str | None:
+    def _returned(self, change: Succession, timeout_ms: float) -> str | None:
         """Return the follower whose higher term deposed a leader that still had its majority."""
         end = change.end
         if end is None or end.kind == "started":
@@ -189,9 +190,11 @@ class EtcdCauses:
         first = bisect_left(self._campaigns, old_term, key=_term)
         last = bisect_left(self._campaigns, change.term, key=_term)
         campaigns = self._campaigns[first:last]
-        if end.kind in ("response", "request"):
-            # A request for the very next term is an ordinary election, and so is a term that
-            # somebody won.
+        if end.kind == "response" and end.peer_term == change.term == old_term + 1:
+            follower = end.peer if self._preceded_winner(end, change, timeout_ms) else None
+        elif end.kind in ("response", "request"):
+            # A request for the very next term is an ordinary election, and so is a later term
+            # that somebody won.
             lowest = old_term + (1 if end.kind == "response" else 2)
             follower = end.peer if lowest <= end.peer_term < change.term else None
         else:
@@ -209,6 +212,32 @@ class EtcdCauses:
         if has_pre_vote or follower == change.old_leader:
             return None
         return follower if len({follower, *_leaderless(change, end)}) <= self._size // 2 else None
+
+    def _preceded_winner(self, response: RaftEvent, change: Succession, timeout_ms: float) -> bool:
+        """Return whether a follower had reached the winner's term on its own when it responded.
+
+        After a pause or a cut, a leader gets the same response from its successor's followers, and
+        may hear from the successor only a second later.
+        """
+        if response.peer != change.leader and self._has_campaigned(response.peer, change):
+            return True
+        winners_events = change.events.get(change.leader, ())
+        has_winners_log = any(event.term == change.term for event in winners_events)
+        # The other followers wait for a timeout after the last heartbeat, less a part of a tick.
+        wait_ms = timeout_ms - 2 * self._heartbeat_ms
+        return has_winners_log and 1000 * (change.at_s - response.at_s) >= wait_ms
+
+    def _has_campaigned(self, member: str | None, change: Succession) -> bool:
+        """Return whether any log shows that a member campaigned right after the old term."""
+        first = bisect_left(self._campaigns, change.term, key=_term)
+        last = bisect_right(self._campaigns, change.term, key=_term)
+        own = (campaign for campaign in self._campaigns[first:last] if campaign.member == member)
+        if any(campaign.kind == "vote" for campaign in own):
+            return True
+        return any(
+            event.kind == "asked" and event.peer == member and event.term == change.term - 1
+            for event in chain(*change.events.values())
+        )
 
 
 def _reaction_s(timeout_ms: float) -> float:
@@ -230,6 +259,14 @@ def _leaderless(change: Succession, end: RaftEvent) -> set[str | None]:
     for member, events in change.events.items():
         before_end = [event for event in events if event.at_s < end.at_s]
         earlier = [event for event in before_end if event.leader or event.kind == "started"]
-        if earlier and (earlier[-1].kind in ("lost", "started") or earlier[-1].term == change.term):
+        # Timestamps may be too coarse to show that a member found a brief leader before its end.
+        later = (event for event in events if event.at_s >= end.at_s)
+        if not earlier or any(_follows_old_leader(event, change) for event in later):
+            continue
+        if earlier[-1].kind in ("lost", "started") or earlier[-1].term == change.term:
             members.add(member)
     return members
+
+
+def _follows_old_leader(event: RaftEvent, change: Succession) -> bool:
+    return event.kind == "elected" and event.term == change.old_term

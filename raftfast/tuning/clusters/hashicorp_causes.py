@@ -14,7 +14,7 @@ from itertools import pairwise, takewhile
 from .cluster_data import FIRST_TERM, OPENING_S, Cause, Election, LoggedFailure, Stall
 from .hashicorp_log import FOLLOWER_TIMEOUTS, LATE, ServerEvent
 from .hashicorp_servers import ServerHistory
-from .outages import GAP_S
+from .outages import GAP_S, is_brief
 
 _STEP_DOWN_S = 1.0
 """The lines about one step-down lie within this many seconds of each other."""
@@ -60,25 +60,61 @@ class _Leadership:
             return [event for event in lines if not event.error]
         return lines
 
-    def has_resigned(self) -> bool:
-        """Return whether the leader announced a step-down or a leave before its term ended."""
+    def _before_end(self) -> list[ServerEvent]:
+        """Return the events that the leader logged while it may have been preparing its end."""
         if self.end is None:
-            return False
+            return []
         server = self.ended_on or self.server
         end_s = self.end.at_s
         earlier = reversed(server.between(end_s - _RESIGNING_S, end_s))
         in_term = takewhile(lambda event: event.kind != "leader", earlier)
-        announced_s = [event.at_s for event in in_term if event.kind in ("resigning", "leaving")]
-        return any(at_s < self.replaced_s for at_s in announced_s)
+        return [event for event in in_term if event.at_s < self.replaced_s]
+
+    def has_resigned(self) -> bool:
+        """Return whether the leader announced a step-down, a leave or a seal."""
+        return any(event.kind in ("resigning", "leaving") for event in self._before_end())
+
+    def errors(self) -> list[ServerEvent]:
+        """Return the errors with which the leader gave up its role."""
+        unfit = [event for event in self._before_end() if event.kind == "unfit"]
+        events = dict.fromkeys(unfit + self.last_lines())
+        return [event for event in events if event.error]
+
+
+def _without_early_exits(events: Sequence[ServerEvent]) -> list[ServerEvent]:
+    """Leave out each request to stop that the server followed with an orderly leave or seal."""
+    kept = []
+    will_leave = False
+    for event in reversed(events):
+        if event.kind in ("leaving", "start"):
+            will_leave = event.kind == "leaving"
+        if not (will_leave and event.kind == "exit"):
+            kept.append(event)
+    return kept[::-1]
+
+
+def _begins_with_handover(events: Sequence[ServerEvent]) -> bool:
+    """Return whether a server's first change of role is a step-down after a leave or a seal."""
+    is_leaving = False
+    for event in events:
+        if event.kind in _ROLES:
+            return is_leaving and event.kind == "follower"
+        is_leaving = is_leaving or event.kind == "leaving"
+    return False
 
 
 def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
     won: ServerEvent | None = None
     end: ServerEvent | None = None
     term = 0
-    is_leading = False
-    for event in server.events:
-        if is_leading and event.kind in _ROLES + _ONLY_OF_LEADERS:
+    events = _without_early_exits(server.events)
+    is_leading = _begins_with_handover(events)
+    for event in events:
+        if event.kind == "initialised":
+            # Vault elects its first server only to set up its storage, and then stops Raft.
+            won = None
+            is_leading = False
+        elif is_leading and event.kind in _ROLES + _ONLY_OF_LEADERS:
             yield _Leadership(server, won, None if event.kind == "leader" else event)
             won = None
             end = event
@@ -180,11 +216,15 @@ class HashicorpCauses:
         """Yield the errors that leaders logged just before they stepped down."""
         for term in self._terms:
             name = (term.ended_on or term.server).name
-            yield from (
-                LoggedFailure(event.at_s, name, event.error)
-                for event in term.last_lines()
-                if event.error
-            )
+            yield from (LoggedFailure(event.at_s, name, event.error) for event in term.errors())
+
+    def brief_wins_s(self) -> set[float]:
+        """Return the Unix times of the elections whose winner was deposed at once."""
+        return {
+            term.won.at_s
+            for term in self._terms
+            if term.won and term.end and is_brief(term.end.at_s - term.won.at_s, self._timeout_ms)
+        }
 
     def _shows_all_winners(self, at_s: float) -> bool:
         # Quiet servers log nothing, so the end of a log does not show where its coverage ends.
@@ -253,6 +293,8 @@ class HashicorpCauses:
         election = self._unexplained(won.at_s, old.name if old else lost)
         if not is_earliest:
             return replace(election, doubt="no log")
+        if any(event.kind == "initialised" for event in winner.before(won.at_s)):
+            return replace(election, cause="first")
         if old and old.first_s <= won.at_s:
             return self._ending(_Leadership(old, None, _first_role(old)))
         logged = [server for server in self._servers if server.first_s <= won.at_s + OPENING_S]
@@ -281,14 +323,15 @@ class HashicorpCauses:
         if "quorum" in kinds and end.kind != "exit":
             cause = self._why_lease_expired(lines)
         elif kinds & {"transferring", "transferred"} or term.has_resigned():
-            cause = "transfer"
+            is_forced = any(event.kind == "unfit" for event in term.errors())
+            cause = "error" if is_forced else "transfer"
         elif end.kind in ("start", "exit"):
             cause = "restart"
         elif "newer" in kinds:
             newer = [event for event in lines if event.kind == "newer"]
             if returned := self._returned(server, newer) or self._campaigned_alone(term, newer[0]):
                 return replace(election, cause="rejoin", returned=returned)
-        elif kinds & {"error", "failed commit"}:
+        elif kinds & {"error", "failed commit", "unfit"}:
             cause = "error"
         if cause is None:
             return replace(election, doubt="paused or cut off")

@@ -14,7 +14,7 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 from typing import NamedTuple
@@ -42,10 +42,11 @@ _EVENT = re.compile(
     rb"|(?P<transferred>transferred leadership)"
     rb"|(?P<transferring>transferring leadership|starting leadership transfer)"
     rb"|(?P<resigning>stepping down from active operation|removed ourself)"
-    rb"|(?P<leaving>server starting leave)",
+    rb"|(?P<leaving>server starting leave|marked as sealed)"
+    rb"|(?P<initialised>security barrier initialized)",
     re.IGNORECASE,
 )
-_MARKS = re.compile(rb"raft|transferr|from active operation|starting leave")
+_MARKS = re.compile(rb"raft|transferr|from active operation|starting leave|as sealed|barrier init")
 """Every line of `_EVENT` has one of these marks, which are much faster to search for."""
 _CONTACT = re.compile(
     rb"server-id=(\S+) time=\W?([\d.]+[^\s\"\\]+)|ailed to contact (\S+) in ([\d.]+[^\s\"\\]+)"
@@ -64,10 +65,13 @@ _TERM = re.compile(rb'\bterm[\\":= ]+(\d{1,19})')
 _ERROR = re.compile(rb"\[ERR(?:OR)?\] +(?:[\w.]+: )*|@level\W+error")
 _ABOUT_PEER = re.compile(
     rb"heartbeat to|appendentries|request(?:pre)?vote|pipeline|decode incoming|flush response"
-    rb"|accept connection|(?:send|install) snapshot",
+    rb"|accept connection|(?:send|install) snapshot|retry join|raft challenge",
     re.IGNORECASE,
 )
 """Matches errors of a connection to a peer. A leader never steps down because of them."""
+_UNFIT = re.compile(rb"establish leadership|error restoring leases|error performing key upgrades")
+"""Matches the errors after which a new leader gives up its role in an orderly way. Consul and Nomad
+transfer the leadership, and Vault seals itself."""
 _BUILD_DATE = re.compile(rb"Version: .*\bbuilt |Build Date: ")
 """Matches the line of a server's banner whose date is not the time of the line."""
 _ENDS_LINES = 50
@@ -86,7 +90,10 @@ LATE = 1.05
 
 
 class ServerEvent(NamedTuple):
-    """A log line. Its kind is a group of `_EVENT`, or "exit", "error" or "failed commit"."""
+    """A log line. Its kind is a group of `_EVENT`, or "exit", or a kind of error.
+
+    The kinds of errors are "failed commit", "unfit" (see `_UNFIT`) and "error".
+    """
 
     at_s: float
     kind: str
@@ -174,7 +181,8 @@ class HashicorpLog:
             return
         if kind == "start":
             self.voters = line.count(b"Suffrage:Voter")
-        elif kind == "follower":
+            self._error_line = b""  # Becoming a follower at the start is no step-down.
+        elif kind == "follower" or (kind == "leaving" and _UNFIT.search(self._error_line)):
             self._add_error(time)
         if kind in _PEERS:
             peer = _field(_PEERS[kind], line)
@@ -191,19 +199,22 @@ class HashicorpLog:
         self._unsettled.append((time, event))
 
     def _add_error(self, step_down: Time) -> None:
-        """Add the error, if any, that the server logged just before it became a follower."""
+        """Add the error, if any, that the server logged just before it gave up its role."""
         line = self._error_line
         self._error_line = b""
         time = self._clock.read(line)
         level = _ERROR.search(line)
         if time and level and abs(step_down.at_s - time.at_s) <= _ERROR_S:
             error = quote(line, level.end())
-            kind = "failed commit" if "failed to commit" in error.lower() else "error"
-            event = ServerEvent(step_down.at_s, kind, host=host_of(line), error=error)
+            event = ServerEvent(step_down.at_s, _error_kind(line), host=host_of(line), error=error)
             self._unsettled.append((step_down, event))
 
-    def signs(self, campaigning: Spans) -> Iterator[Sign]:
-        """Yield the signs of an outage. `campaigning` has the times shortly before any campaign."""
+    def signs(self, campaigning: Spans, brief_s: Collection[float]) -> Iterator[Sign]:
+        """Yield the signs of an outage.
+
+        `campaigning` has the times shortly before any campaign, and `brief_s` the times at which
+        brief leaders were elected.
+        """
         has_campaigned = False
         for at_s, kind, *_ in self.events:
             # A candidate also becomes a follower to vote for another, who may fail in turn.
@@ -213,9 +224,13 @@ class HashicorpLog:
                 yield Sign(at_s, self.source, "lacks")
             elif kind == "start":
                 yield Sign(at_s, self.source, "start")
+            elif kind == "leader" and at_s in brief_s:
+                yield Sign(at_s, self.source, "brief")
             elif kind == "leader" or follows:
                 has_campaigned = False
                 yield Sign(at_s, self.source, "found")
+            elif kind == "follower":
+                yield Sign(at_s, self.source, "alive")
 
     def step_downs(self, lease_ms: float) -> tuple[list[Stall], list[float]]:
         """Return the stalls of known length, and the times at which the member stepped down."""
@@ -243,8 +258,14 @@ def _field(pattern: re.Pattern[bytes], line: bytes) -> str:
 
 
 def _is_own_error(line: bytes) -> bool:
-    is_relevant = b"raft" in line or b"establish leadership" in line
+    is_relevant = b"raft" in line or bool(_UNFIT.search(line))
     return is_relevant and bool(_ERROR.search(line)) and not _ABOUT_PEER.search(line)
+
+
+def _error_kind(line: bytes) -> str:
+    if _UNFIT.search(line):
+        return "unfit"
+    return "failed commit" if b"failed to commit" in line.lower() else "error"
 
 
 def _contact(line: bytes) -> tuple[str, float]:

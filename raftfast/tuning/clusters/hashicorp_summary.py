@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import os
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from ..._util.units import DAY_S
@@ -73,7 +73,7 @@ def summarise(
         notes.append("A log shows only its own member's stalls; give the logs of all members.")
     causes = HashicorpCauses(servers, stalls, size, logged_ms, lease_ms)
     measured = Spans((stall.end_s - 1, stall.end_s + 1) for stall in stalls)
-    found = list(_outages(logs, nodes, logged_ms))
+    found = list(_outages(logs, causes.brief_wins_s(), nodes, logged_ms))
     patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
     stopped = shutdowns(events, size, logged_ms, found, patience_s)
     members = tuple(Member(f"server {i + 1}", None, None) for i in range(nodes))
@@ -132,13 +132,15 @@ def _leader_crashes(events: Events) -> Iterator[LoggedFailure]:
             yield LoggedFailure(crash.start_s, crash.member, crash.error)
 
 
-def _outages(logs: Sequence[HashicorpLog], nodes: int, timeout_ms: float) -> Iterator[Outage]:
+def _outages(
+    logs: Sequence[HashicorpLog], brief_s: Collection[float], nodes: int, timeout_ms: float
+) -> Iterator[Outage]:
     patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000
     campaigns_s = [event.at_s for log in logs for event in log.events if event.kind == "campaign"]
     # Another campaign may follow the end of the logs.
     campaigns_s.append(max(at_s for log in logs for at_s in log.times_s))
     campaigning = Spans((at_s - patience_s, at_s) for at_s in campaigns_s)
-    signs = [sign for log in logs for sign in log.signs(campaigning)]
+    signs = [sign for log in logs for sign in log.signs(campaigning, brief_s)]
     covered = {
         log.source: Spans([(min(log.times_s), max(log.times_s))]) for log in logs if log.times_s
     }

@@ -4,12 +4,15 @@ A member without a leader keeps saying so, because it campaigns again after each
 A single such member may merely be cut off. The whole cluster had no leader if a majority of its
 members were campaigning or down. Members that are all down report nothing, so `shutdowns.py`
 finds such an outage from the times at which they stopped and started.
+
+A leader that is deposed at once is a *brief* leader, and does not end an outage.
 """
 
 from __future__ import annotations
 
 import math
 from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
@@ -28,6 +31,8 @@ MEMBERS_MIN = 3
 _SHORTEST_S = 10.0
 _SHORTEST_TIMEOUTS = 6
 """An outage exceeds both of these lengths, which ordinary elections with split votes do not."""
+_RESOLUTION_S = 1.0
+"""Some logs have no fractions of a second."""
 _PROBED_S = 7.5
 """A peer counts as unreachable for this long after a report, which etcd repeats every 5 s."""
 _MISSED_STEPS = 3
@@ -35,11 +40,19 @@ _MISSED_STEPS = 3
 
 
 class Sign(NamedTuple):
-    """A member lacked a leader, found a leader, or started at a Unix time."""
+    """A member lacked a leader, found one, saw a brief one, started or just ran at a Unix time."""
 
     at_s: float
     member: str
-    kind: Literal["lacks", "found", "start"]
+    kind: Literal["lacks", "found", "brief", "start", "alive"]
+
+
+class _Wait(NamedTuple):
+    """A period in which a running member had no leader."""
+
+    start_s: float
+    end_s: float
+    member: str
 
 
 @dataclass
@@ -51,12 +64,20 @@ class _LeaderSearch:
     restarted: set[str] = field(default_factory=set)
     found_s: dict[str, float] = field(default_factory=dict)
     """The time at which each of the other members last found a leader."""
+    brief_s: list[float] = field(default_factory=list)
+    """The times at which brief leaders were elected."""
     is_last: bool = False
 
+    def outage(
+        self, start_s: float, end_s: float, members: Iterable[str], *, is_ongoing: bool
+    ) -> Outage:
+        brief_leaders = sum(start_s <= at_s <= end_s for at_s in self.brief_s)
+        return Outage(start_s, end_s, tuple(sorted(members)), is_ongoing, brief_leaders)
 
-def _searches(signs: Iterable[Sign], gap_s: float) -> Iterator[_LeaderSearch]:
+
+def _searches(ordered: Iterable[Sign], gap_s: float) -> Iterator[_LeaderSearch]:
     search = _LeaderSearch()
-    for at_s, member, kind in sorted(signs, key=lambda sign: (sign.at_s, sign.kind == "found")):
+    for at_s, member, kind in ordered:
         if search.since_s and at_s > search.end_s + gap_s:
             yield search
             search = _LeaderSearch()
@@ -70,12 +91,26 @@ def _searches(signs: Iterable[Sign], gap_s: float) -> Iterator[_LeaderSearch]:
             search = _LeaderSearch()
         elif kind == "found":
             search.found_s[member] = at_s
-        elif search.since_s and member not in search.since_s:
+        elif kind == "brief":
+            search.brief_s.append(at_s)
+        elif kind == "start" and search.since_s and member not in search.since_s:
             search.restarted.add(member)
             search.found_s.pop(member, None)
     if search.since_s:
         search.is_last = True
         yield search
+
+
+def _running(ordered: Iterable[Sign]) -> dict[str, Spans]:
+    """Return the periods in which each member ran. A run ends with its last sign."""
+    runs: defaultdict[str, list[tuple[float, float]]] = defaultdict(list)
+    for at_s, member, kind in ordered:
+        own = runs[member]
+        if kind == "start" or not own:
+            own.append((at_s, at_s))
+        else:
+            own[-1] = (own[-1][0], at_s)
+    return {member: Spans(own) for member, own in runs.items()}
 
 
 def _majority(size: int) -> int:
@@ -84,6 +119,11 @@ def _majority(size: int) -> int:
 
 def shortest_outage_s(timeout_ms: float) -> float:
     return max(_SHORTEST_S, _SHORTEST_TIMEOUTS * timeout_ms / 1000)
+
+
+def is_brief(held_s: float, timeout_ms: float) -> bool:
+    """Return whether a leader that held its role for this many seconds was deposed at once."""
+    return held_s <= max(timeout_ms / 1000, _RESOLUTION_S)
 
 
 def outages(
@@ -96,7 +136,10 @@ def outages(
     """Yield the outages of a cluster of `size` members, whose data cover the given periods."""
     shortest_s = shortest_outage_s(timeout_ms)
     majority = _majority(size)
-    for search in _searches((sign for sign in signs if sign.member in covered), gap_s):
+    known = (sign for sign in signs if sign.member in covered)
+    ordered = sorted(known, key=lambda sign: (sign.at_s, sign.kind == "found"))
+    running = _running(ordered)
+    for search in _searches(ordered, gap_s):
         end_s = search.end_s
         since_s = {
             member: at_s
@@ -105,6 +148,15 @@ def outages(
         }
         members = sorted(member for member in since_s if end_s - since_s[member] >= shortest_s)
         if not members:
+            continue
+        # A member that is down has no outage of its own, although the cluster lacks its vote.
+        waits = [
+            _Wait(first_s, last_s, member)
+            for member in members
+            for first_s, last_s in running[member].between(since_s[member], end_s).spans
+            if last_s - first_s >= shortest_s
+        ]
+        if not waits and len(since_s) < majority:
             continue
         start_s = sorted(since_s.values())[:majority][-1]
         lacking = {*since_s, *search.restarted}
@@ -121,9 +173,12 @@ def outages(
         is_recent = all(spans.end_s <= end_s + max(COLLECTED_S, gap_s) for spans in others)
         is_ongoing = search.is_last and is_recent and own[-1][1] <= end_s + gap_s
         if count >= majority and end_s - start_s >= shortest_s:
-            yield Outage(start_s, end_s, (), is_ongoing)
-        else:
-            yield Outage(min(since_s.values()), end_s, tuple(members), is_ongoing)
+            yield search.outage(start_s, end_s, (), is_ongoing=is_ongoing)
+            continue
+        for first_s, last_s in Spans(wait[:2] for wait in waits).spans:
+            waiting = {wait.member for wait in waits if first_s <= wait.start_s <= last_s}
+            reaches_end = end_s - last_s < shortest_s
+            yield search.outage(first_s, last_s, waiting, is_ongoing=is_ongoing and reaches_end)
 
 
 def distinct(*sources: Iterable[Outage]) -> list[Outage]:

@@ -12,14 +12,22 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter
+from typing import Literal
 
 from .cluster_data import FIRST_TERM, Stall
 from .etcd_log import LoggedCampaign, Pause, RaftEvent
+from .outages import Sign, is_brief
 
 _AFTER_STALL_S = 5.0
 """If a follower regains its leader within this many seconds of a stall ending, the stall is assumed
 to be the reason why the follower lost the leader."""
 _FOUND = ("led", "elected")
+_SIGNS: Mapping[str, Literal["lacks", "found", "start"]] = {
+    "lost": "lacks",
+    "elected": "found",
+    "led": "found",
+    "started": "start",
+}
 _end_s = attrgetter("end_s")
 _term = attrgetter("term")
 
@@ -86,8 +94,12 @@ class TermHistory:
             (campaign.member, campaign.term) for campaign in campaigns if campaign.kind == "vote"
         }
         logged |= {(event.member, event.term) for own in self.members.values() for event in own}
-        for own in self.members.values():
-            self._read(_without_false_leaders(own, logged))
+        self._corrected = {
+            member: list(_without_false_leaders(own, logged))
+            for member, own in self.members.items()
+        }
+        for own in self._corrected.values():
+            self._read(own)
         terms = [term for _, term in sorted(self._terms.items())]
         # List the leader before the first known term, and then each later leader with its start
         # time.
@@ -161,6 +173,34 @@ class TermHistory:
             number, term.leader, term.at_s, old, before, events, end, since_s, again_s
         )
 
+    def signs(self, timeout_ms: float) -> Iterator[Sign]:
+        """Yield the times at which members started, and lost or found a leader."""
+        brief = set(self._brief_terms(timeout_ms))
+        counted = set()
+        for own in self._corrected.values():
+            for event in own:
+                if event.kind in _FOUND and event.term in brief:
+                    if event.term not in counted:
+                        counted.add(event.term)
+                        yield Sign(event.at_s, event.member, "brief")
+                elif event.kind in _SIGNS:
+                    yield Sign(event.at_s, event.member, _SIGNS[event.kind])
+
+    def _brief_terms(self, timeout_ms: float) -> Iterator[int]:
+        """Yield the terms whose leader was deposed at once."""
+        held_s: defaultdict[int, dict[str, float]] = defaultdict(dict)
+        for member, own in self._corrected.items():
+            for number, seconds in _held_s(own).items():
+                held_s[number][member] = seconds
+        for number, term in self._terms.items():
+            by_member = held_s[number]
+            if term.leader in by_member:
+                if is_brief(by_member[term.leader], timeout_ms):
+                    yield number
+            # A follower takes up to two timeouts to notice that its leader is gone.
+            elif term.seen and is_brief(max(by_member.values()), 2 * timeout_ms):
+                yield number
+
     def last_step_down(self) -> RaftEvent | None:
         """Return the event with which a leader lost its role, if no later term had a leader."""
         leader = self._terms[max(self._terms)].leader if self._terms else None
@@ -211,6 +251,22 @@ class TermHistory:
                 once.append(pause)
         once.sort(key=_end_s)
         return tuple(Stall(p.end_s, p.length_ms, p.leader, p.known_from) for p in once)
+
+
+def _held_s(events: Iterable[RaftEvent]) -> dict[int, float]:
+    """Return how long a member had the leader of each term, or inf if its log shows no end."""
+    found_s: dict[int, float] = {}
+    held_s: dict[int, float] = {}
+    current: int | None = None
+    for event in events:
+        if current is not None and event.term > current:
+            held_s[current] = event.at_s - found_s[current]
+            current = None
+        if event.kind in _FOUND:
+            current = event.term
+            found_s.setdefault(current, event.at_s)
+            held_s[current] = math.inf
+    return held_s
 
 
 def _without_false_leaders(

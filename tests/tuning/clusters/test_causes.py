@@ -1,5 +1,6 @@
 """Changes of leader that the recordings of test_known_faults.py lack. Times are in seconds."""
 
+from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
@@ -11,6 +12,7 @@ from raftfast.tuning.clusters.log_times import LogClock
 from raftfast.tuning.clusters.term_history import TermHistory
 from raftfast.tuning.findings import findings
 from raftfast.tuning.inputs import evidence_of
+from raftfast.tuning.output.findings import diagnosis, open_questions
 
 
 def etcd(folder, lines):
@@ -102,6 +104,95 @@ def test_one_won_term_is_one_change_with_the_cause_that_its_lines_prove(tmp_path
     lines, cause = BEFORE_AN_ELECTION[case]
     data = etcd(tmp_path, lines + wins(100, "b", 5))
     assert [x.cause for x in data.elections] == ["first", cause]
+
+
+def campaigns(at_s, member, term):
+    return [(at_s, member, f"{member} became candidate at term {term}")]
+
+
+IN_THE_NEXT_TERM = {
+    "another member wins a timeout later": (wins(100, "b", 3), "rejoin"),
+    "the same member wins a timeout later": (wins(100, "c", 3), "rejoin"),
+    "the member had campaigned and loses": (campaigns(98, "c", 3) + wins(99.1, "b", 3), "rejoin"),
+    "the leader saw it campaign": (ignores("MsgVote", "c") + wins(99.1, "b", 3, "a"), "rejoin"),
+    "the member follows a successor": (wins(99.7, "b", 3), "unknown"),
+    "the successor's messages may be late": (wins(100, "b", 3, "a"), "unknown"),
+    "the member is the successor": (campaigns(98, "c", 3) + wins(99.1, "c", 3, "ac"), "unknown"),
+    "both followers had timed out": (
+        campaigns(98, "c", 3) + node(98, "b", "lost leader a", 3) + wins(100, "b", 3),
+        "unknown",
+    ),
+}
+
+
+@pytest.mark.parametrize("case", IN_THE_NEXT_TERM)
+def test_a_response_from_the_next_term_is_a_rejoin_if_it_preceded_the_election(tmp_path, case):
+    lines, cause = IN_THE_NEXT_TERM[case]
+    assert [x.cause for x in etcd(tmp_path, RESPONSE + lines).elections] == ["first", cause]
+
+
+def deposes(at_s, leader, term, lost="lost leader {0}"):
+    """Return the lines of a leader that gets a response from c, which is in the next term."""
+    text = (
+        f"[term: {term}] received a MsgAppResp message with higher term from c [term: {term + 1}]"
+    )
+    return [(at_s, leader, f"{leader} {text}"), *node(at_s, leader, lost.format(leader), term + 1)]
+
+
+def flapping(held_s, lost="lost leader {0}"):
+    """Let c depose a at 100 s, and then five leaders, before a wins again at 118 s."""
+    lines = deposes(100, "a", 2, lost)
+    for term, (old, new) in enumerate(["ab", "ba", "ab", "ba", "ab", "ba"], 3):
+        at_s = 94 + 3 * term
+        lines += campaigns(at_s - 3, "c", term) + campaigns(at_s, new, term)
+        lines += node(at_s, new, f"lost leader {old}", term) if term > 3 else []
+        lines += wins(at_s, new, term, "ab")
+        if term < 8:
+            lines += deposes(at_s + held_s, new, term, lost)
+    return lines
+
+
+@pytest.mark.parametrize("lost", ["lost leader {0}", "changed leader from {0} to c"])
+@pytest.mark.parametrize("held_s", [0, 1])
+def test_leaders_that_are_deposed_at_once_do_not_end_an_outage(tmp_path, held_s, lost):
+    data = etcd(tmp_path, flapping(held_s, lost))
+    assert [(x.end_s - x.start_s, x.members, x.brief_leaders) for x in data.outages] == [
+        (18, (), 5)
+    ]
+    assert [x.cause for x in data.elections[1:]] == ["rejoin"] * 6
+    assert "no lasting leader for 18 s" in diagnosis(findings(data, None)[0]).evidence
+
+
+def test_a_leader_that_outlasts_a_timeout_ends_an_outage(tmp_path):
+    assert etcd(tmp_path, flapping(1.1)).outages == ()
+
+
+@pytest.mark.parametrize(("held_s", "lengths_s"), [(2, [15]), (2.1, [])])
+def test_a_follower_alone_shows_that_its_leaders_did_not_last(tmp_path, held_s, lengths_s):
+    lines = wins(0, "b", 2, "a") + node(100, "a", "lost leader b", 3)
+    for term in range(3, 7):
+        at_s = 94 + 3 * term
+        lines += wins(at_s, "b", term, "a") + node(at_s + held_s, "a", "lost leader b", term + 1)
+    data = etcd_logs(tmp_path, lines + wins(115, "b", 7, "a"))
+    assert [x.end_s - x.start_s for x in data.outages] == lengths_s
+
+
+@pytest.mark.parametrize(
+    ("before_s", "after_s", "lengths_s"), [(0, 2, []), (30, 2, [30]), (30, 20, [30, 20])]
+)
+def test_the_time_for_which_a_member_is_down_is_no_outage_of_its_own(
+    tmp_path, before_s, after_s, lengths_s
+):
+    lines = campaigns(100 - before_s, "c", 3) + campaigns(100, "c", 4) + starts(160, "c", 4)
+    lines += campaigns(161, "c", 5) + wins(160 + after_s, "a", 6, "c")
+    lines += stalls(900, 300)
+    outages = etcd(tmp_path, lines).outages
+    assert [(x.end_s - x.start_s, x.members) for x in outages] == [(x, ("c",)) for x in lengths_s]
+
+
+def test_a_restart_of_one_member_is_no_outage_although_the_other_logs_are_quiet(tmp_path):
+    lines = campaigns(100, "c", 3) + starts(160, "c", 3) + wins(162, "a", 4, "c")
+    assert etcd(tmp_path, lines).outages == ()
 
 
 def test_each_quick_step_down_counts_once(tmp_path):
@@ -268,6 +359,7 @@ def test_a_follower_that_campaigned_alone_for_long_has_deposed_the_leader(
         ("failed to commit logs", 907, "error"),
         ("failed to commit logs", 890, "unknown"),
         ("failed to flush response: broken pipe", 907, "unknown"),
+        ("failed to retry join raft cluster", 907, "unknown"),
     ],
 )
 def test_an_error_is_no_cause_after_a_replacement_or_on_a_connection(
@@ -282,6 +374,7 @@ def test_an_error_is_no_cause_after_a_replacement_or_on_a_connection(
     [
         "stepping down from active operation to standby",
         "server starting leave",
+        "marked as sealed",
         "removed ourself, transitioning to follower",
     ],
 )
@@ -294,6 +387,84 @@ def test_a_leader_that_announces_its_step_down_makes_a_planned_change(
 ):
     old = [(900 - before_s, line), role(900, "a", "follower")]
     assert causes(tmp_path, old, leads(successor_s, "b", 9), []) == [cause]
+
+
+SEALS = [(899, "marked as sealed"), role(900, "a", "follower")]
+
+
+@pytest.mark.parametrize("request_s", [10, 899])
+def test_a_request_to_stop_does_not_hide_the_handover_that_follows(tmp_path, request_s):
+    old = [(request_s, "Vault shutdown triggered"), *SEALS, (901, "core: vault is sealed")]
+    assert causes(tmp_path, old, leads(900, "b", 9), []) == ["transfer"]
+
+
+def test_a_crash_remains_a_crash_if_the_server_is_sealed_after_its_next_start(tmp_path):
+    old = [(900, "Vault shutdown triggered"), *boots(2000, "a"), (3000, "marked as sealed")]
+    (_, change) = vault(
+        tmp_path, boots(0, "a") + leads(9, "a", 8) + old, leads(907, "b", 9)
+    ).elections
+    assert change.cause == "restart"
+
+
+def test_a_seal_explains_a_change_although_the_log_lacks_the_election(tmp_path):
+    assert [x.cause for x in vault(tmp_path, SEALS, leads(900, "b", 9)).elections] == ["transfer"]
+
+
+def test_the_seal_of_a_standby_is_no_change(tmp_path):
+    standby = [
+        role(898, "b", "candidate", 9),
+        (899, "marked as sealed"),
+        role(900, "b", "follower"),
+    ]
+    assert causes(tmp_path, [], standby, []) == []
+
+
+@pytest.mark.parametrize(
+    ("error", "handover", "end_s", "cause"),
+    [
+        ("failed to establish leadership: no key", "transferring leadership", 899, "error"),
+        ("error restoring leases: no key", "marked as sealed", 905, "error"),
+        ("failed to read a snapshot", "marked as sealed", 905, "transfer"),
+    ],
+)
+def test_a_handover_that_an_error_has_forced_is_not_planned(
+    tmp_path, error, handover, end_s, cause
+):
+    old = [
+        *leads(9, "a", 8),
+        (899, f"[ERROR] {error}"),
+        (899, handover),
+        role(end_s, "a", "follower"),
+    ]
+    data = vault(tmp_path, old, leads(end_s, "b", 9))
+    assert data.elections[-1].cause == cause
+    assert [x.error for x in data.leader_errors] == ([error] if cause == "error" else [])
+
+
+@pytest.mark.parametrize("unsealed_s", [10, 9000])
+def test_the_initialisation_of_vault_is_no_change_and_has_no_error(tmp_path, unsealed_s):
+    lines = [*boots(0, "a"), *leads(9, "a", 2), (9, "security barrier initialized")]
+    lines += [(unsealed_s, "[ERROR] failed"), *boots(unsealed_s, "a"), *leads(unsealed_s, "a", 3)]
+    data = vault(tmp_path, lines)
+    assert ([x.cause for x in data.elections], data.leader_errors) == (["first"], ())
+
+
+@pytest.mark.parametrize(("held_s", "lengths_s"), [(5, [60]), (5.1, [])])
+def test_brief_leaders_of_hashicorp_raft_do_not_end_an_outage(tmp_path, held_s, lengths_s):
+    logs = {"a": [], "b": []}
+    for term, server in enumerate("ababa", 10):
+        logs[server] += [
+            *leads(15 * term, server, term),
+            role(15 * term + held_s, server, "follower"),
+        ]
+    logs["b"] += [*leads(225, "b", 15), (9000, "snapshot")]
+    assert [x.end_s - x.start_s for x in vault(tmp_path, *logs.values()).outages] == lengths_s
+
+
+@pytest.mark.parametrize("preset", ["consul", "vault"])
+def test_an_unexplained_change_of_consul_may_be_a_transfer(tmp_path, preset):
+    data = replace(vault(tmp_path, leads(9, "a", 8) + NEWER, leads(900, "b", 9)), preset=preset)
+    assert ("transfer-leader" in str(open_questions(data))) == (preset == "consul")
 
 
 @pytest.mark.parametrize(

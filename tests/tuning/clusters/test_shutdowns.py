@@ -320,7 +320,7 @@ def test_an_error_explains_a_step_down(tmp_path, system, member, before_s, text,
 
 @pytest.mark.parametrize(
     ("line", "cause"),
-    [("failed to contact quorum", "quorum"), ("transferred leadership", "transfer")],
+    [("failed to contact quorum", "quorum"), ("transferred leadership", "error")],
 )
 def test_a_step_down_with_a_known_cause_and_an_error_counts_once(tmp_path, line, cause):
     cluster = Cluster(tmp_path, "consul")

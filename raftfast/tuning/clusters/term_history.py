@@ -198,7 +198,7 @@ class TermHistory:
                 if is_brief(by_member[term.leader], timeout_ms):
                     yield number
             # A follower takes up to two timeouts to notice that its leader is gone.
-            elif term.seen and is_brief(max(by_member.values()), 2 * timeout_ms):
+            elif is_brief(max(by_member.values()), 2 * timeout_ms):
                 yield number
 
     def last_step_down(self) -> RaftEvent | None:

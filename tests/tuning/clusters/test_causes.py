@@ -192,7 +192,13 @@ def test_the_time_for_which_a_member_is_down_is_no_outage_of_its_own(
 
 def test_a_restart_of_one_member_is_no_outage_although_the_other_logs_are_quiet(tmp_path):
     lines = campaigns(100, "c", 3) + starts(160, "c", 3) + wins(162, "a", 4, "c")
-    assert etcd(tmp_path, lines).outages == ()
+    assert etcd(tmp_path, lines + stalls(50, 300)).outages == ()
+
+
+def test_the_outage_of_a_member_that_has_stopped_is_over(tmp_path):
+    lines = campaigns(100, "c", 3) + campaigns(130, "c", 4) + campaigns(200, "b", 3)
+    (outage,) = etcd(tmp_path, lines).outages
+    assert (outage.end_s - outage.start_s, outage.members, outage.is_ongoing) == (30, ("c",), False)
 
 
 def test_each_quick_step_down_counts_once(tmp_path):
@@ -398,12 +404,12 @@ def test_a_request_to_stop_does_not_hide_the_handover_that_follows(tmp_path, req
     assert causes(tmp_path, old, leads(900, "b", 9), []) == ["transfer"]
 
 
-def test_a_crash_remains_a_crash_if_the_server_is_sealed_after_its_next_start(tmp_path):
-    old = [(900, "Vault shutdown triggered"), *boots(2000, "a"), (3000, "marked as sealed")]
-    (_, change) = vault(
-        tmp_path, boots(0, "a") + leads(9, "a", 8) + old, leads(907, "b", 9)
-    ).elections
-    assert change.cause == "restart"
+def test_a_later_seal_and_an_error_of_the_next_start_do_not_change_a_crash(tmp_path):
+    lines = [*boots(0, "a"), *leads(9, "a", 8)]
+    next_run = [*boots(2000, "a"), (3000, "marked as sealed")]
+    (_, change) = vault(tmp_path, [*lines, (900, "core: vault is sealed"), *next_run]).elections
+    assert (change.cause, change.at_s) == ("restart", 1.7e9 + 900)
+    assert vault(tmp_path, [*lines, (2000, "[ERROR] failed"), *next_run]).leader_errors == ()
 
 
 def test_a_seal_explains_a_change_although_the_log_lacks_the_election(tmp_path):
@@ -417,6 +423,12 @@ def test_the_seal_of_a_standby_is_no_change(tmp_path):
         role(900, "b", "follower"),
     ]
     assert causes(tmp_path, [], standby, []) == []
+    data = vault(
+        tmp_path,
+        [(899, "marked as sealed"), (900, "core: vault is sealed")],
+        *[boots(0, x) for x in "bc"],
+    )
+    assert (data.elections, data.vacancy) == ((), None)
 
 
 @pytest.mark.parametrize(

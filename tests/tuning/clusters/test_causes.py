@@ -476,7 +476,7 @@ def test_brief_leaders_of_hashicorp_raft_do_not_end_an_outage(tmp_path, held_s, 
 @pytest.mark.parametrize("preset", ["consul", "vault"])
 def test_an_unexplained_change_of_consul_may_be_a_transfer(tmp_path, preset):
     data = replace(vault(tmp_path, leads(9, "a", 8) + NEWER, leads(900, "b", 9)), preset=preset)
-    assert ("transfer-leader" in str(open_questions(data))) == (preset == "consul")
+    assert ("A transfer" in str(open_questions(data))) == (preset == "consul")
 
 
 @pytest.mark.parametrize(

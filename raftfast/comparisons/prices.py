@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from .._util.aliases import Progress
 from .._util.processes import each_result
 from ..runs.long_run.expectation import Expectation
-from ..runs.long_run.stalls import Stalls, of_scenario, with_stalls
+from ..runs.long_run.stalls import Stalls, faultless_with_stalls, of_scenario
 from ..runs.long_run.trials import LongTrials
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def prices_of(
     If `stalls` is None, each scenario's own recurring leader stalls are used, and InputError is
     raised if a scenario has none. Progress is reported as `progress(done, sides)`.
     """
-    scenarios = [with_stalls(scenario, stalls or "own") for scenario in sides.values()]
+    scenarios = [faultless_with_stalls(scenario, stalls or "own") for scenario in sides.values()]
     found: dict[int, Expectation] = {}
     report = progress or (lambda done, total: None)
     report(0, len(sides))

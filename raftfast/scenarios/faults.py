@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from . import builtin
-from .description import Layers, stated_unit
+from .description import stated_unit
 from .scenario import Scenario
 from .schema import TIME_UNIT
 
@@ -46,14 +46,14 @@ def has_lasting_fault(scenario: Scenario) -> bool:
     return any(builtin.has_times(layer.fault) for layer in scenario.description.base)
 
 
-def without_fault(layers: Layers) -> Layers:
-    """Return the layers without the built-in fault, and without its unit of time."""
+def without_fault(scenario: Scenario) -> Scenario:
+    """Return the scenario without its built-in fault, and without the fault's unit of time."""
     kept = []
-    for layer in layers:
+    for layer in scenario.description.base:
         if not layer.fault:
             values = {key: value for key, value in layer.values.items() if key != TIME_UNIT}
             kept.append(replace(layer, values=values))
-    return tuple(kept)
+    return Scenario.described(replace(scenario.description, base=tuple(kept)), scenario)
 
 
 def with_time_unit(scenario: Scenario, unit_ms: float) -> Scenario:

@@ -14,15 +14,7 @@ from typing import Any, Literal
 
 from .._util.aliases import Progress
 from ..errors import Notice, RaftfastError
-from ..runs.long_run.stalls import (
-    MONTH_MS,
-    Stalls,
-    is_stall,
-    of_scenario,
-    own_stalls,
-    stall_event,
-    steady,
-)
+from ..runs.long_run.stalls import Stalls, faultless_with_stalls, of_scenario, stall_event
 from ..runs.long_run.trials import LongTrials, check_crashes
 from ..scenarios.scenario import Scenario
 from .executors import Executor
@@ -36,7 +28,7 @@ def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> 
     """Return the stalls and crashes as they are stored. Raises InputError if they are invalid."""
     check_crashes(crashes)
     if stalls == "own":
-        _own_stalls(spec, 0)
+        faultless_with_stalls(spec.scenario(0), "own")
         return {"per_day": None, "for_ms": None, "crashes": crashes}
     lengths = stall_event(stalls)["for_ms"]
     return {"per_day": lengths and stalls[0], "for_ms": lengths, "crashes": crashes}
@@ -95,19 +87,10 @@ def _groups(settings: dict[str, Any], spec: Spec, points: Sequence[int]) -> list
 
 def _stalling(settings: dict[str, Any], spec: Spec, point: int) -> Scenario:
     """Return a month of a point's cluster, whose only events are the stalls."""
-    if settings["for_ms"]:
-        stalls = [stall_event((settings["per_day"], settings["for_ms"]))]
-    else:
-        stalls = _own_stalls(spec, point)
-    return steady(spec._without_fault(point), stalls, MONTH_MS)
-
-
-def _own_stalls(spec: Spec, point: int) -> list[dict[str, Any]]:
-    """Return the stalls of a point's cluster, or else the stalls of its built-in fault."""
-    cluster = spec._without_fault(point)
-    if any(map(is_stall, cluster.scenario.event)):
-        return own_stalls(cluster)
-    return own_stalls(spec.scenario(point))
+    scenario = spec.scenario(point).replace(seed=spec._seed_without_fault(point))
+    if not settings["for_ms"]:
+        return faultless_with_stalls(scenario, "own")
+    return faultless_with_stalls(scenario, (settings["per_day"], settings["for_ms"]))
 
 
 def _figures(settings: dict[str, Any], spec: Spec, point: int) -> list[float] | str:

@@ -15,6 +15,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError
+from raftfast.comparisons import prices
 from raftfast.scenarios import builtin
 from raftfast.sweeps.storage.meta_table import FIGURES
 from raftfast.sweeps.storage.sql_schema import text_checksum
@@ -129,6 +130,19 @@ def test_all_faults_share_the_figures_of_a_cluster_without_a_fault(simulated, sh
     tables["sweep"]["under"] = builtin.names()
     assert stalled(tables) == [3] * len(builtin.names()) + [4] * len(builtin.names())
     assert simulated[:2] == simulated[2:]
+
+
+def test_a_comparison_leaves_out_the_fault_as_a_sweep_does(simulated, monkeypatch):
+    def long_trials(scenario, stalls, crashes):
+        simulated.append(scenario)
+        found = SimpleNamespace(leaderless=0, failover_ms=1, needless_per_month=1)
+        return SimpleNamespace(expectation=lambda: found)
+
+    monkeypatch.setattr(prices, "LongTrials", long_trials)
+    stalled({"sweep": {"cluster.nodes": [5]}})
+    cluster = raftfast.Scenario.from_dict({"trials": 1})
+    prices.prices_of({name: cluster.under(name) for name in builtin.names()}, (1, 100), jobs=1)
+    assert simulated[1:] == [simulated[0]] * len(builtin.names())
 
 
 def test_the_unit_of_a_fault_goes_with_it_and_the_users_keys_stay(simulated):

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from ..._util.wording import joined, time
 from ...comparisons.result import Compared
 from ...scenarios.caveats import failover_notes
+from ...scenarios.faults import has_lasting_fault
 from .document import Aside, Item, Strong, Table
 from .rates import crashes_text, often, stalls_text, without_leader
 
@@ -30,7 +31,11 @@ def price_conditions(compared: Compared) -> str:
 
 
 def price_notes(compared: Compared) -> list[str]:
-    return failover_notes(side.result.scenario for side in compared.sides if side.result)
+    scenarios = [side.result.scenario for side in compared.sides if side.result]
+    notes = failover_notes(scenarios)
+    if any(map(has_lasting_fault, scenarios)):
+        notes.append("Failover and needless elections are measured without the built-in fault.")
+    return notes
 
 
 def _precision(figures: Sequence[Expectation]) -> str:

@@ -18,6 +18,7 @@ from ..._util.units import DAY_MS, MONTH_DAYS, MS_MAX
 from ..._util.wording import joined
 from ...errors import InputError
 from ...scenarios.distributions import Distribution, parse, share_above
+from ...scenarios.faults import without_fault
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import EVENTS, Event
 
@@ -164,6 +165,17 @@ def with_stalls(scenario: Scenario, stalls: Stalls | Literal["own"]) -> Scenario
     """Return a month of a running cluster whose only events are the given stalls."""
     events = own_stalls(scenario) if stalls == "own" else [stall_event(stalls)]
     return steady(scenario, events, MONTH_MS)
+
+
+def faultless_with_stalls(scenario: Scenario, stalls: Stalls | Literal["own"]) -> Scenario:
+    """Like `with_stalls`, but without the built-in fault, which must not last for years.
+
+    If only that fault has stalls, they count as the scenario's own.
+    """
+    cluster = without_fault(scenario)
+    if stalls == "own" and not any(map(is_stall, cluster.scenario.event)):
+        return steady(cluster, own_stalls(scenario), MONTH_MS)
+    return with_stalls(cluster, stalls)
 
 
 def steady(scenario: Scenario, events: list[dict[str, object]], duration_ms: float) -> Scenario:

@@ -11,8 +11,6 @@ from typing import TYPE_CHECKING, Any
 from ..._util.error_messages import show
 from ...errors import InputError
 from ...scenarios.consistency import CHECKS
-from ...scenarios.description import Layers
-from ...scenarios.faults import without_fault
 from ...scenarios.scenario import Scenario
 from ...scenarios.schema import FORMULA, STRATEGY, checked
 from ...scenarios.simulated import Simulated
@@ -163,20 +161,15 @@ class PointScenarios:
         return self._last
 
     def built(self, values: Mapping[str, Any], like: Scenario | None) -> Scenario:
-        layers = self._layers(values, self._seed(values))
+        *below, own = self.parts.base.layers(values)
+        top = {**own.values, "seed": self._seed(values), "trials": self.parts.trials}
+        layers = (*below, replace(own, values=top))
         return Scenario.from_layers(layers, self.parts.known, like, self.parts.codes)
 
-    def without_fault(self, index: int) -> Scenario:
-        """Return the scenario that a point shares with the points of other built-in faults."""
+    def seed_without_fault(self, index: int) -> int:
+        """Return the seed that a point shares with the points of other built-in faults."""
         values = self.point(index).values
-        seed = self._seed({key: value for key, value in values.items() if key != "under"})
-        layers = without_fault(self._layers(values, seed))
-        return Scenario.from_layers(layers, self.parts.known, self._last, self.parts.codes)
-
-    def _layers(self, values: Mapping[str, Any], seed: int) -> Layers:
-        *below, own = self.parts.base.layers(values)
-        top = {**own.values, "seed": seed, "trials": self.parts.trials}
-        return (*below, replace(own, values=top))
+        return self._seed({key: value for key, value in values.items() if key != "under"})
 
     def _seed(self, values: Mapping[str, Any]) -> int:
         """Return a point's seed: the sweep's seed, or a hash of that and the point's values."""

@@ -323,8 +323,8 @@ class Spec:
     def simulated(self, index: int) -> Simulated:
         return self._caches.scenarios.simulated(index)
 
-    def _without_fault(self, index: int) -> Scenario:
-        return self._caches.scenarios.without_fault(index)
+    def _seed_without_fault(self, index: int) -> int:
+        return self._caches.scenarios.seed_without_fault(index)
 
     def table(self, name: str, index: int) -> Any:
         return self._caches.scenarios.table(name, index)

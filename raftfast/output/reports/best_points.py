@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import chain
+from statistics import median_high
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..._util.wording import at_least, between, counted, decimals, joined
@@ -92,7 +93,7 @@ def _nothing(ranking: BestPoints) -> str:
         election = " an election and" if ranking.without_election else ""
         return f"No finished point has{election} {' and '.join(ranking.where)}."
     if ranking.without_election:
-        return "All points begin with a leader; try --by longest_outage_ms or unavailable_ms."
+        return "All points begin with a leader, so use --by longest_outage_ms or unavailable_ms."
     return "No point is finished."
 
 
@@ -227,7 +228,8 @@ def _value_and_interval(ranking: BestPoints) -> list[tuple[str, list[str]]]:
         return None if value is None else factor * value
 
     intervals = [[scaled(row[end]) for end in ranking.ends] for row in rows]
-    places = decimals(intervals)
+    # One unusually precise point must not give all rows its digits.
+    places = median_high([decimals([ends], least=0) for ends in intervals])
     values = [scaled(row[ranking.by]) for row in rows]
     texts = ["-" if value is None else f"{value:.{places}f}{unit}" for value in values]
     return [

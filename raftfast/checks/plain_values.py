@@ -175,10 +175,14 @@ def _of_runs(side: Elections, earlier: Elections | None) -> PlainTimes | None:
     if of_medians is None or of_medians.are_enough or side.method.is_folder:
         return of_medians
     stated = [run.statistics_ms for run in runs]
+    minima_ms = [statistics.get("min") or 0.0 for statistics in stated]
+    lower_quartiles_ms = [statistics.get("p25") or math.inf for statistics in stated]
+    upper_quartiles_ms = [statistics.get("p75") or 0.0 for statistics in stated]
+    are_means = all(run.iterations != 1 for run in runs)
     return PlainTimes(
-        most=min(statistics.get("min") or 0.0 for statistics in stated),
-        low=min(of_medians.low, *(statistics.get("p25") or math.inf for statistics in stated)),
+        most=min(minima_ms),
+        low=min(of_medians.low, *lower_quartiles_ms),
         median=of_medians.median,
-        high=max(of_medians.high, *(statistics.get("p75") or 0.0 for statistics in stated)),
-        are_enough=side.size >= _TIMES_MIN or all(run.iterations != 1 for run in runs),
+        high=max(of_medians.high, *upper_quartiles_ms),
+        are_enough=side.size >= _TIMES_MIN or are_means,
     )

@@ -10,9 +10,7 @@ from .._util.error_messages import Origin
 from .._util.wording import time_text
 from ..errors import InputError
 from ..readers.method import LATER_TIMES
-from ..statistics.differences import (
-    ALPHA,
-)
+from ..statistics.differences import ALPHA
 from ..statistics.metric import full_metric
 from .election_differences import difference_between
 from .elections import (

@@ -195,30 +195,24 @@ def _label_points(axes: Axes, x: Floats, y: Floats, labels: Sequence[str]) -> No
     """Label each point on a side where the label covers no neighbour, if there is such a side."""
     shares = (axes.transData + axes.transAxes.inverted()).transform(np.column_stack([x, y]))
     for i, label in enumerate(labels):
-        offsets = np.delete(shares, i, axis=0) - shares[i]
-        reach = _CHARACTER_SHARE * (len(label) + 2)
-        for side, ha, va in (1, "left", "bottom"), (-1, "right", "top"):
-            across, up = (side * offsets).T
-            is_near = (across >= 0) & (across < reach) & (abs(up) < _LINE_SHARE)
-            if not is_near.any():
-                offset = 4 * side, 3 * side
-                axes.annotate(
-                    label,
-                    (x[i], y[i]),
-                    offset,
-                    textcoords="offset points",
-                    fontsize=8,
-                    ha=ha,
-                    va=va,
-                )
-                break
-        else:
-            has_column = not (abs(offsets[:, 0]) < _CHARACTER_SHARE).any()
-            if has_column and shares[i, 1] > 2 * reach:
-                upright: dict[str, Any] = {"ha": "center", "va": "top", "rotation": 90}
-                axes.annotate(
-                    label, (x[i], y[i]), (0, -6), textcoords="offset points", fontsize=8, **upright
-                )
+        neighbours = np.delete(shares, i, axis=0) - shares[i]
+        length = _CHARACTER_SHARE * (len(label) + 2)
+        if place := _free_place(neighbours, length, room_below=shares[i, 1]):
+            axes.annotate(label, (x[i], y[i]), textcoords="offset points", fontsize=8, **place)
+
+
+def _free_place(neighbours: Floats, length: float, room_below: float) -> dict[str, Any] | None:
+    """Return where a label covers no neighbour. All distances are shares of the axes."""
+    across, up = neighbours.T
+    is_in_reach = (abs(across) < length) & (abs(up) < _LINE_SHARE)
+    if not (is_in_reach & (across >= 0)).any():
+        return {"xytext": (4, 3), "ha": "left", "va": "bottom"}
+    if not (is_in_reach & (across <= 0)).any():
+        return {"xytext": (-4, -3), "ha": "right", "va": "top"}
+    is_alone_in_column = (abs(across) >= _CHARACTER_SHARE).all()
+    if is_alone_in_column and room_below > 2 * length:
+        return {"xytext": (0, -6), "ha": "center", "va": "top", "rotation": 90}
+    return None
 
 
 def _factor(name: str) -> int:

@@ -128,7 +128,7 @@ class RunReport(Report):
             f"digest {result.digest[:_DIGEST_SHOWN]}"
         )
         headline = Strong(self._partly() + self._headline())
-        remarks = [*self._no_faults(), self._remark(), scenario.strategy_note, scenario.note]
+        remarks = [*self._no_faults(), self._censoring(), scenario.strategy_note, scenario.note]
         sections: list[list[Item]] = [
             [headline, *self._lost_quorum(), *self._short_limit()],
             [*self._worst(), *leases],
@@ -429,8 +429,7 @@ class RunReport(Report):
             Hint("To add faults, use --scenario."),
         ]
 
-    def _remark(self) -> str:
-        """Return a note on censored trials."""
+    def _censoring(self) -> str:
         result = self.result
         if not 0 < result.censored < result.trials:
             return ""

@@ -141,7 +141,7 @@ def end_with_parent(stop: Callable[[], None]) -> None:
 
 
 def _wait_for_end(stop: Callable[[], None], receiver: socket.socket, sender: socket.socket) -> None:
-    """Exit the process when a signal arrives or the parent process has died.
+    """Exit the process when SIGTERM arrives or the parent process has died.
 
     `sender` is passed only to keep a reference to it, so that the socket stays open.
     """
@@ -154,10 +154,12 @@ def _wait_for_end(stop: Callable[[], None], receiver: socket.socket, sender: soc
     # parent. With plain fork, other workers inherit the pipe that `is_alive` watches.
     while parent is not None and parent.is_alive() and os.getppid() == parent_pid:
         try:
-            receiver.recv(1)
+            (number,) = receiver.recv(1)
         except TimeoutError:
             continue
-        stop()
-        time.sleep(_GRACE_S)
-        break
+        # The descriptor also gets the signals of handlers that the user's program has installed.
+        if number == signal.SIGTERM:
+            stop()
+            time.sleep(_GRACE_S)
+            break
     os._exit(1)

@@ -4,6 +4,7 @@ import ctypes
 import importlib.util
 import multiprocessing
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -95,6 +96,20 @@ def test_results_can_keep_the_order_of_their_tasks():
 def test_a_dead_worker_is_reported():
     with pytest.raises(raftfast.RunError, match="a worker process died"):
         dict(processes.each_result(os._exit, [1, 2], 2))
+
+
+class Signalled(UntilStopped):
+    def __call__(self, _):
+        signal.signal(signal.SIGUSR1, lambda *_: None)
+        signal.raise_signal(signal.SIGUSR1)
+        return self.stopped.wait(0.2)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.name != "posix", reason="Windows has no such signal")
+def test_a_signal_that_the_program_handles_does_not_stop_a_worker():
+    with closing(processes.Pool(Signalled(), 1)) as pool:
+        assert not pool.submit(0).result(PATIENCE_S)
 
 
 def test_unpicklable_work_runs_in_the_calling_process(spawned):

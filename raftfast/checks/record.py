@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Sequence
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
@@ -168,9 +169,14 @@ def changes(scenario: Scenario, record: Record) -> tuple[list[KeyChange], list[K
     return own, [change for change in differing if change not in own]
 
 
+@cache
+def _default_identity() -> Identity:
+    return identity(Scenario.from_dict({}))
+
+
 def key_differences(scenario: Scenario, record: Record) -> list[KeyChange]:
     """A missing key is treated as having its default."""
-    default = identity(Scenario.from_dict({}))
+    default = _default_identity()
     current = identity(scenario)
     keys = {*record.scenario, *current}
     then = {key: record.scenario.get(key, default.get(key)) for key in keys}

@@ -169,6 +169,7 @@ def _version_numbers(version: str) -> list[int]:
     return [int(digits) for digits in re.findall("[0-9]{1,9}", version)]
 
 
+@cache
 def earlier_values(name: str, since: str = "") -> list[dict[str, Any]]:
     """Return the values that each correction of a preset replaced, latest correction first.
 

@@ -15,6 +15,14 @@ from ..errors import InputError, Notice
 from ..readers.reading import announce, collecting, readings
 
 _NO_BLOB = "0" * 40
+_LINK_MODE = "120000"
+_LINKS_MAX = 8
+"""A longer chain of symbolic links is taken for a loop."""
+_BROKEN_LINKS = {
+    b"symlink": "it is a link that leads out of the repository",
+    b"dangling": "it is a link to a file that this revision lacks",
+    b"loop": "it is a link that leads in a circle",
+}
 _SETTINGS = (
     "log.diffMerges=first-parent",
     "log.showRoot=true",
@@ -40,6 +48,7 @@ class Commit(NamedTuple):
     subject: str
     path: str
     blob: str
+    is_link: bool = False
 
 
 def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
@@ -119,8 +128,9 @@ def is_revision(name: str) -> bool:
 
 def content(name: str, most_mib: int) -> bytes:
     """Return the content of REVISION:PATH. Raises InputError if it is missing or too large."""
+    target = _link_target(name)
     try:
-        size = int(_git(".", "cat-file", "-s", name, source=name))
+        size = int(_git(".", "cat-file", "-s", target, source=name))
     except InputError as error:
         if _exists(f"{name.partition(':')[0]}^{{tree}}"):
             raise NotInRevisionError("that revision has no baseline yet", source=name) from None
@@ -130,7 +140,16 @@ def content(name: str, most_mib: int) -> bytes:
         raise InputError(f"{error.problem.rstrip('.')}; {remedy}", source=name) from None
     if size > most_mib * 2**20:
         raise InputError(f"is over {most_mib} MiB", source=name)
-    return _git(".", "cat-file", "blob", name, source=name)
+    return _git(".", "cat-file", "blob", target, source=name)
+
+
+def _link_target(name: str) -> str:
+    """Return the id of the object to which REVISION:PATH leads, or `name` if there is none."""
+    words = ["cat-file", "--batch-check=found %(objectname)", "--follow-symlinks"]
+    kind, *rest = _git(".", *words, source=name, stdin=os.fsencode(name)).split() or [b""]
+    if kind in _BROKEN_LINKS:
+        raise InputError(_BROKEN_LINKS[kind], source=name)
+    return rest[0].decode() if kind == b"found" else name
 
 
 @contextmanager
@@ -160,15 +179,32 @@ def is_shallow(folder: str) -> bool:
 def commits(path: str) -> list[Commit]:
     """Return the first-parent commits that added or changed a file, oldest first.
 
-    The history follows the file through renames. Raises InputError if git does not track the file.
+    The history follows the file through renames and tracked symbolic links. Raises InputError if
+    git does not track the file.
     """
-    folder, name = os.path.split(os.path.realpath(path))
+    real_path = os.path.realpath(path)
+    folder = os.path.dirname(real_path)
+    listed = []
+    if os.path.islink(path):
+        link = os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
+        listed = _through_links(path, _log(folder, link, path))
+    if not listed:
+        listed = _through_links(path, _log(folder, real_path, path))
+    if not listed:
+        remedy = "commit it, or list several files from oldest to newest"
+        raise InputError(f"git does not track this file; {remedy}", source=path)
+    return listed
+
+
+def _log(folder: str, name: str, source: str) -> list[Commit]:
+    """Return the commits of one file, oldest first. A link counts with its own text."""
     words = ["log", "--follow", "--first-parent", "-m", "--raw", "--no-abbrev", "-z"]
     form = ["--no-show-signature", "--format=%x01%H%x00%cs%x00%s"]
     try:
-        output = _git(folder, *words, *form, "--", name, source=path)
+        output = _git(folder, *words, *form, "--", name, source=source)
     except InputError as error:
-        if "not a git repository" not in error.problem and "any commits" not in error.problem:
+        untracked = ("not a git repository", "any commits", "outside repository", "Invalid path")
+        if not any(words in error.problem for words in untracked):
             raise
         output = b""
     listed = []
@@ -177,16 +213,45 @@ def commits(path: str) -> list[Commit]:
         if len(fields) <= 4:
             continue
         commit_id, date, subject, raw_diff = fields[:4]
-        blob, status = raw_diff.split()[3:5]
+        _, mode, _, blob, status = raw_diff.split()[:5]
         if blob.startswith(_NO_BLOB):
             continue
-        listed.append(Commit(commit_id, date, subject, fields[-1], blob))
+        listed.append(Commit(commit_id, date, subject, fields[-1], blob, mode == _LINK_MODE))
         if status.startswith("C"):
             break  # Any two baselines are similar enough for git to see a copy.
-    if not listed:
-        remedy = "commit it, or list several files from oldest to newest"
-        raise InputError(f"git does not track this file; {remedy}", source=path)
     return listed[::-1]
+
+
+def _through_links(path: str, listed: Sequence[Commit], depth: int = 0) -> list[Commit]:
+    """Replace each commit of a link with the versions that its target had while the link lasted.
+
+    The oldest link also inherits the earlier versions of its target.
+    """
+    if not any(commit.is_link for commit in listed):
+        return list(listed)
+    if depth == _LINKS_MAX:
+        return []
+    folder = os.path.dirname(os.path.realpath(path))
+    root = os.fsdecode(_git(folder, "rev-parse", "--show-toplevel", source=path)).rstrip("\n")
+    ids = _git(root, "rev-list", "--first-parent", "--reverse", "HEAD", "--", source=path).split()
+    place = {commit_id.decode(): number for number, commit_id in enumerate(ids)}
+    ends = [*(place[commit.id] for commit in listed[1:]), len(ids)]
+    versions: list[Commit] = []
+    for commit, end in zip(listed, ends, strict=True):
+        if not commit.is_link:
+            versions.append(commit)
+            continue
+        text = os.fsdecode(next(contents(path, [commit])))
+        target = os.path.normpath(os.path.join(root, os.path.dirname(commit.path), text))
+        changes = _through_links(path, _log(root, target, path), depth + 1)
+        earlier = [change for change in changes if place[change.id] <= place[commit.id]]
+        later = [change for change in changes[len(earlier) :] if place[change.id] < end]
+        if earlier and versions:
+            earlier = [commit._replace(blob=earlier[-1].blob, is_link=False)]
+        for change in (*earlier, *later):
+            if not versions or change.blob != versions[-1].blob:
+                versions.append(change._replace(path=commit.path))
+    return versions
 
 
 def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:

@@ -1,4 +1,4 @@
-"""Loads the versions of a baseline from git or from files."""
+"""Loads the versions of a baseline, or of a file of measured times, from git or from files."""
 
 from __future__ import annotations
 
@@ -9,15 +9,17 @@ from itertools import pairwise
 from .._util.wording import counted
 from ..errors import InputError
 from . import git
-from .baseline import Baseline
+from .baseline import Baseline, ReadTimes
 from .history import Version
 
 
-def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
-    """Return every version of a baseline file, oldest first, and notes for the report.
+def versions_in_git(
+    path: str, read_times: ReadTimes | None = None
+) -> tuple[list[Version], list[str]]:
+    """Return every version of a file, oldest first, and notes for the report.
 
-    Raises InputError if git does not track the file, or if no version of the file is a valid
-    baseline.
+    `read_times` reads the versions that are not baselines. Raises InputError if git does not track
+    the file, or if no version of the file can be read.
     """
     commits = git.commits(path)
     versions = []
@@ -26,7 +28,8 @@ def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
     latest = b""
 
     def parse(commit: git.Commit, content: bytes, *, whole: bool) -> Baseline:
-        return Baseline.parse(content, f"{commit.id[:7]}:{commit.path}", whole=whole)
+        source = f"{commit.id[:7]}:{commit.path}"
+        return Baseline.of_content(content, source, read_times, whole=whole)
 
     def load(commit: git.Commit) -> Baseline:
         return parse(commit, next(git.contents(path, [commit])), whole=True)
@@ -37,7 +40,7 @@ def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
         except InputError as error:
             problems.append(error)
             continue
-        whole = cache(partial(load, commit))
+        whole = cache(partial(load, commit)) if baseline.is_saved else None
         measured = baseline.elections()
         versions.append(
             Version(commit.id[:7], commit.subject, commit.date, baseline.scenarios, measured, whole)
@@ -55,7 +58,7 @@ def versions_in_git(path: str) -> tuple[list[Version], list[str]]:
             "or set fetch-depth: 0 in a GitHub workflow."
         )
     if os.path.isfile(path) and _text(path) != latest.replace(b"\r\n", b"\n"):
-        versions.append(of_file(path, "now", "not committed"))
+        versions.append(of_file(path, "now", "not committed", read_times))
     return versions, notes
 
 
@@ -64,7 +67,10 @@ def _text(path: str) -> bytes:
         return file.read(2**26).replace(b"\r\n", b"\n")
 
 
-def of_file(path: str, name: str, subject: str = "") -> Version:
-    """Load a baseline file as a `Version`. Raises InputError if the file is not a baseline."""
-    baseline = Baseline.load(path)
-    return Version(name, subject, "", baseline.scenarios, baseline.elections(), lambda: baseline)
+def of_file(
+    path: str, name: str, subject: str = "", read_times: ReadTimes | None = None
+) -> Version:
+    """Load a file or REVISION:PATH as a `Version`, as `Baseline.load` does."""
+    baseline = Baseline.load(path, read_times)
+    whole = (lambda: baseline) if baseline.is_saved else None
+    return Version(name, subject, "", baseline.scenarios, baseline.elections(), whole)

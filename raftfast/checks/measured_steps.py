@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -22,6 +22,33 @@ to the tests on the mean, the tail and the failure rate.
 """
 _BODY = 0.7
 """The fraction of elections that count as the fastest. These best reveal a changed timeout."""
+
+
+def outliers_of(runs: Mapping[int, Elections], repeated: Collection[int]) -> list[int]:
+    """Return the single runs that have a step on either side, although their neighbours agree.
+
+    The `repeated` runs stand for several versions, and so have lasted.
+    """
+    lasting = {version: run for version, run in runs.items() if run.sample.seen}
+    timed = set(lasting)
+    steps, _ = steps_of_times(lasting)
+    # Judge the slowest runs first, because a normal run between two slow runs stands out, too.
+    for version in sorted(
+        timed.difference(repeated), key=lambda version: -_typical_ms(runs[version])
+    ):
+        following = min((other for other in lasting if other > version), default=None)
+        if version not in steps or following not in steps:
+            continue
+        others = {other: run for other, run in lasting.items() if other != version}
+        other_steps, _ = steps_of_times(others)
+        if following not in other_steps:
+            lasting = others
+            steps = other_steps
+    return sorted(timed - lasting.keys())
+
+
+def _typical_ms(run: Elections) -> float:
+    return float(run.sample.ascending[run.sample.seen // 2])
 
 
 def steps_of_times(runs: Mapping[int, Elections]) -> tuple[list[int], bool]:

@@ -35,7 +35,10 @@ _CHECKS = "raftfast.toml"
 @click.option(
     "--checks",
     metavar="FILE",
-    help=f"Show the metrics that have a threshold in this check file.  [default: {_CHECKS}]",
+    help=(
+        "Show the metrics that have a threshold in this check file. A step of a benchmark of code "
+        f"must breach that threshold.  [default: {_CHECKS}]"
+    ),
 )
 @click.option(
     "--metrics",
@@ -48,10 +51,12 @@ _CHECKS = "raftfast.toml"
 def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> None:
     """Show how each metric with a threshold changed over time, and where step changes occurred.
 
-    If you give one baseline (by default baseline.json), all its versions are read from git. If you
-    give several baselines or files of measured elections, they are read in the order in which
-    you list them. Numbered names that the shell has sorted as text are put in numeric order. A
-    folder of benchmark runs counts as one version.
+    If you give one baseline (by default baseline.json) or file of measured times, all its versions
+    are read from git. If you give several, they are read in the order in which you list them.
+    Numbered names that the shell has sorted as text are put in numeric order.
+
+    Each folder of benchmark runs counts as one version, and so do consecutive runs of one commit.
+    The folder that pytest-benchmark writes is a history by itself.
 
     A step change is a lasting shift that is too large to be sampling error or noise between
     runs.

@@ -16,7 +16,7 @@ def mixture(benchmarks: Collection[Elections]) -> str:
     """Return what the runs of a folder disagree on, such as "2 commits (a, b)", if anything."""
     methods = [side.method for side in benchmarks if side.method.is_folder]
     facts = [
-        _disagreement("commits", [method.commits for method in methods], _short_commit),
+        _disagreement("commits", [method.commits for method in methods], short_commit),
         _disagreement("processors", [method.processors for method in methods], str),
     ]
     return " and ".join(filter(None, facts))
@@ -33,7 +33,7 @@ def _disagreement(
     return f"{len(values)} {noun} ({listed(names)})"
 
 
-def _short_commit(commit: str) -> str:
+def short_commit(commit: str) -> str:
     start = commit.removesuffix("+")[:_ID_SHOWN]
     return f"{start} with changes" if commit.endswith("+") else start
 

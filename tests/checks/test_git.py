@@ -11,6 +11,7 @@ import raftfast
 from raftfast.checks import git
 from raftfast.checks.history_api import in_numeric_order
 
+from ..support.benchmark_files import TOOLS, write_run
 from ..support.command import raftfast as command
 
 TEXT = "".join(f"line {i}\n" for i in range(50))
@@ -91,3 +92,58 @@ def test_the_first_pull_request_gets_no_error_annotation(tmp_path):
 )
 def test_numbered_files_are_sorted_numerically(given, order):
     assert in_numeric_order(given.split()) == [given.split()[i] for i in order]
+
+
+def link(name, target):
+    Path(name).unlink(missing_ok=True)
+    Path(name).symlink_to(target)
+    run("add", "-A")
+    run("commit", "-m", f"link to {target}")
+
+
+def levels_ms(path):
+    return [point.value for point in raftfast.history(path, metrics="mean").trends[0].points]
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("tool", TOOLS)
+def test_history_reads_from_git_what_check_reads(tool):
+    for level_ms in (10, 11, 30):
+        write_run("bench.out", tool({"BenchmarkA": [level_ms - 1, level_ms, level_ms + 1]}))
+        if level_ms < 30:
+            commit("other", str(level_ms))
+    assert raftfast.check(measured="bench.out", against="HEAD:bench.out").exit_code == 3
+    assert levels_ms("bench.out") == pytest.approx([10, 11, 30])
+    assert len(raftfast.history("HEAD~1:bench.out", "HEAD:bench.out").versions) == 2
+
+
+def test_history_and_check_follow_a_link_as_it_was_in_each_commit():
+    def times(name, level_ms):
+        commit(name, f"election_ms\n{level_ms - 1}\n{level_ms + 1}\n")
+
+    times("old/a.csv", 10)
+    times("old/a.csv", 20)
+    link("now.csv", "old/a.csv")
+    times("old/a.csv", 30)
+    times("new/b.csv", 90)
+    times("new/b.csv", 40)
+    link("new/latest.csv", "b.csv")
+    link("now.csv", "new/latest.csv")
+    times("old/a.csv", 90)
+    times("new/b.csv", 50)
+    assert levels_ms("now.csv") == [10, 20, 30, 40, 50]
+    assert b"29\n31" in git.content("HEAD~3:now.csv", 1)
+    Path("untracked.csv").symlink_to("new/b.csv")
+    assert levels_ms("untracked.csv") == [90, 40, 50]
+
+
+@pytest.mark.parametrize(
+    ("target", "reason"),
+    [("../away.csv", "out of the repository"), ("lost.csv", "lacks"), ("now.csv", "circle")],
+)
+def test_a_broken_link_is_named_as_the_reason(target, reason):
+    link("now.csv", target)
+    with pytest.raises(raftfast.BaselineError, match=f"it is a link .*{reason}"):
+        raftfast.check(measured=[1, 2], against="HEAD:now.csv")
+    with pytest.raises(raftfast.InputError):
+        raftfast.history("now.csv")

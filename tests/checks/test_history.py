@@ -171,4 +171,4 @@ def test_a_baseline_with_a_single_version_has_a_history(tmp_path):
     assert len(document["versions"]) == 1
     assert [trend["change"] for trend in document["trends"]] == [0, 0, 0]
     (tmp_path / "times.csv").write_text("200\n210\n")
-    assert "is not a baseline" in raftfast("history", "times.csv", cwd=tmp_path).stderr
+    assert "git does not track" in raftfast("history", "times.csv", cwd=tmp_path).stderr

@@ -41,7 +41,9 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
     is_by_runs = are_runs(
         side for version in history.versions for side in version.measured.values()
     )
-    if is_by_runs and all(trend.verdict for trend in trends):
+    if any(version.is_rerun for version in history.versions):
+        facts += "; points are runs"
+    elif is_by_runs and all(trend.verdict for trend in trends):
         facts += "; points are the best runs"
     else:
         facts += "; bands are 95 % intervals"

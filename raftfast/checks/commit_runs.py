@@ -1,0 +1,111 @@
+"""Joins the files that are consecutive runs of one commit, and maps trends back to the files."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import pairwise
+
+from .._util.error_messages import Origin
+from ..comparisons.benchmark_runs import MINIMUM
+from ..comparisons.election_files import joined_elections
+from ..comparisons.elections import is_known
+from ..readers.folders import as_runs
+from .benchmark_trends import best_points
+from .history import HistoryPoint, Trend, Version
+
+_NO_COMMITS = ("", "unversioned", "unknown")
+"""What a file states instead of a commit. pytest-benchmark writes the last two outside of git."""
+
+
+def with_reruns(files: Sequence[Version]) -> list[Version]:
+    """Mark the consecutive runs of one commit, unless only one version would remain."""
+    groups: list[list[Version]] = []
+    for file in files:
+        if groups and all(_are_reruns(earlier, file) for earlier in groups[-1]):
+            groups[-1].append(file)
+        else:
+            groups.append([file])
+    if len(groups) == 1:
+        return list(files)
+    marked = []
+    for first, *reruns in groups:
+        commit = _clean_commit(first) if reruns else ""
+        marked.append(replace(first, commit=commit))
+        marked += (replace(file, commit=commit, is_rerun=True) for file in reruns)
+    return marked
+
+
+def _clean_commit(file: Version) -> str:
+    """Return the commit of a single run without uncommitted changes, or an empty string."""
+    methods = [side.method for side in file.measured.values()]
+    commits = {commit for method in methods for commit in method.commits}
+    if file.whole or len(commits) != 1 or any(method.is_folder for method in methods):
+        return ""
+    (commit,) = commits
+    return "" if commit in _NO_COMMITS or commit.endswith("+") else commit
+
+
+def _are_reruns(file: Version, other: Version) -> bool:
+    commit = _clean_commit(file)
+    if not commit or commit != _clean_commit(other):
+        return False
+    shared = file.measured.keys() & other.measured.keys()
+    return not any(
+        file.measured[name].method.conflict(other.measured[name].method) for name in shared
+    )
+
+
+def _spans(files: Sequence[Version]) -> list[range]:
+    """Return the indexes of the files of each version."""
+    starts = [index for index, file in enumerate(files) if not file.is_rerun]
+    return [range(start, end) for start, end in pairwise([*starts, len(files)])]
+
+
+def joined_versions(files: Sequence[Version]) -> list[Version]:
+    """Return the versions, in which the runs of one commit are joined as in a folder."""
+    versions = []
+    for span in _spans(files):
+        version = files[span.start]
+        if len(span) > 1:
+            runs = as_runs({str(index): files[index].measured for index in span}, Origin("history"))
+            version = replace(version, measured=joined_elections([runs]))
+        versions.append(version)
+    return versions
+
+
+def by_file(trend: Trend, files: Sequence[Version]) -> Trend:
+    """Convert a trend over the `joined_versions` to a trend with a point for each file."""
+    spans = _spans(files)
+
+    def moved(points: Sequence[HistoryPoint]) -> list[HistoryPoint]:
+        return [point._replace(version=spans[point.version].start) for point in points]
+
+    points = []
+    for point in trend.points:
+        span = spans[point.version]
+        if len(span) == 1:
+            points += moved([point])
+        else:
+            points += _file_points(trend, {index: files[index] for index in span})
+    return replace(
+        trend,
+        points=points,
+        levels=moved(trend.course),
+        bounds=moved(trend.bounds),
+        steps=[step._replace(version=spans[step.version].start) for step in trend.steps],
+        outliers=[spans[version].start for version in trend.outliers],
+    )
+
+
+def _file_points(trend: Trend, files: Mapping[int, Version]) -> Iterator[HistoryPoint]:
+    names = {name for file in files.values() for name in file.measured}
+    # The only benchmark of a history has its latest name in the trend, even if it was renamed.
+    name = names.pop() if len(names) == 1 else str(trend.benchmark)
+    sides = {index: file.measured[name] for index, file in files.items() if name in file.measured}
+    for point in best_points(sides, trend.metric):
+        side = sides[point.version]
+        if trend.metric != MINIMUM and is_known(trend.metric, side):
+            yield point._replace(ends=side.estimate(trend.metric).ends)
+        else:
+            yield point

@@ -1,0 +1,148 @@
+"""Records the calls of a strategy class in a few trials, and makes the same calls again."""
+
+from __future__ import annotations
+
+import io
+import random
+import re
+from collections.abc import Callable, Iterator
+from contextlib import redirect_stdout, suppress
+from copy import deepcopy
+from functools import partial
+from typing import Any, NamedTuple
+
+import numpy as np
+from msgspec.structs import replace
+
+from .. import engine
+from .._util.wording import joined
+from ..core.config import EngineConfig
+from ..errors import RaftfastError
+from ..rules import METHODS, _Action
+from ..scenarios.simulated import Simulated
+from .engine_config import engine_config
+from .worker import Worker
+
+_TRIALS = 20
+_CALLS = 2000
+_HEARTBEATS = 200
+_ADDRESS = re.compile(r" at 0x\w+")
+
+
+class _Call(NamedTuple):
+    method: str
+    arguments: tuple[Any, ...]
+    outcome: str
+
+
+class _Recorder:
+    """Stands in for one server's instance of a strategy, and keeps the calls of its methods."""
+
+    def __init__(self, maker: Callable[[], Any], fixes_randomness: bool) -> None:
+        self.calls: list[_Call] = []
+        self._fixes_randomness = fixes_randomness
+        if fixes_randomness:
+            _seed_generators(None)  # The constructor may draw, too.
+        self._instance = maker()
+
+    def __getattr__(self, method: str) -> Callable[..., Any]:
+        return partial(self.call, method)
+
+    def call(self, method: str, *arguments: Any) -> Any:
+        if self._fixes_randomness:
+            _seed_generators(self._instance)
+        if method == "timeout_ms":
+            wait_ms = self._instance.timeout_ms(*arguments)
+            self.calls.append(_Call(method, arguments, f"{float(wait_ms):g} ms"))
+            return wait_ms
+
+        # Keep copies, because the call adds actions to `me`, and may change a note.
+        me, *messages = arguments
+        copies = [replace(message, note=deepcopy(message.note)) for message in messages]
+        result = getattr(self._instance, method)(*arguments)
+        outcome = joined([_without_addresses(action) for action in me._actions] or ["nothing"])
+        self.calls.append(_Call(method, (replace(me, _actions=[]), *copies), outcome))
+        return result
+
+
+def _without_addresses(action: _Action) -> str:
+    """Describe an action in a way that is the same for two equal notes."""
+    arguments = ", ".join(map(repr, action.arguments))
+    return f"{action.name}({_ADDRESS.sub('', arguments)})"
+
+
+def _seed_generators(instance: Any) -> None:
+    """Seed the global random generators, and those that an instance can reach by a name."""
+    random.seed(0)
+    np.random.seed(0)
+    methods = [getattr(instance, name, None) for name in ("timeout_ms", *METHODS)]
+    namespaces = (
+        getattr(instance, "__dict__", {}),
+        vars(type(instance)),
+        *(getattr(method, "__globals__", {}) for method in methods),
+    )
+    for namespace in namespaces:
+        for value in namespace.values():
+            if isinstance(value, random.Random | np.random.RandomState):
+                value.seed(0)
+            elif isinstance(value, np.random.Generator):
+                value.bit_generator.state = type(value.bit_generator)(0).state
+
+
+class Difference(NamedTuple):
+    server: int
+    method: str
+    first: str
+    second: str
+
+
+def first_difference(scenario: Simulated, *, fixes_randomness: bool) -> Difference | None:
+    """Begin the first trials, replay their calls, and return the first difference."""
+    config = engine_config(scenario)
+    makers = config.strategy.function().makers
+    # The real run shows the prints and reports the errors.
+    with redirect_stdout(io.StringIO()):
+        recorded = _record(config, scenario.seed, fixes_randomness)
+        # Replaying one server after another also reveals state that the servers share.
+        for server, recorder in sorted(recorded, key=lambda pair: pair[0]):
+            replayed = _outcomes(makers[server], recorder.calls, fixes_randomness)
+            for call, outcome in zip(recorder.calls, replayed, strict=False):
+                if outcome != call.outcome:
+                    return Difference(server, call.method, call.outcome, outcome)
+    return None
+
+
+def _record(config: EngineConfig, seed: int, fixes_randomness: bool) -> list[tuple[int, _Recorder]]:
+    """Begin the first trials, and return each instance of the strategy with its server."""
+    limit_ns = min(config.limit_ns, _HEARTBEATS * config.heartbeat_ns)
+    # Without a crash, a running cluster would never ask for a candidate's timeout.
+    config = replace(config, limit_ns=limit_ns, steady=0, crash=config.crash or config.steady)
+    recorded: list[tuple[int, _Recorder]] = []
+
+    def make(server: int, maker: Callable[[], Any]) -> _Recorder:
+        recorder = _Recorder(maker, fixes_randomness)
+        recorded.append((server, recorder))
+        return recorder
+
+    callback = config.strategy.function()
+    callback.makers = [partial(make, server, maker) for server, maker in enumerate(callback.makers)]
+    strategy = replace(config.strategy, function=lambda: callback)
+    worker = Worker(replace(config, strategy=strategy), engine.name())
+    with suppress(RaftfastError):
+        for trial in range(_TRIALS):
+            if sum(len(recorder.calls) for _, recorder in recorded) < _CALLS:
+                worker.run(seed, trial, 1)
+    return recorded
+
+
+def _outcomes(
+    maker: Callable[[], Any], calls: list[_Call], fixes_randomness: bool
+) -> Iterator[str]:
+    """Make the same calls on a new instance, and yield their outcomes."""
+    try:
+        replayer = _Recorder(maker, fixes_randomness)
+        for call in calls:
+            replayer.call(call.method, *call.arguments)
+            yield replayer.calls[-1].outcome
+    except Exception as error:
+        yield type(error).__name__

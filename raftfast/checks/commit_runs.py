@@ -7,10 +7,11 @@ from dataclasses import replace
 from itertools import pairwise
 
 from .._util.error_messages import Origin
-from ..comparisons.benchmark_runs import MINIMUM
+from ..comparisons.benchmark_runs import MINIMUM, run_metrics
 from ..comparisons.election_files import joined_elections
-from ..comparisons.elections import is_known
+from ..comparisons.elections import CENSORED, is_known
 from ..readers.folders import as_runs
+from ..statistics.metric import full_metric
 from .benchmark_trends import best_points
 from .history import HistoryPoint, Trend, Version
 
@@ -18,8 +19,14 @@ _NO_COMMITS = ("", "unversioned", "unknown")
 """What a file states instead of a commit. pytest-benchmark writes the last two outside of git."""
 
 
-def with_reruns(files: Sequence[Version]) -> list[Version]:
-    """Mark the consecutive runs of one commit, unless only one version would remain."""
+def with_reruns(files: Sequence[Version], metrics: Sequence[str]) -> list[Version]:
+    """Mark the consecutive runs of one commit.
+
+    The files stay apart if only one version would remain, or if a metric cannot represent a run.
+    """
+    known = run_metrics(side for file in files for side in file.measured.values())
+    if any(full_metric(metric) not in (*known, CENSORED) for metric in metrics):
+        return list(files)
     groups: list[list[Version]] = []
     for file in files:
         if groups and all(_are_reruns(earlier, file) for earlier in groups[-1]):

@@ -117,6 +117,7 @@ def test_history_reads_from_git_what_check_reads(tool):
     assert len(raftfast.history("HEAD~1:bench.out", "HEAD:bench.out").versions) == 2
 
 
+@pytest.mark.slow
 def test_history_and_check_follow_a_link_as_it_was_in_each_commit():
     def times(name, level_ms):
         commit(name, f"election_ms\n{level_ms - 1}\n{level_ms + 1}\n")
@@ -137,6 +138,7 @@ def test_history_and_check_follow_a_link_as_it_was_in_each_commit():
     assert levels_ms("untracked.csv") == [90, 40, 50]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("target", "reason"),
     [("../away.csv", "out of the repository"), ("lost.csv", "lacks"), ("now.csv", "circle")],

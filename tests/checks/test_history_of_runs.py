@@ -13,7 +13,7 @@ import pytest
 from raftfast import InputError, Notice, check, history
 from raftfast.output.reports.history import HistoryReport
 
-from ..support.benchmark_files import TOOLS, autosave, go, hyperfine, pytest_json, write_run
+from ..support.benchmark_files import autosave, go, google, hyperfine, pytest_json, write_run
 from ..support.command import raftfast
 
 pytestmark = pytest.mark.usefixtures("in_tmp_path")
@@ -104,6 +104,7 @@ def test_the_text_names_steps_whose_files_have_long_names():
 def test_a_metric_that_runs_lack_is_followed_file_by_file():
     paths = runs("aabb", [10, 10, 10, 20], pytest_json)
     assert steps(*paths, metrics="p25") == [3]
+    assert steps(*runs("aabb", [10, 10, 10, 20]), metrics=["mean", "p99"]) == [3]
 
 
 def test_the_folder_of_pytest_benchmark_is_a_history():
@@ -114,6 +115,7 @@ def test_the_folder_of_pytest_benchmark_is_a_history():
         history("runs")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("tool", [autosave, go, table])
 @pytest.mark.parametrize(
     ("levels_ms", "expected", "outliers"),
@@ -133,7 +135,7 @@ def test_a_single_slow_file_is_no_step(tool, levels_ms, expected, outliers):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("tool", TOOLS)
+@pytest.mark.parametrize("tool", [autosave, go, hyperfine, google])
 @pytest.mark.parametrize("size", [1, 3], ids=["files", "folders"])
 @pytest.mark.parametrize("text", ['p50 = "<= +5%"', 'min = "+-5%"', 'mean = "<= +0.5ms"'])
 def test_a_step_is_what_the_check_file_forbids(tool, size, text):

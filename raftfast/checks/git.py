@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import tempfile
 import warnings
@@ -145,11 +146,13 @@ def content(name: str, most_mib: int) -> bytes:
 
 def _link_target(name: str) -> str:
     """Return the id of the object to which REVISION:PATH leads, or `name` if there is none."""
-    words = ["cat-file", "--batch-check=found %(objectname)", "--follow-symlinks"]
-    kind, *rest = _git(".", *words, source=name, stdin=os.fsencode(name)).split() or [b""]
+    words = ["cat-file", "--batch-check", "--follow-symlinks"]
+    output = _git(".", *words, source=name, stdin=os.fsencode(name))
+    kind = output.partition(b" ")[0]
     if kind in _BROKEN_LINKS:
         raise InputError(_BROKEN_LINKS[kind], source=name)
-    return rest[0].decode() if kind == b"found" else name
+    found = re.fullmatch(rb"(\w+) \w+ \d+\n", output)
+    return found[1].decode() if found else name
 
 
 @contextmanager

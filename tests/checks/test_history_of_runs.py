@@ -113,6 +113,9 @@ def test_the_folder_of_pytest_benchmark_is_a_history():
     runs("--", [10, 20], hyperfine)
     with pytest.raises(InputError, match="only one version"):
         history("runs")
+    runs("-", [10])
+    with pytest.raises(InputError, match=r"0002\.out: is not a run of pytest-benchmark"):
+        history("runs")
 
 
 @pytest.mark.sampled

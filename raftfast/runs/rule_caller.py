@@ -8,8 +8,10 @@ from copy import deepcopy
 from functools import partial
 from typing import Any, NamedTuple
 
+from .._util.error_messages import hint
 from .._util.limits import NS_PER_MS
 from .._util.printable import in_line
+from .._util.wording import joined
 from ..callbacks import Callback, failure
 from ..core import constants
 from ..rules import METHODS, Request, Response, Rules, Server, _Action
@@ -166,7 +168,9 @@ class RuleCaller:
             name = "__init__"  # An inherited method does nothing, so the constructor has failed.
         code = getattr(getattr(self._class, name), "__code__", None)
         when = f"in {self._name}, for server {server} at {now_ns / NS_PER_MS:.1f} ms"
-        self._callback.error = failure(error, code.co_filename if code else self._name, when)
+        self._callback.error = failure(
+            _explained(error), code.co_filename if code else self._name, when
+        )
 
     # Notes. A packet has no room for a note, so its payload is replaced by the number of a
     # `Content`. The note thus stays with its message, however late that message arrives.
@@ -185,6 +189,18 @@ class RuleCaller:
         if payload < constants.PACKED_PAYLOAD:
             return Content(payload, None)
         return self._contents[payload - constants.PACKED_PAYLOAD]
+
+
+def _explained(error: BaseException) -> BaseException:
+    """Say what would be right, if a rule has used an attribute that its arguments lack."""
+    if not isinstance(error, AttributeError):
+        return error
+    if isinstance(error.obj, Server | Request | Response):
+        names = [name for name in dir(error.obj) if not name.startswith("_")]
+        error.args = (f"{error}; {hint(error.name, names, f'it has {joined(names)}')}",)
+    elif str(error).startswith("immutable type"):
+        error.args = ("the arguments of a rule are read-only; keep state in self",)
+    return error
 
 
 def action_text(action: _Action) -> str:

@@ -3,24 +3,27 @@
 from __future__ import annotations
 
 import difflib
+import inspect
 import warnings
 
 from .. import callbacks
 from .._util.wording import joined
 from ..errors import InputError, Notice
-from ..rules import METHODS
+from ..rules import METHODS, Rules
 
 _CALLED = (*METHODS, "timeout_ms")
 _TYPO_SIMILARITY = 0.85  # "onRequest" is a typo, but "my_request" and "timeout" are helpers.
 
 
 def check_methods(strategy: object, name: str) -> None:
-    """Raise InputError if a rule is misspelt, or if its class lacks the base class."""
+    """Raise InputError if a rule has a wrong name or signature, or lacks the base class."""
     cls = strategy if isinstance(strategy, type) else type(strategy)
     methods = [member for member in dir(cls) if callable(getattr(cls, member, None))]
     if callbacks.has_rules(strategy):
         for method in methods:
             _check_spelling(method, name)
+        for method in METHODS:
+            _check_parameters(cls, method, name)
         return
 
     uncalled = [method for method in METHODS if method in methods]
@@ -43,3 +46,16 @@ def _check_spelling(method: str, name: str) -> None:
         meant = joined(similar or METHODS, "or")
         remedy = f"rename it to {meant}, or to _{method} if it is a helper"
         raise InputError(f"{name}: raftfast never calls {method}; {remedy}", key="strategy")
+
+
+def _check_parameters(cls: type, method: str, name: str) -> None:
+    own = inspect.getattr_static(cls, method)
+    if not inspect.isfunction(own):  # A static method, for example, gets other arguments.
+        return
+    parameters = list(inspect.signature(getattr(Rules, method)).parameters)
+    try:
+        inspect.signature(own, follow_wrapped=False).bind(*parameters)
+    except TypeError:
+        remedy = f"write {method}({', '.join(parameters)})"
+        problem = f"{name}: {method} has the wrong parameters; {remedy}"
+        raise InputError(problem, key="strategy") from None

@@ -67,7 +67,10 @@ def test_rules_without_the_base_class_are_reported():
         (lambda self, me: me.refuse(), r"on_timeout cannot call refuse\(\); only on_request can"),
         (lambda self, me: False, "on_timeout returned False; return nothing"),
         (lambda self, me: me.set_timer(0), r"set_timer\(0\): the time must be from 0.001"),
-        (lambda self, me: setattr(me, "term", 9), "AttributeError"),
+        (lambda self, me: setattr(me, "term", 9), "read-only; keep state in self"),
+        (lambda self, me: me.giveup(), r"no attribute 'giveup'; did you mean give_up\?"),
+        (lambda self, me: me.cluster, "it has attach, give_up, granted, "),
+        (lambda self: None, r"wrong parameters; write on_timeout\(self, me\)"),
         (lambda self, me: 1 / 0, r"test_rules.py:\d+: ZeroDivisionError.* for server \d at"),
     ],
 )

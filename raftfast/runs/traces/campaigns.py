@@ -295,7 +295,7 @@ class _CampaignReader:
             return  # It is the answer to an earlier request.
         # A voter adopts a higher term unless it is protecting a leader.
         protects = not is_pre and server.term < request.term and request.protection
-        if event.granted:
+        if event.granted and is_pre:
             server.pre_votes[event.peer] = request.term
         answer = _answer(campaign, event.server, request.term)
         if answer is None or answer.counted:

@@ -11,9 +11,9 @@ from ..comparisons.benchmark_runs import MINIMUM, run_metrics
 from ..comparisons.election_files import joined_elections
 from ..comparisons.elections import CENSORED, is_known
 from ..readers.folders import as_runs
-from ..statistics.metric import full_metric
+from ..statistics.metric import Metric, full_metric
 from .benchmark_trends import best_points
-from .history import HistoryPoint, Trend, Version
+from .history import HistoryPoint, HistoryStep, Trend, Version
 
 _NO_COMMITS = ("", "unversioned", "unknown")
 """What a file states instead of a commit. pytest-benchmark writes the last two outside of git."""
@@ -102,6 +102,36 @@ def by_file(trend: Trend, files: Sequence[Version]) -> Trend:
         bounds=moved(trend.bounds),
         steps=[step._replace(version=spans[step.version].start) for step in trend.steps],
         outliers=[spans[version].start for version in trend.outliers],
+    )
+
+
+def with_trends_of_files(joined: Sequence[Trend], of_files: Sequence[Trend]) -> list[Trend]:
+    """Keep the names and the default metrics that the files have if they stay apart.
+
+    Scripts read these entries. They get the steps and the verdict of the `joined` runs, whose
+    minimum is less noisy.
+    """
+    names = {trend.benchmark: trend.name for trend in of_files}
+    by_benchmark = {trend.benchmark: trend for trend in joined}
+    followed = {(trend.benchmark, trend.metric) for trend in joined}
+    kept = []
+    for trend in of_files:
+        judged = by_benchmark.get(trend.benchmark)
+        if judged is None or judged.limit or (trend.benchmark, trend.metric) in followed:
+            continue
+        kept.append(_judged_as(trend, judged) if Metric.of(trend.metric).is_time else trend)
+    return kept + [replace(trend, name=names.get(trend.benchmark, trend.name)) for trend in joined]
+
+
+def _judged_as(trend: Trend, judged: Trend) -> Trend:
+    stepped = {step.version for step in judged.steps}
+    steps = [
+        HistoryStep(after.version, before.value, after.value)
+        for before, after in pairwise(trend.points)
+        if after.version in stepped
+    ]
+    return replace(
+        trend, steps=steps, is_drift=judged.is_drift, verdict=judged.verdict, is_shown=False
     )
 
 

@@ -35,8 +35,9 @@ _ROOM = 1.3
 @style()
 def draw_history(history: History, title: str, facts: str) -> Figure:
     """Draw one panel per metric, with each value's interval and a line at each step change."""
-    first = sorted(history.trends, key=lambda trend: not trend.steps)[:_PANELS_MAX]
-    trends = [trend for trend in history.trends if trend in first]
+    shown = [trend for trend in history.trends if trend.is_shown]
+    first = sorted(shown, key=lambda trend: not trend.steps)[:_PANELS_MAX]
+    trends = [trend for trend in shown if trend in first]
     has_lines = any(trend.steps and not trend.is_drift for trend in trends)
     is_by_runs = are_runs(
         side for version in history.versions for side in version.measured.values()

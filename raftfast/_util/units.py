@@ -42,12 +42,12 @@ COUNTS: Mapping[str, float] = {"k": 1e3, "m": 1e6, "million": 1e6, "thousand": 1
 
 _SPACES = "\u00a0\u202f\u2009' \u2019"
 _QUANTITY = re.compile(
-    rf"([+-]?(?:\d[\d_.,]*+(?:[{_SPACES}]\d{{3}}(?!\d)[\d.,]*+)*+|[.,]\d++)(?:[eE][+-]?\d+)?)"
+    rf"([+-]?(?:\d[\d_.,]*+(?>(?:[{_SPACES}]\d{{3}}(?!\d)[\d.,]*+)*)|[.,]\d++)(?:[eE][+-]?\d+)?)"
     r"\s*([^\W\d_]*|%|‰)"
 )
 _PLAIN = re.compile(r"[+-]?(?:\d+(?:_\d+)*(?:[.,]\d*)?|[.,]\d+)(?:[eE][+-]?\d+)?")
 _GROUPED = re.compile(
-    rf"([+-]?[1-9]\d{{0,2}}(?P<mark>[.,{_SPACES}])\d{{3}}(?:(?P=mark)\d{{3}})*+)"
+    rf"([+-]?[1-9]\d{{0,2}}(?P<mark>[.,{_SPACES}])\d{{3}}(?>(?:(?P=mark)\d{{3}})*))"
     r"(?P<fraction>(?!(?P=mark))[.,]\d*)?"
 )
 _PART = re.compile(r"\s*(\d{1,15}+(?:\.\d++)?)\s*([^\W\d_]+)")

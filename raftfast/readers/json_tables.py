@@ -18,7 +18,7 @@ from .text_files import TextFile
 _START = re.compile(r"[\s\[]*\{|\s*\[")
 _OF_OBJECTS = re.compile(r"[\s\[]*\{")
 _BETWEEN = re.compile(r"[\s,]*")
-_LAST_COMMA = re.compile(r'("(?:[^"\\\n]|\\.)*+")|,(?=\s*+[\]}])')
+_LAST_COMMA = re.compile(r'("(?>(?:[^"\\\n]|\\.)*)")|,(?=\s*+[\]}])')
 _DEPTH_MAX = 8
 _FIELDS_MAX = 50
 _UNIT_KEYS = ("unit", "units", "time_unit")

@@ -18,7 +18,7 @@ from .text_files import TextFile
 _SEPARATORS = "|;\t,"
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*', re.IGNORECASE)
 _COMMENT = re.compile(r"^\s*#(?!(?:DIV/0|N/A|REF|VALUE|NAME|NUM|NULL)\b).*$|\s#(?:\s.*|[^,;\t|]*)$")
-_QUOTED = re.compile(r'(?<![^\s,;|])"(?:[^"]|"")*+"')
+_QUOTED = re.compile(r'(?<![^\s,;|])"(?>(?:[^"]|"")*)"')
 _STATES_UNIT = re.compile(
     r"^\W*(?:all |in |units?\b)|\b(?:times?|values|numbers|figures|latenc\w+|rtts?|trips?)"
     r"(?: are| is)?(?: \w+e[dn]| shown)? (?:in |[(\[])",

@@ -107,7 +107,7 @@ def test_a_heat_map_outlines_the_setting_in_all_conditions_and_never_a_condition
 
 def test_without_a_limit_the_answer_is_no_advice(faults):
     assert "Among 3 settings, the fastest is election-timeout = 500." in words(faults)
-    assert "the smallest election-timeout of the sweep" in words(faults)
+    assert "the smallest election-timeout that you tried" in words(faults)
     assert "Use " not in faults
 
 

@@ -176,13 +176,13 @@ class RecommendationReport(Report):
         if answer.winner is not None and len(self.text.title()) > TITLE_MAX:
             # The title has no room for the price.
             price = self.text.price()[0].removeprefix("Its").removesuffix(".")
-            facts_text += f". The answer's{price}"
+            facts_text += f". The recommended setting's{price}"
         if column.startswith("failover"):
             facts_text = ". ".join([facts_text, *failover_notes(answer.spec.kinds)])
         if answer.ignores_needless_elections:
             facts_text += "; needless elections were not counted"
         if answer.decision.lucky and answer.has_choice:
-            facts_text += "; the answer may meet the limit only by chance"
+            facts_text += "; the recommended setting may meet the limit only by chance"
         if answer.limits and answer.has_choice and column == answer.by and not layout.chosen:
             return self._figure_of_settings(facts_text)
         result = cast("SweepResult", answer.result)

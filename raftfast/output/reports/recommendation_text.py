@@ -258,8 +258,8 @@ class RecommendationText:
         edges = [f"the {end} {short_name(key)}" for key, end in self.answer.edges.items()]
         if edges:
             yield (
-                f"The answer has {joined(edges)} of the sweep, so a wider sweep may find a "
-                "better setting."
+                f"The recommended setting has {joined(edges)} that you tried, so a wider sweep "
+                "may find a better one."
             )
 
     def _without_intervals(self) -> Iterator[str]:
@@ -304,9 +304,8 @@ class RecommendationText:
     def _close_calls(self) -> Iterator[str]:
         decision = self.decision
         if decision.lucky:
-            text = (
-                f"The answer may meet the limit only by chance ({self._interval(decision.lucky)})"
-            )
+            interval = self._interval(decision.lucky)
+            text = f"The recommended setting may meet the limit only by chance ({interval})"
             if decision.safe is None:
                 yield f"{text}, and no setting meets it safely."
             else:

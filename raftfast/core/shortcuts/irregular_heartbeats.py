@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ..constants import *
+from ..primitives.functions import inline
 from .outsiders import Outsiders
 
 
@@ -52,6 +53,7 @@ class IrregularHeartbeats:
             self.next_at = due
         return ROUNDS_MAX
 
+    @inline
     def next_due(self, leader: int, sent_at: int) -> int:
         return self.clock.next_heartbeat(leader, self.timeouts.heartbeat_ns, True, sent_at)
 

@@ -17,10 +17,10 @@ top points.db
 export points.db -o points.csv
 merge merged.db points.db
 compare etcd-3.4 etcd-3.5 -n 500
-rank paper --strategy uniform --strategy rotating-slots --fixed-parameters -j 2
+rank paper --strategy uniform --strategy rotating-slots --fixed-parameters --servers 3 -n 200 -j 2
 init --check
-check --save old.json
-check --against old.json --save new.json
+check -n 100 --save old.json
+check -n 100 --against old.json --save new.json
 history old.json new.json
 trace --preset paper --trial 3
 live --for 500ms

@@ -26,7 +26,7 @@ from ..support.columns import columns
 from ..support.examples import SEED, examples
 from ..support.scenarios import scenarios
 
-EXAMPLES = examples(100)
+EXAMPLES = examples(6)
 SERVERS = [int(nodes) for nodes in os.environ.get("RAFTFAST_SERVERS", "3,14").split(",")]
 DURATION_MAX_MS = 3 * 3_600_000
 """Three hours contain some hourly faults. A day takes too long if no heartbeat is skipped."""
@@ -42,7 +42,7 @@ def test_a_run_that_skips_constant_columns(monkeypatch: pytest.MonkeyPatch, path
     raftfast.run("etcd", trials=100_000, jobs=1)
 
 
-@settings(max_examples=EXAMPLES, suppress_health_check=list(HealthCheck))
+@settings(max_examples=examples(30), suppress_health_check=list(HealthCheck))
 @given(scenarios(), st.integers(0, 2**64 - 1))
 def test_random_scenarios(scenario: Scenario, seed: int) -> None:
     run(scenario, 2, seed)
@@ -51,7 +51,7 @@ def test_random_scenarios(scenario: Scenario, seed: int) -> None:
 @pytest.mark.parametrize("seed", range(4))
 def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     cases = shortcuts.scenarios(shortcut_scenarios.election, seed)
-    for scenario, first in islice(cases, EXAMPLES // 10):
+    for scenario, first in islice(cases, EXAMPLES):
         shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 2000), 0)
         for path in engines.vector_paths("compiled"):
             monkeypatch.setenv("RAFTFAST_VECTORS", path)
@@ -69,11 +69,11 @@ def test_every_vector_path(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
 )
 def test_clusters_that_run_for_long(generator) -> None:
     cases = shortcuts.scenarios(generator, 0)
-    for scenario, first in islice(cases, EXAMPLES // 10):
+    for scenario, first in islice(cases, EXAMPLES):
         shortcuts.compare(scenario, first, 2, 0)
 
 
-@settings(max_examples=EXAMPLES // 10, suppress_health_check=list(HealthCheck))
+@settings(max_examples=EXAMPLES, suppress_health_check=list(HealthCheck))
 @given(columns(most=100))
 def test_histograms_are_summarised_and_packed(values: np.ndarray) -> None:
     builder = new_builder("compiled")

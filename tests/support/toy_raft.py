@@ -4,13 +4,13 @@ toy_raft.py BUG PORT OTHER_PORTS
 """
 
 # ruff: noqa: T201
+import os
 import random
 import socket
 import sys
 import time
-from pathlib import Path
 
-TIMEOUT_S, STORED_TERM = 0.25, Path("term")
+TIMEOUT_S, STORED_TERM = 0.25, "term"
 bug, port, others = sys.argv[1:]
 
 
@@ -19,8 +19,8 @@ class Server:
         self.link = socket.socket(type=socket.SOCK_DGRAM)
         self.link.bind(("127.0.0.1", int(port)))
         # The term is the size of a file, so that a kill cannot leave half a number.
-        has_data = STORED_TERM.exists() and bug != "forgets-term"
-        self.term = STORED_TERM.stat().st_size if has_data else 0
+        has_data = os.path.exists(STORED_TERM) and bug != "forgets-term"
+        self.term = os.path.getsize(STORED_TERM) if has_data else 0
         self.role, self.heard_s, self.followed = "follower", 0.0, None
         self.started_s = time.monotonic()
         self.restart_timer()
@@ -37,7 +37,7 @@ class Server:
 
     def enter(self, term, role):
         self.term, self.role = term, role
-        with STORED_TERM.open("a") as file:
+        with open(STORED_TERM, "a") as file:
             file.truncate(term)
         self.restart_timer()
 

@@ -36,7 +36,7 @@ COMMANDS = [
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["step", "base", "width", "every"])
-def test_a_parameter_is_known_by_its_name(name, tmp_path):
+def test_a_parameter_is_known_by_its_name(name, tmp_path, rough_rates):
     formula = FORMULA.replace("NAME", name)
     expected = raftfast.run("default", strategy=formula, trials=5, **{f"parameters.{name}": 20})
     for path, text in FILES.items():

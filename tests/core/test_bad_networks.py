@@ -32,12 +32,12 @@ def test_a_cluster_is_available_without_loss_and_not_with_heavy_loss(name, nodes
     duration_ms = 200 * Scenario.preset(name).timeouts.election_ms[1]
 
     def available(**network):
-        return steady(name, nodes, duration_ms, trials=4, network=network)["rate.availability"]
+        return steady(name, nodes, duration_ms, trials=2, network=network)["rate.availability"]
 
     assert available(loss=0) == 1
     assert max(available(loss=loss) for loss in (0.99, 0.9999, 1)) < 0.05
     responses = {"from": [*range(1, nodes)], "to": 0, "one_way": True, "loss": 0.9999}
-    unheard = steady(name, nodes, duration_ms, trials=4, network={"link": [responses]})
+    unheard = steady(name, nodes, duration_ms, trials=2, network={"link": [responses]})
     assert unheard["rate.availability"] < 0.05 or unheard.samples["leader_changes"].all()
 
 

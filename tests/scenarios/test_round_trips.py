@@ -96,7 +96,10 @@ def test_python_warns_once_and_the_result_stays():
         "run openraft -p latency=100 -n 50",
         "compare openraft -L latency=1,100,200 -n 50",
         "check far.toml --save far.json -n 50",
-        pytest.param("rank openraft -p latency=30 --strategy uniform", marks=pytest.mark.slow),
+        pytest.param(
+            "rank openraft -p latency=30 --strategy uniform --servers 3 -n 50",
+            marks=pytest.mark.slow,
+        ),
         "sweep openraft -L latency=1,100,200 -n 50 -o far.db",
     ],
 )

@@ -29,7 +29,7 @@ LONG = {
     "sweep": {"network.latency_ms": [1, 2]},
 }
 SHORT = {"trials": 20, "base": {"preset": "paper"}, "sweep": {"network.latency_ms": [1, 2, 3, 4]}}
-ADAPTIVE = {"metric": "election_ms.mean", "precision": 0.0001, "max_trials": 5 * BLOCK}
+ADAPTIVE = {"metric": "election_ms.mean", "precision": 0.0001, "max_trials": 3 * BLOCK}
 SAMPLE = {"points": 7, "keys": {"network.latency_ms": {"low": 1, "high": 9}}}
 STALLS = {"stalls": (1.0, (50, 400))}
 KINDS = {

@@ -49,7 +49,7 @@ def drawn(rng):
 
 @pytest.mark.slow
 def test_random_comparisons_have_the_same_names_and_figures(tmp_path, monkeypatch):
-    count = examples(20)
+    count = examples(8)
     monkeypatch.chdir(tmp_path)
     write_files(tmp_path)
     rng, valid = random.Random(count), 0

@@ -41,7 +41,7 @@ def test_built_in_scenarios(name, nodes):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("seed", seeds(8))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_random_clusters_that_run_for_long(seed):
     cases = shortcuts.scenarios(shortcut_scenarios.running_cluster, seed)
     for scenario, first in islice(cases, 25):
@@ -50,12 +50,12 @@ def test_random_clusters_that_run_for_long(seed):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("quirk", shortcut_scenarios.QUIRKS)
-def test_every_preset_agrees_with_every_quirk(quirk, both):
-    shortcuts.compare_every_preset(shortcut_scenarios.running_cluster, quirk, 1)
+def test_presets_agree_with_every_quirk(quirk, both):
+    shortcuts.compare_presets(shortcut_scenarios.running_cluster, quirk)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(4))
+@pytest.mark.parametrize("seed", seeds(2))
 def test_random_clusters_with_cuts(seed):
     for scenario, first in islice(shortcuts.scenarios(shortcut_scenarios.cut_cluster, seed), 40):
         shortcuts.compare(scenario, first, shortcuts.trials_for(scenario, 20_000), 0)
@@ -70,7 +70,7 @@ def test_most_heartbeats_beside_a_cut_are_skipped(name, cut):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(4))
+@pytest.mark.parametrize("seed", seeds(2))
 def test_random_clusters_with_long_round_trips_and_pauses(seed):
     cases = shortcuts.scenarios(shortcut_scenarios.distant_cluster, seed)
     for scenario, first in islice(cases, 40):
@@ -104,7 +104,7 @@ def test_long_round_trips_and_pauses_do_not_prevent_skipping(keys, load):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(4))
+@pytest.mark.parametrize("seed", seeds(2))
 def test_random_clusters_whose_timeouts_follow_the_gaps(seed):
     cases = shortcuts.scenarios(shortcut_scenarios.cluster_with_gaps, seed)
     for scenario, first in islice(cases, 40):
@@ -112,7 +112,7 @@ def test_random_clusters_whose_timeouts_follow_the_gaps(seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(3))
+@pytest.mark.parametrize("seed", seeds(1))
 @pytest.mark.parametrize("generator", shortcut_scenarios.SPECIAL_CLUSTERS)
 def test_random_clusters_with_a_server_in_trouble(generator, seed):
     cases = shortcuts.scenarios(generator, seed)

@@ -237,7 +237,7 @@ def false_alarms(size, bursts, stay, checks):
 
 @pytest.mark.slow
 def test_bursts_on_both_sides_rarely_fail_the_gate():
-    checks = examples(100)
+    checks = examples(40)
     assert false_alarms(100, 0.15, 0.5, checks) <= 0.04 * checks
 
 

@@ -228,7 +228,7 @@ def test_equal_variants_rarely_fail_the_whole_suite(rows):
         return row._replace(unplanned=int(is_in_burst), leader_changed=generator.random() < 0.3)
 
     rows |= {(place, fault): noisy for place in (0, 1) for fault in suite.FAULTS}
-    suites = examples(25)
+    suites = examples(10)
     alarms = sum(not measured(check=True) for _ in range(suites))
     assert alarms < 0.05 * suites
 

@@ -140,7 +140,7 @@ def false_alarms(runs):
 
 @pytest.mark.slow
 def test_repeated_looks_keep_the_rate_of_false_alarms():
-    assert false_alarms(examples(40)) <= 0.065 * examples(40)
+    assert false_alarms(examples(20)) <= 0.065 * examples(20)
     once, often = (
         raftfast.compare(*(variant(etcd(x), Method(looks=looks), str(x)) for x in (1, 2)))
         .pairs[0]

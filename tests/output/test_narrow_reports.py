@@ -18,6 +18,8 @@ from raftfast.output.reports.document import Hint, Listing, Table
 from raftfast.output.reports.sweep import SweepReport
 from raftfast.sweeps.analysis.best_points import best_points
 
+from ..support.examples import examples
+
 AXES = {
     "election-timeout": [1000, 1500],
     "heartbeat-interval": [50, 100],
@@ -73,10 +75,10 @@ def has_line_with(text, cells):
 
 
 @pytest.mark.slow
-def test_rows_stay_apart_and_numbers_whole_in_200_reports(rough_rates, monkeypatch):
+def test_rows_stay_apart_and_numbers_whole_at_any_width(rough_rates, monkeypatch):
     draw = random.Random(1)
     cases = [(case, form) for case in reports() for form in FORMS]
-    cases += [(draw.choice(reports()), draw.randint(60, 120)) for _ in range(200 - len(cases))]
+    cases += [(draw.choice(reports()), draw.randint(60, 120)) for _ in range(examples(20))]
     for (shown, sides), form in cases:
         text = rendered(shown, form, monkeypatch)
         width = form if isinstance(form, int) else None

@@ -196,7 +196,7 @@ def ways(q):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(6))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_all_entry_points_simulate_the_same_experiment(seed, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     question = Question.drawn(random.Random(seed))

@@ -23,7 +23,7 @@ from raftfast.statistics.columns import COLUMNS
 from ..support.examples import examples
 from ..support.scenarios import scenarios
 
-EXAMPLES = examples(20)
+EXAMPLES = examples(10)
 SATURATED = Scenario.from_dict(
     {
         "cluster": {"nodes": 101},

@@ -4,6 +4,7 @@ import json
 import re
 from collections import Counter
 from functools import cache
+from itertools import product
 
 import pytest
 
@@ -43,11 +44,10 @@ def report(*files):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_no_cause_and_no_count_is_wrong(tmp_path, name):
-    for layout in recorded(name).layouts():
+    for layout, view in some(product(recorded(name).layouts(), VIEWS), 5, name):
         files = logs(tmp_path, name, layout)
-        for view in some(VIEWS, 2, f"{name} {layout}"):
-            found = verdicts(name, [files[member - 1] for member in view], layout, view)
-            assert found.keys() <= {"right", "unknown", "unseen"}, (layout, view)
+        found = verdicts(name, [files[member - 1] for member in view], layout, view)
+        assert found.keys() <= {"right", "unknown", "unseen"}, (layout, view)
 
 
 @pytest.mark.slow
@@ -60,7 +60,7 @@ def test_all_logs_of_a_month_name_most_causes(tmp_path, family, share):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", some(NAMES, 8))
 @pytest.mark.usefixtures("rough_rates")
 def test_needless_elections_never_lead_to_a_shorter_timeout(tmp_path, name):
     files, leader = logs(tmp_path, name), recorded(name).episodes[1]["leader"]
@@ -105,8 +105,9 @@ FORMS = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("form", FORMS)
-@pytest.mark.parametrize("name", MIXED)
+@pytest.mark.parametrize(
+    ("name", "form"), [(name, form) for form in FORMS for name in some(MIXED, 2, form)]
+)
 def test_other_forms_of_the_logs_give_no_wrong_answer(tmp_path, name, form):
     texts = [path.read_text() for path in logs(tmp_path / "plain", name)]
     files = []

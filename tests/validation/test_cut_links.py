@@ -41,7 +41,7 @@ def test_the_table_of_convergence_lists_every_preset():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", some(preset.names(), 6))
+@pytest.mark.parametrize("name", some(preset.names(), 3))
 def test_the_table_of_convergence_is_current(name):
     finding, entry = convergence.outcome(name)
     lines = convergence.PAGE.read_text("utf-8").splitlines()

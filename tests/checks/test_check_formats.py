@@ -239,6 +239,7 @@ WRONG = {
     "TOML": ("trials = = 2\n", 1, "line 1, column 10: "),
     "top": ("trials = 3\nseed = 'x'\n" + LAN.replace("trials = 2000", ""), 2, "seed: "),
     "key": (LAN + "network.latency_ms.uniform = [\n-1, 2]\n", 6, "network.latency_ms"),
+    "inline": (LAN + "\nnetwork.link = [{ from = 0, to = 1, loss = 2 }]\n", 7, "network.link"),
     "threshold": (LAN + "[scenario.thresholds]\n'election_ms.q5' = '<= 1'\n", 7, "election_ms.q5"),
     "name": (LAN + LAN.replace("trials = 2000", ""), 9, "another scenario has this name"),
     "measured": ("[measured.thresholds]\n'election_ms.p50' = 1\n" + LAN[15:], 2, "measured"),

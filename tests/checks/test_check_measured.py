@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 import numpy as np
 import pytest
 
+from raftfast import InputError, check
 from raftfast.checks.checklist import template
 from raftfast.cli import main
 
@@ -162,3 +163,9 @@ def test_bad_input_is_one_line(
     err = here.capsys.readouterr().err
     assert said in err
     assert err.count("\n") == 1
+
+
+def test_a_list_with_a_missing_file_is_not_read_as_times(tmp_path):
+    with pytest.raises(InputError, match=r"missing\.csv.*(not exist|[Nn]o such)"):
+        check(measured=[str(tmp_path / "missing.csv")], thresholds={"mean": "<= 500"})
+    assert check(measured=["410.5", "420", "430"], thresholds={"max": "<= 500"})

@@ -246,3 +246,10 @@ def test_the_suggested_number_of_trials_settles_a_rate_of_zero(trials: int, shar
     enough = trials + (more_trials(after(trials), trials, factor) or 0)
     assert status_of(after(enough + 1), factor) == OK
     assert enough - 1 <= trials or status_of(after(enough - 2), factor) == UNDECIDED
+
+
+@pytest.mark.parametrize(("metric", "has_runs"), [("min", False), ("max", False), ("max", True)])
+def test_of_the_extremes_only_the_minimum_of_runs_has_relative_limits(metric, has_runs):
+    assert read({"min": "<= +5%"}, None, has_runs=True)
+    with pytest.raises(InputError, match=metric):
+        read({metric: "<= +5%"}, None, has_runs=has_runs)

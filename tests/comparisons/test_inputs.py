@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from raftfast import Failovers, InputError, Notice, compare, run
+from raftfast import Failovers, InputError, Notice, Scenario, compare, run
 from raftfast.cli import main
 from raftfast.comparisons.failovers import Failover
 from raftfast.comparisons.misfit import explain
@@ -187,3 +187,31 @@ def test_a_band_that_looks_like_a_percentage_gets_a_warning(recwarn, band, warns
 def test_the_time_without_a_leader_is_compared_unless_it_repeats_the_election(keys, is_own):
     compared = compare({**keys, "cluster.nodes": 3}, {**keys, "cluster.nodes": 5}, trials=20)
     assert any(row.metric.startswith("unavailable_ms") for row in compared.pairs[0].rows) == is_own
+
+
+def test_trials_that_are_censored_at_a_deadline_are_beyond_it():
+    found = compare("paper", "default", limit_ms=200, trials=50, metrics="over_200ms")
+    (row,) = (row for row in found.pairs[0].rows if row.metric == "election_ms.over_200ms")
+    assert None not in row.ci95
+
+
+def test_a_function_among_the_values_of_a_key_is_named_without_its_address():
+    def late(draw):
+        return draw.uniform_ms + 50
+
+    found = compare("paper", vary={"strategy": ["slots", late], "nodes": [3]}, trials=5)
+    named, own = found.labels
+    assert named == "strategy=slots, cluster.nodes=3"
+    assert "late" in own and "0x" not in own
+
+
+def test_own_timeouts_are_named_after_their_scenario():
+    for base in ("paper", Scenario.preset("paper")):
+        assert [*compare(base, "slots", trials=5).labels] == ["paper", "slots"]
+    assert [*compare("slots", preset="paper", trials=5).labels] == ["paper", "slots"]
+
+
+def test_only_the_error_of_a_varied_key_names_its_option(capsys):
+    for keys, option in (("-L nodes=3,5 -p loss=2", "-p"), ("-L loss=0,2 -p nodes=3", "-L")):
+        assert main(["compare", "paper", *keys.split(), "-n5"]) == 2
+        assert capsys.readouterr().err.startswith(f"raftfast: {option}")

@@ -13,6 +13,7 @@ import pytest
 from raftfast import Scenario, run
 from raftfast.comparisons.metric_rows import Differences, Trials, compare, find, judge
 from raftfast.comparisons.metrics import COUNTS, ON_REQUEST, choose
+from raftfast.comparisons.sides import SideColumn
 from raftfast.statistics.columns import COLUMNS
 from raftfast.statistics.differences import Difference
 
@@ -321,3 +322,9 @@ def test_further_trials_allow_for_the_looks_and_need_twenty_trials_in_the_tail()
     assert median.more_trials == pytest.approx(1900 * (3.6486 / 2.2) ** 2 - 1900, rel=2e-3)
     assert (tail.more_trials, tail.p_corrected) == (None, pytest.approx(0.278))
     assert [median.cells()[f"ci95_{end}"] for end in ("low", "high")] == [-1, 21]
+
+
+@pytest.mark.parametrize(("absent", "is_empty"), [(0, False), (1, False), (2, True)])
+def test_a_column_is_empty_only_if_no_trial_has_a_value(absent, is_empty):
+    values = np.where(np.arange(2) < absent, np.nan, 5.0)
+    assert SideColumn(values, np.zeros(2, bool)).is_empty == is_empty

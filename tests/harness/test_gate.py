@@ -323,3 +323,8 @@ def test_stalls_are_compared_with_a_scenario():
     )
     text = said("compare", "etcd", "old.csv", "-n50")[1]
     assert "in 100 % of the rows of old.csv, and in 0 % of the trials" in text
+
+
+def test_the_summary_has_the_share_of_trials_with_an_incident():
+    rows = [Failover(300, unplanned=count) for count in (0, 0, 0, 2)]
+    assert replace(variant("any"), failovers=rows).summary()["rates"]["unplanned"]["value"] == 0.25

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from raftfast.readers.run_summary import ABSENT, RunSummary
-from raftfast.statistics.benchmark_runs import change_of, judge, values_ms
+from raftfast.statistics.benchmark_runs import RunTimes, change_of, judge, values_ms
 from raftfast.statistics.breaches import Limit
 
 UPPER, LOWER = Limit(0.0, 1.25), Limit(0.0, 0.75, is_upper=False)
@@ -80,3 +80,11 @@ def test_two_runs_with_like_iterations_suffice(like, is_breached):
 )
 def test_a_change_is_judged_in_both_directions(new_ms, verdict):
     assert change_of(runs(10, 11, 12), runs(*new_ms), "min").verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("size", "other_size", "ranks"),
+    [(7, 0, (1, 3)), (8, 0, (2, 4)), (16, 0, (3, 5)), (7, 3, (2, 6))],
+)
+def test_one_run_in_eight_is_set_aside_as_too_fast(size, other_size, ranks):
+    assert RunTimes.of(range(size, 0, -1), other_size)[:2] == ranks

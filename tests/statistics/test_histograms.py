@@ -211,6 +211,25 @@ def test_a_sum_of_squares_that_would_overflow_in_a_merge_is_refused():
         Histograms.from_bytes(zlib.compress(msgspec.msgpack.encode([gaps, counts, large])))
 
 
+@pytest.mark.parametrize("middle", [5000, 9000])
+def test_the_extreme_sums_that_are_possible_are_read(middle):
+    values = np.zeros((len(COLUMNS), 3), dtype=np.int64)
+    values[0] = [5000, middle, 9000]
+    assert Histograms.from_bytes(histograms(values).to_bytes()) == histograms(values)
+
+
+@pytest.mark.parametrize("total", [18_999, 23_001])
+def test_a_sum_that_contradicts_the_extremes_is_refused(total):
+    values = np.zeros((len(COLUMNS), 3), dtype=np.int64)
+    values[0] = [5000, 7000, 9000]
+    gaps, counts, large = msgspec.msgpack.decode(zlib.decompress(histograms(values).to_bytes()))
+    size = len(large[0]) // 4
+    sums = 5000, 9000, total, 9000 * total
+    large[0] = b"".join(number.to_bytes(size, "little") for number in sums)
+    with pytest.raises(ValueError, match="impossible sums"):
+        Histograms.from_bytes(zlib.compress(msgspec.msgpack.encode([gaps, counts, large])))
+
+
 # What they say, of trials that all ended.
 
 

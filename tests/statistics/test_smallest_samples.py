@@ -16,7 +16,7 @@ from raftfast.statistics.intervals import quantile_ranks
 from raftfast.statistics.means import SampleMoments
 from raftfast.statistics.metric import Metric
 from raftfast.statistics.quantiles import Sample, _confidence_bounds
-from raftfast.statistics.summary import histogram, repeated
+from raftfast.statistics.summary import Ordered, ascending, histogram, repeated
 
 
 def test_a_restricted_mean_has_an_interval_from_two_trials_on():
@@ -121,3 +121,22 @@ def test_the_bounds_of_a_quantile_reach_the_largest_value():
     sample = Sample.of(np.arange(1.0, 6), 999.0).observed
     _, most = _confidence_bounds(sample, 0.5, stats.norm.ppf([31 / 32 - 1e-9, 31 / 32 + 1e-9]))
     assert most == pytest.approx([5, math.inf])
+
+
+@pytest.mark.parametrize("values", [[], [1], [1, 1, 2], [2, 1, 1], [3, 2, 1], [1, 3, 2, 3, 2]])
+def test_any_order_of_values_is_sorted_and_counted(values):
+    found = Ordered(ascending(np.array(values, dtype=float))).value_counts()
+    np.testing.assert_array_equal(found, np.unique(values, return_counts=True))
+
+
+def test_two_values_suffice_for_a_breach_of_the_mean():
+    new, old = Ordered(np.array([200.0, 210])), Ordered(np.linspace(90, 110, 30))
+    assert breaches.of_mean(new, old, Limit(0.0, 1.0)) < 0.05
+    assert breaches.of_mean(Ordered(new.values[:1]), old, Limit(0.0, 1.0)) == 1
+
+
+def test_a_share_of_faster_trials_stays_between_0_and_1():
+    slow, fast = np.arange(10.0) + 99, np.arange(10.0)
+    slow[0] = 8.5
+    assert means.superiority(slow, fast, paired=False).ci95[1] == 0.5
+    assert means.superiority(fast, slow, paired=False).ci95[0] == -0.5

@@ -205,3 +205,25 @@ def test_a_condition_without_an_election_is_left_out():
 
 def words(answer):
     return " ".join(str(answer).split())
+
+
+def test_each_row_has_the_figures_of_its_worst_point(grid):
+    points = list(grid.rows())
+    for row in grid.recommend("mean", where="messages.mean<1e6").rows():
+        own = [point for point in points if point[TIMEOUT] == row[TIMEOUT]]
+        for column in ("election_ms.mean", "messages.mean"):
+            assert row[column] == max(point[column] for point in own)
+        assert row["election_ms.mean"] == points[row["worst_point"]]["election_ms.mean"]
+
+
+@pytest.mark.parametrize(
+    ("axes", "is_at_edge"),
+    [
+        ({TIMEOUT: RANGES[2:]}, True),
+        ({TIMEOUT: RANGES[2:], VOTE: ["off", "on"]}, False),
+        ({TIMEOUT: RANGES[1:], VOTE: ["off", "on"]}, True),
+    ],
+)
+def test_one_of_two_values_is_an_edge_only_if_it_is_the_only_choice(axes, is_at_edge):
+    with swept({"base": {LATENCY: 1}, "sweep": axes}) as result:
+        assert result.recommend("mean").edges == ({TIMEOUT: "smallest"} if is_at_edge else {})

@@ -47,3 +47,12 @@ def test_a_safe_range_has_two_digits_unless_that_would_shrink_it(start, span):
 )
 def test_a_wide_range_is_logarithmic_if_its_median_is_nearer_the_geometric_middle(values, expected):
     assert is_logarithmic(np.array(values)) is expected
+
+
+@pytest.mark.parametrize(("more", "is_restricted"), [(0, False), (2, True)])
+def test_a_second_key_is_restricted_only_if_more_points_then_qualify(more, is_restricted):
+    places = np.arange(400)
+    key, other = places + 1.0, places % 2
+    qualifies = places // 2 % 10 < 7 + more * other
+    bins = {"key": Bins.of([*key]), "other": Bins.of(other.tolist())}
+    assert ("other" in safest(bins, key, places, qualifies).values) == is_restricted

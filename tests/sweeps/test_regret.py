@@ -107,3 +107,11 @@ def test_repeating_a_condition_changes_no_regret():
         values = rng.lognormal(0, 0.3, (4, 3)) * [0.01, 1, 10]
         repeated = values[:, [0, 1, 2, *rng.integers(3, size=4)]]
         assert decided(repeated).regrets[:, :3] == pytest.approx(decided(values).regrets)
+
+
+@pytest.mark.parametrize(
+    ("values", "sign", "worst"),
+    [([0.2, 0.9, 0.5], "<=", 1), ([3, 4, 2], ">=", 2), ([NAN, 5, 0.5], "<=", 0)],
+)
+def test_the_worst_condition_of_a_limit_is_on_its_bad_side_or_unknown(values, sign, worst):
+    assert limit([values], sign).worst(0) == worst

@@ -1,12 +1,14 @@
 """Raft's election with pre-vote over UDP, with one optional bug for each fault of the suite.
 
 toy_raft.py BUG PORT OTHER_PORTS
+
+The tests start hundreds of these servers. Importing `socket`, `random` or `pathlib` would double
+the time that each start takes.
 """
 
 # ruff: noqa: T201
+import _socket
 import os
-import random
-import socket
 import sys
 import time
 
@@ -16,7 +18,7 @@ bug, port, others = sys.argv[1:]
 
 class Server:
     def __init__(self):
-        self.link = socket.socket(type=socket.SOCK_DGRAM)
+        self.link = _socket.socket(type=_socket.SOCK_DGRAM)
         self.link.bind(("127.0.0.1", int(port)))
         # The term is the size of a file, so that a kill cannot leave half a number.
         has_data = os.path.exists(STORED_TERM) and bug != "forgets-term"
@@ -29,7 +31,8 @@ class Server:
 
     def restart_timer(self):
         factor = 4 if bug == "times-out-late" else 1
-        self.due_s = time.monotonic() + factor * TIMEOUT_S * random.uniform(1, 2)
+        fraction = int.from_bytes(os.urandom(2)) / 2**16
+        self.due_s = time.monotonic() + factor * TIMEOUT_S * (1 + fraction)
 
     def send(self, kind, ports=others):
         for peer in str(ports).split(","):

@@ -22,6 +22,11 @@ def steady(name, nodes, duration_ms, *events, trials=20, **keys):
     return raftfast.run(Scenario.from_dict(tables).replace(**keys), trials, jobs=1)
 
 
+def availability(result):
+    """A summary would take several times as long as two trials."""
+    return 1 - result.samples["unavailable_ms"].mean() / result.scenario.stop.duration_ms
+
+
 def block(sender, to, at_ms=0, **more):
     return {"do": "block", "from": sender, "to": to, "at_ms": at_ms, **more}
 
@@ -32,13 +37,13 @@ def test_a_cluster_is_available_without_loss_and_not_with_heavy_loss(name, nodes
     duration_ms = 200 * Scenario.preset(name).timeouts.election_ms[1]
 
     def available(**network):
-        return steady(name, nodes, duration_ms, trials=2, network=network)["rate.availability"]
+        return availability(steady(name, nodes, duration_ms, trials=2, network=network))
 
     assert available(loss=0) == 1
     assert max(available(loss=loss) for loss in (0.99, 0.9999, 1)) < 0.05
     responses = {"from": [*range(1, nodes)], "to": 0, "one_way": True, "loss": 0.9999}
     unheard = steady(name, nodes, duration_ms, trials=2, network={"link": [responses]})
-    assert unheard["rate.availability"] < 0.05 or unheard.samples["leader_changes"].all()
+    assert availability(unheard) < 0.05 or unheard.samples["leader_changes"].all()
 
 
 @pytest.mark.parametrize("kind", ["cold-start", "leader-crash"])

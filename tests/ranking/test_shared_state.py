@@ -51,6 +51,7 @@ def test_random_numbers_neither_are_shared_state_nor_hide_it(strategy, shares):
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::raftfast.Notice")
+@pytest.mark.usefixtures("rough_rates")
 def test_the_cheat_has_no_place_and_the_winner_has_its_saved_timeouts():
     options = {"nodes": 3, "trials": 50, "fixed_parameters": True, "verify": False, "jobs": 1}
     board = raftfast.rank("paper", [Telepathic, "uniform"], **options)

@@ -106,7 +106,7 @@ def test_a_strategy_that_reads_its_history_is_verified_for_a_stated_time(name):
 
 
 def test_spikes_of_latency_withdraw_the_rate_but_not_the_place():
-    spiky = {"preset": "paper", "network.latency_ms": {"lognormal": [5, 1.2]}}
+    spiky = {"preset": "paper", "cluster.nodes": 3, "network.latency_ms": {"lognormal": [5, 1.2]}}
     board, text = ranked("uniform", scenario=spiky)
     assert board.standings[0].verdict == "passed"
     assert "not promised" in text and "1 needless election a month" not in text

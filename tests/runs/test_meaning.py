@@ -48,7 +48,8 @@ def test_every_threshold_can_be_breached_or_is_unchecked(under):
     limits = {x: "+-0" if x.startswith(("detect", "rate.avail")) else "<= +0" for x in measured}
     statuses = {metric: set() for metric in limits}
     for changes in REGRESSIONS:
-        for x in check(against="b.json", thresholds=limits, allow_changed=True, **changes).results:
+        left = {x: "off" if "breached" in statuses[x] else limit for x, limit in limits.items()}
+        for x in check(against="b.json", thresholds=left, allow_changed=True, **changes).results:
             statuses.get(x.metric, set()).add(x.status)
     for metric, seen in statuses.items():
         assert seen == {"unchecked"} or (

@@ -162,6 +162,7 @@ def test_a_scenario_with_a_formula_is_compared_with_the_strategies():
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("rough_rates")
 def test_a_strategy_without_leaders_is_beaten_when_leaders_stall():
     stalls = "--stalls", "1/day", "--stall-ms", "100..400", "-n5", "-p", "stop.limit_ms=1000"
     done = command("compare", "paper", "--strategy", "fixed", *stalls, "--progress", "plain")

@@ -33,6 +33,7 @@ def test_the_suggestion_to_give_the_current_timeout_works(tmp_path, preset):
 
 @pytest.mark.slow
 @pytest.mark.follows("with --stalls and --stall-ms", "needs --stalls and --stall-ms")
+@pytest.mark.usefixtures("rough_rates")
 def test_the_suggestion_to_estimate_the_stalls_works(tmp_path):
     follow("with --stalls and --stall-ms", write_ping(tmp_path, 1), values=STALLS)
     follow("needs --stalls and --stall-ms", "consul", values=STALLS)
@@ -40,18 +41,21 @@ def test_the_suggestion_to_estimate_the_stalls_works(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.follows("add --goal")
+@pytest.mark.usefixtures("rough_rates")
 def test_the_suggested_goal_works():
     follow(r"add (--goal \w+)", "etcd", *STALLS, "--crashes", "5/day")
 
 
 @pytest.mark.slow
 @pytest.mark.follows("add --for")
+@pytest.mark.usefixtures("rough_rates")
 def test_the_suggested_platform_works():
     follow(r"add (--for \w+)", "etcd", *STALLS)
 
 
 @pytest.mark.slow
 @pytest.mark.follows("try --lost-leases")
+@pytest.mark.usefixtures("rough_rates")
 def test_the_suggested_limit_on_lost_leases_works():
     cluster = ["etcd", "--clients", "kubernetes", *stalls("1/day", "200..9000")]
     follow(r"try (--lost-leases \S+)\.", *cluster, "--crashes", "1/week")

@@ -1,6 +1,7 @@
 """The longest round trip at which a preset still behaves like its real system.
 
-round_trips.toml has the limit of each system, with its reason and its source.
+round_trips.toml has the limit of each system, with its reason and its source. Any cluster with
+check-quorum has a further limit, from which on its new leaders step down.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from ..errors import Notice
 from . import preset as presets
 from .description import preset_of
 from .distributions import Distribution, median_ms
+from .scaling import scaled
 from .scenario import Scenario
 
 if TYPE_CHECKING:
@@ -90,21 +92,82 @@ def excess_of(scenario: Simulated, rules: tuple[Rule, ...]) -> Excess | None:
 
 def round_trip_ms(scenario: Simulated) -> float:
     """Return the longest median round trip between a possible leader and its nearest majority."""
+    return max(_round_trips_ms(scenario).values(), default=0.0)
+
+
+def _round_trips_ms(scenario: Simulated) -> dict[int, float]:
+    """Return the median round trip between each possible leader and its nearest majority."""
     cluster = scenario.cluster
     voters = set(cluster.running) & set(cluster.voters)
+    leaders = sorted(voters.difference(cluster.witnesses))
     needed = min(cluster.votes_needed, len(voters)) - 1
     if needed < 1:
-        return 0.0
+        return {}
     overhead_ms = 2 * (scenario.network.overhead_ms or 0.0)
     if not scenario.network.link and scenario.network.latency_ms is not None:
-        return 2 * median_ms(scenario.network.latency_ms) + overhead_ms
+        return dict.fromkeys(leaders, 2 * median_ms(scenario.network.latency_ms) + overhead_ms)
     one_way_ms = one_way_medians_ms(scenario, median_ms)
-    longest_ms = 0.0
-    for leader in voters.difference(cluster.witnesses):
+    to_majority_ms = {}
+    for leader in leaders:
         peers = voters - {leader}
         trips_ms = [one_way_ms[leader][peer] + one_way_ms[peer][leader] for peer in peers]
-        longest_ms = max(longest_ms, sorted(trips_ms)[needed - 1])
-    return longest_ms + overhead_ms
+        to_majority_ms[leader] = sorted(trips_ms)[needed - 1] + overhead_ms
+    return to_majority_ms
+
+
+def _first_quorum_checks_ms(scenario: Simulated) -> list[float]:
+    """Return the time after its election by which each server must have heard from a quorum."""
+    timeouts, protocol = scaled(scenario.timeouts, scenario.protocol)
+    shortest_ms = [timeouts.election_ms[0]] * scenario.cluster.nodes
+    for server in timeouts.server:
+        if server.election_ms is not None:
+            shortest_ms[server.id] = server.election_ms[0]
+    interval_ms = timeouts.heartbeat_ms
+    if timeouts.tick_ms:
+        interval_ms = _rounded_up(interval_ms, timeouts.tick_ms)
+    recheck_ms = 0.0
+    has_second_chance = protocol.check_quorum is True and "recheck-if-late" not in protocol.quirks
+    if has_second_chance and protocol.recheck_ms is not None:
+        recheck_ms = median_ms(protocol.recheck_ms)
+    checks_ms = []
+    for low_ms in shortest_ms:
+        window_ms = protocol.check_quorum_ms or protocol.check_quorum_factor * low_ms
+        # A leader checks its quorum when a heartbeat is due.
+        checks_ms.append(_rounded_up(window_ms, interval_ms) + recheck_ms)
+    return checks_ms
+
+
+def _rounded_up(time_ms: float, step_ms: float) -> float:
+    return round(math.ceil(round(time_ms / step_ms, 9)) * step_ms, 6)
+
+
+def step_down_warning(scenario: Simulated) -> str | None:
+    """Return a warning if a new leader checks its quorum before any quorum can respond."""
+    if not scenario.protocol.check_quorum:
+        return None
+    trips_ms = _round_trips_ms(scenario)
+    checks_ms = _first_quorum_checks_ms(scenario)
+    timeouts = scenario.timeouts
+    # The first tick after an election comes early, and polls delay a leader's timer.
+    early_ms = timeouts.tick_ms
+    late_ms = timeouts.poll_ms[1] if timeouts.poll_ms and timeouts.polled_by == "server" else 0.0
+    margins_ms = {server: checks_ms[server] - trip_ms for server, trip_ms in trips_ms.items()}
+    affected = [server for server, margin_ms in margins_ms.items() if margin_ms < early_ms]
+    if not affected:
+        return None
+    worst = min(affected, key=margins_ms.__getitem__)
+    is_certain = all(margin_ms < -late_ms for margin_ms in margins_ms.values())
+    return (
+        f"a new leader {'steps' if is_certain else 'may step'} down before a quorum can respond, "
+        f"because the round trip takes {time(trips_ms[worst])} and the quorum is checked after "
+        f"about {time(checks_ms[worst])}.{_how_to_measure(scenario)}"
+    )
+
+
+def _how_to_measure(scenario: Simulated) -> str:
+    if scenario.stop.on != "leader":
+        return ""
+    return " Election times do not show this; to measure it, set stop.on=committed."
 
 
 def one_way_medians_ms(
@@ -171,18 +234,26 @@ def warning_of(scenario: Scenario) -> str | None:
 
 
 def warn_of_round_trips(sides: Mapping[str, Scenario]) -> None:
-    """Warn once for each rule whose limit a side reaches, and name the sides if there are more."""
-    by_rule: dict[Rule, list[str]] = {}
+    """Warn once for each limit that a side reaches, and name the sides if there are several."""
+    groups: dict[Rule | None, dict[str, str]] = {}
     for name, scenario in sides.items():
-        if excess := excess_of(scenario, rules_in(scenario)):
-            by_rule.setdefault(excess.rule, []).append(name)
-    for names in by_rule.values():
-        text = warning_of(sides[names[0]])
+        excess = excess_of(scenario, rules_in(scenario))
+        step_down = step_down_warning(scenario)
+        if excess is not None:
+            text = str(warning_of(scenario))
+            if step_down and excess.rule.key == "protocol.check_quorum_ms":
+                text += _how_to_measure(scenario)
+                step_down = None  # The preset's limit is the same.
+            groups.setdefault(excess.rule, {})[name] = text
+        if step_down:
+            groups.setdefault(None, {})[name] = step_down
+    for texts in groups.values():
+        first, *others = texts
+        text = texts[first]
         if len(sides) > 1:
-            others = names[1 : _NAMED_MAX + 1]
-            if len(names) > _NAMED_MAX + 1:
-                others.append(f"{len(names) - _NAMED_MAX - 1:,} more")
-            text = f"in {names[0]}, {text}"
-            if others:
-                text += f" The round trip is also too long in {joined(others)}."
-        warnings.warn(str(text), Notice, stacklevel=4)
+            text = f"in {first}, {text}"
+        if len(others) > _NAMED_MAX:
+            others[_NAMED_MAX:] = [f"{len(others) - _NAMED_MAX:,} more"]
+        if others:
+            text += f" The round trip is also too long in {joined(others)}."
+        warnings.warn(text, Notice, stacklevel=4)

@@ -58,7 +58,8 @@ def test_each_point_gets_a_row_if_the_table_fits():
     assert lines[2].split() == ["election_ms", "messages"]
     assert lines[3].split() == ["point", "key_0", "p99", "95", "%", "interval", "mean"]
     assert [line.split()[0] for line in lines[4:7]] == ["0", "~1", "2"]
-    assert lines[-1].startswith("~ marks points that may be as good as the best")
+    assert lines[-2].startswith("~ marks points that may be as good as the best")
+    assert lines[-1] == "This order ignores whether a configuration keeps its leader."
 
 
 def test_the_heading_describes_the_scenario_that_all_points_share():
@@ -120,7 +121,7 @@ def test_a_sweep_without_a_file_shows_its_best_points():
     done = raftfast("sweep", *VARIED)
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("2 of 2 points; 400 trials, ")
-    assert "the fastest is election_ms = [150, 300]" in done.stdout
+    assert "Use election_ms = [150, 300], the fastest" in done.stdout
     assert "were not saved." in done.stdout
 
 
@@ -177,7 +178,7 @@ def test_top_lists_only_points_that_meet_every_condition(swept: str) -> None:
     ]
     assert found == expected
     assert 0 < len(found) < 9
-    shown = raftfast("top", swept, "-n", "1", *conditions).stdout.splitlines()
+    shown = raftfast("top", swept, "-n", "1", "-c", "p50", *conditions).stdout.splitlines()
     title = shown.index(f"The 1 of {len(found)} single points with the smallest election_ms.p99")
     assert (
         shown[title + 1]
@@ -208,7 +209,7 @@ def test_conditions_also_filter_plots_and_importance(swept: str, tmp_path: Path)
     found = raftfast("top", swept, "--importance", *where).stdout
     assert "nodes has one value only" in found
     page = tmp_path / "page.html"
-    assert raftfast("top", swept, *where, "--report", str(page)).returncode == 0
+    assert raftfast("top", swept, *where, "-c", "p50", "--report", str(page)).returncode == 0
     assert "among the points with cluster.nodes=3 and election_ms.p99&lt;1e9" in page.read_text(
         encoding="utf-8"
     )
@@ -266,8 +267,8 @@ def test_a_table_has_the_columns_that_fit_the_terminal(
     heads = {}
     for width in (50, 80, 120, 250):
         monkeypatch.setenv("COLUMNS", str(width))
-        text = raftfast("top", swept, "--where", "network.loss<=0").stdout
-        table = text.partition("single points")[2].partition("To see ")[0]
+        text = raftfast("top", swept, "--where", "network.loss<=0", "--worst").stdout
+        table = text.partition(" points")[2].partition("To see ")[0]
         assert max(map(len, table.splitlines()[3:])) <= width
         heads[width] = next(line for line in table.splitlines() if line.startswith("point")).split()
         assert ("messages" not in table) == (width < 250)

@@ -1,4 +1,4 @@
-"""Every output of a sweep gives the same answer, with its doubts."""
+"""Every output of a sweep gives the same answer, with its caveats."""
 
 import csv
 import json
@@ -10,6 +10,7 @@ from matplotlib.patches import Rectangle
 
 import raftfast
 from raftfast.output.pages.notebook import report
+from raftfast.sweeps.analysis.cluster_runs import ClusterRuns
 
 from ..conftest import HAS_COMPILED
 from ..support.command import raftfast as run_command
@@ -21,7 +22,11 @@ pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="needs thousands of tri
 SWEEP = "sweep etcd -j 1 --executor threads -q"
 TIMEOUTS = "-L election-timeout=500,1000,2000"
 FAULTS = "-L scenario=leader-crash,partition-heal"
-USE = "Use election-timeout = 2000."
+USE = (
+    "Use election-timeout = 2000, the fastest configuration with at most 1 needless election a "
+    "month."
+)
+README = "-L election-timeout=500,1000,2000,4000 -L latency=1,300 -n 1000"
 
 
 @pytest.fixture(scope="module")
@@ -62,9 +67,9 @@ def test_every_output_has_the_same_answer(folder, stalls):
     for text in (stalls.partition("\n")[2], *from_top, *in_python):
         plain = words(re.sub(r"<.*?>|\*\*", "", text))
         assert plain.startswith(
-            f"{USE} It is the only one of 3 settings with at most 1 needless election a month. Its "
-            "worst fault is leader-crash, where the time without a leader is "
-            f"{worst_ms / 1000:.2f} s. It causes 0 needless elections a month."
+            f"{USE} The mean time without a leader is {worst_ms / 1000:.2f} s under leader-crash, "
+            "the worst case. With your stalls, expect 0 needless elections a month. The cluster "
+            "tolerates leader stalls of up to 1."
         )
     assert max(map(len, stalls.splitlines())) <= 80
 
@@ -75,8 +80,8 @@ def test_the_html_report_states_the_stalls_and_ends_with_the_scenario(folder, st
     page = (folder / "page.html").read_text("utf-8").partition("<main>")[2].partition("</main>")[0]
     assert page.strip().startswith(f"<h1>{USE}</h1>")
     assert "30 stalls a month of 200 ms to 1.8 s" in page
-    assert page.count("<details>") == page.count("</details>") == 2
-    assert "<details><summary><h2>Single points" in page
+    assert page.count("<details>") == page.count("</details>") == 1
+    assert "Single points" not in page
     title, scenario = page.rpartition("<summary>")[2].split("</summary>")
     assert title.startswith("Recommended scenario") and "election-timeout = 2000" in scenario
 
@@ -87,10 +92,11 @@ def test_the_plot_of_a_limit_shows_the_setting_and_its_price(folder, stalls):
         figure = report(result).figure()
         worst_ms = result["unavailable_ms.mean"][4]
     times, needless = figure.axes
-    assert words(figure.get_suptitle()).startswith(f"{USE} Its worst fault is leader-crash")
+    assert words(figure.get_suptitle()).startswith(USE)
+    assert "under leader-crash, the worst case" in words(figure.texts[-1].get_text())
     bold = [label.get_text() for label in times.get_yticklabels() if label.get_weight() == "bold"]
     assert (bold, times.texts[0].get_text()) == (["2000"], f"{worst_ms:.0f}")
-    assert needless.get_title("left") == "limit: 1\nanswer: 0"
+    assert needless.get_title("left") == "limit: 1\nwinner: 0"
     assert_fits(figure)
 
 
@@ -105,16 +111,139 @@ def test_a_heat_map_outlines_the_setting_in_all_conditions_and_never_a_condition
         assert outlined(result.recommend(over="scenario,election-timeout")) == []
 
 
-def test_without_a_limit_the_answer_is_no_advice(faults):
-    assert "Among 3 settings, the fastest is election-timeout = 500." in words(faults)
-    assert "the smallest election-timeout that you tried" in words(faults)
-    assert "Use " not in faults
+@pytest.fixture(scope="module")
+def distant(folder):
+    """What a sweep prints whose fastest configuration cannot keep a leader."""
+    return printed(folder, f"{SWEEP} {README} -o distant.db")
 
 
-@pytest.mark.follows("as in --stalls 1/day")
-def test_stalls_answer_the_doubt_about_needless_elections(faults, stalls):
-    assert "Needless elections were not counted" in words(faults)
-    assert "not counted" not in words(stalls)
+def test_every_output_rejects_a_configuration_that_keeps_no_leader(folder, distant):
+    with raftfast.SweepResult.open(folder / "distant.db") as result:
+        in_python = [str(result), result._repr_html_(), str(result.recommend())]
+    from_top = [printed(folder, f"top distant.db --format {form}") for form in ("table", "md")]
+    for text in (distant, *from_top, *in_python):
+        plain = words(re.sub(r"<.*?>|\*\*|\\", "", text))
+        assert "Use election-timeout = 1000, the fastest stable configuration. The p99" in plain
+        assert (
+            "election-timeout = 500 is faster at latency_ms = 1, but it cannot keep a leader at "
+            "latency_ms = 300. Try election-timeout between 500 and 1000."
+        ) in plain
+        assert "single points" not in plain.lower()
+
+
+@pytest.mark.slow
+def test_the_plot_and_the_suggested_command_agree(folder, distant):
+    with raftfast.SweepResult.open(folder / "distant.db") as result:
+        figure = report(result).figure()
+    assert words(figure.get_suptitle()).startswith("Use election-timeout = 1000,")
+    assert "cannot keep a leader" in words(figure.texts[-1].get_text())
+    assert_fits(figure)
+    (command,) = distant.partition("Next:\n")[2].splitlines()
+    assert printed(folder, command.strip()).startswith("Use election-timeout = 1000,")
+    assert "<h1>Use election-timeout = 1000," in (folder / "report.html").read_text("utf-8")
+
+
+def test_points_follow_a_recommendation_only_if_their_columns_are_named(folder, distant):
+    text = words(printed(folder, "top distant.db -c messages"))
+    assert "single points" in text and "ignores whether a configuration keeps its leader" in text
+    assert "(2 of 4 configurations)" in printed(folder, "top distant.db -n 2")
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        *(f"sweep distant.db --format {form}" for form in ("csv", "json", "md")),
+        *(f"top distant.db --format {form}" for form in ("csv", "json")),
+        *(f"top distant.db {x}" for x in ("--per latency", "--worst", "--importance")),
+    ],
+)
+def test_output_without_a_recommendation_runs_no_check(folder, distant, monkeypatch, line):
+    monkeypatch.setattr(ClusterRuns, "results", None)
+    assert printed(folder, line)
+
+
+@pytest.mark.slow
+@pytest.mark.follows("describe them to the sweep with")
+def test_longer_stalls_change_the_recommendation(folder, rough_rates):
+    line = f"{SWEEP} {TIMEOUTS} -n 200"
+    assert "stalls of up to 3" in words(printed(folder, line))
+    assert USE in words(printed(folder, f"{line} --stalls 1/day --stall-ms 200..1800"))
+
+
+@pytest.mark.parametrize(
+    ("axes", "advice"),
+    [
+        ("etcd -L election-timeout=1000,2000", "also try a smaller election-timeout,"),
+        ("paper -L heartbeat=25,50", "also try a larger heartbeat_ms,"),
+        ("paper -L heartbeat=25,50,100,149", "Try heartbeat_ms between 50 and 100."),
+        ("paper -L election=[80,160],[150,300]", "Try election_ms between [80, 160] and [150,"),
+        ("etcd -L election-timeout=500,1000", None),  # etcd wants five heartbeats.
+        ("consul -L raft_multiplier=1,2", None),
+        ("consul -L raft_multiplier=1,2 -p latency=300", None),  # Only integers are valid.
+    ],
+)
+def test_advice_points_to_valid_values_that_can_be_better(folder, axes, advice):
+    text = words(printed(folder, f"sweep {axes} -n 2000"))
+    assert text.count("Use ") == 1
+    assert len(re.findall("Try |also try", text)) == (advice is not None)
+    assert (advice or "") in text
+
+
+def test_an_equally_fast_configuration_that_fails_is_explained(folder):
+    text = words(printed(folder, "sweep -L heartbeat=500,50 -n 100"))
+    assert "Use heartbeat_ms = 50," in text
+    assert "heartbeat_ms = 500 is as fast, but it cannot keep a leader." in text
+
+
+def test_if_nothing_is_stable_the_closest_configuration_is_named(folder):
+    text = words(printed(folder, "sweep paper -L heartbeat=149,75,100 -p loss=1% -n 100"))
+    assert "No configuration qualifies. The closest is heartbeat_ms = 75, but it causes" in text
+
+
+@pytest.mark.slow
+def test_latency_spikes_are_said_to_be_uncovered_only_if_they_can_matter(folder):
+    spiky = "-p latency={lognormal=[10,0.6]}"
+    text = words(printed(folder, f"sweep paper -L heartbeat=25,75 {spiky} -n 5000"))
+    assert "Use heartbeat_ms = 75," in text and "latency spikes were not covered" in text
+    run = printed(folder, f"run paper {spiky} -p kind=steady -p duration=24h -n 1 --format json")
+    assert json.loads(run)["metrics"]["leader_changes"]["mean"] > 1
+    assert "spikes" not in printed(folder, f"{SWEEP} -L election-timeout=2000,4000 {spiky} -n 100")
+
+
+def printed_table(text):
+    """Return the mark, the two times and the regret of each row that a regret can refer to."""
+    rows = re.findall(r"^([>~ ]).* ([\d.]+) +([\d.]+) +(\d+) %$", text, re.M)
+    rows += re.findall(r"^(\*) +([\d.]+) +([\d.]+)()$", text, re.M)
+    return [(mark, [float(ms) for ms in times], loss) for mark, *times, loss in rows]
+
+
+@pytest.mark.parametrize(
+    ("axes", "count"),
+    [
+        ("-L preset=paper,consul -L election.ratio=1.2,2", 9),
+        ("paper -L latency=1,20 -L election.ratio=1.1,1.3,2,4", 9),
+        ("paper -p heartbeat=30 -L latency=1,20 -L election.ratio=1.1,1.3,2,4", 1),
+    ],
+)
+def test_every_printed_regret_agrees_with_its_table(tmp_path, axes, count):
+    printed(tmp_path, f"sweep {axes} -n 2000 -o regret.db")
+    text = printed(tmp_path, f"top regret.db -n {count}")
+    rows = printed_table(text)
+    assert ("*" in [mark for mark, _, _ in rows]) == (count == 1)
+    best = [min(times[i] for _, times, _ in rows) for i in range(2)]
+    for mark, times, loss in rows:
+        if mark != "*":
+            slowdown = max(ms / best_ms for ms, best_ms in zip(times, best, strict=True))
+            assert 100 + int(loss) == pytest.approx(100 * slowdown, abs=1, rel=0.005)
+        if mark == ">" and int(loss):
+            assert f"at most {loss} % slower" in words(text)
+
+
+def test_a_floor_is_mentioned_only_if_it_has_changed_a_regret(folder, faults):
+    note = "times count as at least 50.0 ms, a tenth of the shortest election timeout"
+    line = f"{SWEEP} -L election-timeout=500,2000 -n 100 -L scenario=leader-crash,"
+    assert note in words(printed(folder, f"{line}rolling-upgrade -L latency=2 -p loss=1%"))
+    assert "times count" not in words(printed(folder, f"{line}rolling-upgrade") + faults)
 
 
 def test_a_limit_on_needless_elections_replaces_the_default(folder, stalls):
@@ -126,25 +255,25 @@ def test_a_limit_on_needless_elections_replaces_the_default(folder, stalls):
 def test_if_no_setting_qualifies_the_closest_is_named(folder, faults):
     answer = words(printed(folder, "top faults.db --where 'mean<100ms'"))
     assert answer.startswith(
-        "None of the 3 settings has mean<100ms under every fault. The closest is "
-        "election-timeout = 500, whose time without a leader is "
+        "No configuration has mean<100ms under every fault. The closest is "
+        "election-timeout = 500, but its mean time without a leader is "
     )
-    assert "No setting qualifies under leader-crash, or in 1 other condition." in answer
+    assert "No configuration qualifies under leader-crash, or in 1 other condition." in answer
 
 
 @pytest.mark.follows("in `raftfast top`.")
-def test_per_lists_settings_that_suit_only_their_own_condition(folder):
+def test_a_single_condition_can_have_a_configuration_of_its_own(folder):
     printed(folder, f"{SWEEP} -L election-timeout=500,2000 -L latency=1,150 -n 200 -o two.db")
     question = "top two.db --where 'mean<2.6s' --where 'mean>1s'"
-    advice = re.search(r"use (--per \S+) in", words(printed(folder, question)))
-    assert "No point qualifies" not in printed(folder, f"{question} {advice[1]}")
+    key = re.search(r"restrict (\S+) with --where in", words(printed(folder, question)))[1]
+    assert printed(folder, f"{question} --where {key}=1").startswith("Use election-timeout = 2000")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("file", ["", "-o close.db"], ids=["unsaved", "saved"])
 def test_the_printed_command_settles_a_tie(folder, file):
     text = printed(folder, f"{SWEEP} -L election-timeout=1000,1100 -n 30 {file}")
-    assert "The setting election-timeout = 1100 may be as good" in words(text)
+    assert "The configuration election-timeout = 1100 may be as good" in words(text)
     for _ in range(4):
         command = re.search(r"settle this:\n((?: .*\n)+)", text.replace("settle\n", "settle "))
         if command:
@@ -169,7 +298,7 @@ def test_more_trials_are_not_advised_for_the_figures_of_stalls(folder, stalls):
     with raftfast.SweepResult.open(folder / "stalls.db") as result:
         limit = result["needless_per_month.high"][2] - 1e-3
         text = words(str(result.recommend(where=f"needless_per_month<{limit}")))
-    assert "only by chance" in text and "More trials do not help" in text
+    assert "only by chance" in text and "More trials will not narrow" in text
     assert "trials=" not in text
 
 
@@ -184,7 +313,7 @@ def test_with_over_the_rows_are_settings_in_all_formats(folder, faults):
     assert (header, len(lines)) == (list(rows[0]), 2)
     for form in ("table", "md"):
         text = printed(folder, f"{top} --format {form}")
-        assert "(2 of 3 settings)" in text and "single points" not in text
+        assert "(2 of 3 configurations)" in text and "single points" not in text
 
 
 @pytest.mark.parametrize("option", ["--per scenario", "--worst", "--frontier messages", "-c p50"])

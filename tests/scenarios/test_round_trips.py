@@ -129,3 +129,38 @@ def test_a_running_nomad_keeps_its_leader_as_the_real_system_does(round_trip_ms,
         warnings.simplefilter("ignore", raftfast.Notice)
         changes = raftfast.run(steady, trials=100)["leader_changes"]
     assert max(changes) == 0 if keeps else min(changes) > 3
+
+
+@pytest.mark.sampled
+@pytest.mark.filterwarnings("ignore::raftfast.errors.Notice")
+@pytest.mark.parametrize("scale", [1, 2])
+@pytest.mark.parametrize("name", ["etcd", "k3s", "tikv", "redpanda", "nomad", "logcabin", "jraft"])
+def test_the_warning_on_new_leaders_agrees_with_their_commits(name, scale):
+    usual = Scenario.of(name, **{"timeouts.scale": scale, "stop.on": "committed"})
+    window_ms = scale * usual.quorum_window_ms
+    for factor in (0.8, 1.2):
+        scenario = usual.replace(latency=factor * window_ms / 2, limit=60 * window_ms)
+        never_commits = raftfast.run(scenario, trials=10)["rate.censored"] == 1
+        assert never_commits == (factor > 1)
+        assert (round_trips.step_down_warning(scenario) is not None) == never_commits
+
+
+def test_a_distant_minority_may_step_down():
+    far = [{"from": 0, "to": [1, 2, 3, 4], "latency_ms": 600}]
+    assert "may step down" in round_trips.step_down_warning(Scenario.of("etcd", link=far))
+    assert round_trips.step_down_warning(Scenario.of("etcd", link=far, witnesses=[0])) is None
+    assert round_trips.step_down_warning(Scenario.of("paper", latency=600)) is None
+
+
+@pytest.mark.parametrize(
+    ("command", "count"),
+    [
+        ("run etcd -p election-timeout=500", 1),
+        ("run etcd", 0),
+        ("run nomad", 1),
+        ("compare etcd -L election-timeout=500,550,1000", 1),
+    ],
+)
+def test_run_and_compare_warn_once_if_no_new_leader_lasts(tmp_path, command, count):
+    answer = run_command(*command.split(), "-platency=300", "-n20", cwd=tmp_path)
+    assert (answer.returncode, answer.stderr.count("set stop.on=committed")) == (0, count)

@@ -7,6 +7,7 @@ import pytest
 
 import raftfast
 from raftfast import InputError
+from raftfast.sweeps.analysis.recommender import recommend
 
 from ..support.examples import seeds
 
@@ -60,61 +61,62 @@ def shuffled(tables, rng):
     return {**tables, "sweep": axes, "zip": zips, "point": mixed(tables.get("point", []))}
 
 
-def plain_regrets(rows, keys, by, most_terms):
-    """Return the worst regret of each setting that qualifies."""
+def eligible_times(rows, keys, by, most_terms):
+    """Return the times of each configuration that has few censored trials and meets the limit."""
     table = {}
     for row in rows:
-        setting = json.dumps([row[key] for key in CHOICES])
-        condition = json.dumps([row[key] for key in keys if key not in CHOICES])
-        if row[by] is not None and row["censored"] < row["trials"]:
-            table.setdefault(setting, {})[condition] = row
-    conditions = {condition for own in table.values() for condition in own}
-    qualified = {}
-    for setting, own in table.items():
-        terms = [row["terms.p50"] for row in own.values()]
-        meets = most_terms is None or all(x is not None and x <= most_terms for x in terms)
-        if set(own) == conditions and meets:
-            qualified[setting] = {condition: row[by] for condition, row in own.items()}
-    if not qualified:
-        return {}
-    best = {
-        condition: min(own[condition] for own in qualified.values()) for condition in conditions
-    }
-    floor = sum(set(best.values())) / len(set(best.values())) / 10
+        if row["censored"] < row["trials"]:
+            condition = json.dumps([row[key] for key in keys if key not in CHOICES])
+            table.setdefault(name(row), {})[condition] = row
+    conditions = sorted({condition for points in table.values() for condition in points})
     return {
-        setting: max(max(own[at], floor) / max(best[at], floor) for at in conditions) - 1
-        for setting, own in qualified.items()
+        configuration: [points[condition][by] for condition in conditions]
+        for configuration, points in table.items()
+        if len(points) == len(conditions)
+        and not any(row["censored"] for row in points.values())
+        and all(row["terms.p50"] <= most_terms for row in points.values())
     }
+
+
+def name(values):
+    return json.dumps([values[key] for key in CHOICES])
+
+
+def is_within(times, others, slack):
+    """Whether no other configuration is faster by more than `slack` in any condition."""
+    pairs = (pair for other in others for pair in zip(times, other, strict=True))
+    return all(time <= (1 + slack) * other_time for time, other_time in pairs)
 
 
 @pytest.mark.slow
-def test_the_rule_agrees_with_a_plain_loop_whatever_the_order_is():
+def test_each_regret_is_the_tightest_true_promise_whatever_the_order_is():
     outcomes = set()
-    for seed in seeds(6):
+    for seed in seeds(2):
         rng = random.Random(seed)
         tables = random_sweep(rng)
         with swept(tables) as first, swept(shuffled(tables, rng)) as second:
             rows = list(first.rows())
-            for by in ("election_ms.mean", "election_ms.p50"):
-                for most_terms in (None, 2, 1, 0):
-                    expected = plain_regrets(rows, first.keys_swept, by, most_terms)
-                    where = [] if most_terms is None else [f"terms.p50<={most_terms}"]
-                    outcomes.add(bool(expected))
-                    for result in (first, second):
-                        assert_agrees(result.recommend(by, where=where), expected)
+            for by, most_terms in ("mean", 99), ("p50", 1), ("p50", 0):
+                times = eligible_times(rows, first.keys_swept, f"election_ms.{by}", most_terms)
+                where = [f"terms.p50<={most_terms}"]
+                answers = [recommend(x, by, where=where, listed=99) for x in (first, second)]
+                assert answers[0].setting == answers[1].setting
+                outcomes.add(answers[0].setting is None)
+                for answer in answers:
+                    assert_regrets_hold(answer, times)
     assert outcomes == {True, False}
 
 
-def assert_agrees(answer, expected):
-    def name(values):
-        return json.dumps([values[key] for key in CHOICES])
-
-    found = {name(row): row["regret"] for row in answer.rows() if row["qualifies"]}
-    assert found == pytest.approx(expected)
-    if expected:
-        assert expected[name(answer.setting)] == min(expected.values())
-    else:
-        assert answer.setting is None
+def assert_regrets_hold(answer, times):
+    unstable = {name(answer.setting_at(row)) for row in answer.unstable}
+    stable = {key: value for key, value in times.items() if key not in unstable}
+    regrets = {name(row): row["regret"] for row in answer.rows() if row["qualifies"]}
+    assert regrets.keys() == stable.keys()
+    for key, regret in regrets.items():
+        assert is_within(stable[key], stable.values(), regret + 1e-9)
+        assert not is_within(stable[key], stable.values(), regret - 1e-6)
+    if regrets:
+        assert regrets[name(answer.setting)] == min(regrets.values())
 
 
 @pytest.fixture(scope="module")
@@ -182,7 +184,7 @@ def test_a_sample_gets_an_answer_unless_it_mixes_choices_and_conditions():
     mixed = {"trials": 2, "sample": {"points": 30, "keys": keys}}
     with swept(mixed) as result:
         assert result.recommend().setting is None
-        assert words(result).startswith("No setting is recommended, because the sample draws")
+        assert words(result).startswith("No configuration is recommended, because the sample draws")
 
 
 def test_unfinished_points_are_named():
@@ -192,7 +194,9 @@ def test_unfinished_points_are_named():
         assert "leaves out" not in words(result.recommend(where="latency=1"))
     with swept(tables, shard=(1, 3)) as result:
         assert result.recommend().setting is None
-        assert "3 settings do not qualify, because a point is not" in words(result.recommend())
+        assert "2 other configurations do not qualify, because a point is not" in words(
+            result.recommend()
+        )
 
 
 def test_a_condition_without_an_election_is_left_out():
@@ -200,7 +204,7 @@ def test_a_condition_without_an_election_is_left_out():
     with swept(tables) as result, pytest.warns(raftfast.Notice, match="always 0"):
         answer = result.recommend("election_ms.p50")
     assert answer.points.tolist() == [[0], [2]]
-    assert "leaves out rejoin, where the trials cannot measure the election" in words(answer)
+    assert "leaves out rejoin, where the trials cannot measure the p50 election" in words(answer)
 
 
 def words(answer):

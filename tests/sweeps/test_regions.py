@@ -21,9 +21,14 @@ def test_a_bin_includes_its_lower_edge_and_points_without_the_key_come_last():
 def test_the_best_median_is_chosen_key_by_key_among_bins_of_ten_points(largest, expected):
     keys = {"a": [1] * 20 + [2] * 10 + [3] * 9, "b": [0] * 10 + [1] * 29}
     values = np.array([*range(19), 1e6, *range(100, 110), *[-5] * 9])
+    bins = {key: Bins.of(column[:30]) for key, column in keys.items()}
+    assert best_bins(bins, np.arange(30), values, largest) == expected
+    assert best_bins(bins, np.arange(30), values * np.nan, largest) is None
+
+    # The third bin has too few points to be compared, or none, so no bin is the best.
     bins = {key: Bins.of(column) for key, column in keys.items()}
-    assert best_bins(bins, np.arange(39), values, largest) == expected
-    assert best_bins(bins, np.arange(39), values * np.nan, largest) is None
+    for size in (30, 39):
+        assert best_bins(bins, np.arange(size), values, largest).values == {}
 
 
 @pytest.mark.parametrize(("start", "span"), [(101, (120, 160)), (4981, (5001, 5040))])

@@ -5,7 +5,8 @@ import math
 import numpy as np
 import pytest
 
-from raftfast.sweeps.analysis.regret import Estimates, Limit, decide
+from raftfast.sweeps.analysis.limits import Estimates, Limit
+from raftfast.sweeps.analysis.regret import Costs, Screen, decide
 from raftfast.sweeps.conditions import Condition
 
 from ..support.examples import seeds
@@ -23,9 +24,31 @@ def limit(values, sign="<=", bound=1.0, half=0.0):
     return Limit(rule, estimates(values, half), np.array([rule.holds(row) for row in values]))
 
 
-def decided(values, *limits, half=0.0, is_safe=None, is_time=True, largest=False):
-    is_safe = np.array(is_safe or [True] * len(values))
-    return decide(estimates(values, half), limits, is_safe, is_time=is_time, largest=largest)
+class Rejecting(Screen):
+    """Rejects the given rows, and records which rows it was asked about."""
+
+    def __init__(self, *unstable):
+        self.unstable, self.rejected, self.asked = unstable, {}, set()
+
+    def first(self, rows, count=1):
+        found = []
+        for row in rows.tolist():
+            if len(found) < count:
+                self.asked.add(row)
+                if row in self.unstable:
+                    self.rejected[row] = 1
+                else:
+                    found.append(row)
+        return found
+
+
+def decided(
+    values, *limits, half=0.0, is_safe=None, is_time=True, largest=False, floors=0.0, screen=None
+):
+    metric = estimates(values, half)
+    counts = ~np.isnan(metric.value) & np.array(is_safe or [True] * len(values))[:, None]
+    costs = Costs.of_times(metric, floors) if is_time else Costs.of_amounts(metric, largest=largest)
+    return decide(costs, limits, np.where(counts, 0, np.inf), screen)
 
 
 def test_the_smallest_worst_regret_wins():
@@ -40,9 +63,32 @@ def test_the_mean_regret_breaks_an_exact_tie():
     assert decided([[100, 150, 200], [200, 100, 100]]).winner == 1
 
 
-def test_times_far_below_the_others_count_as_equal():
-    assert decided([[0, 1100], [40, 1000]]).winner == 1
-    assert decided([[0, 1100], [60, 1000]]).winner == 0
+def test_times_below_the_floor_of_their_condition_count_as_equal():
+    floors = np.array([50, 0])
+    assert decided([[0, 1100], [54, 1000]], floors=floors).winner == 1
+    assert decided([[0, 1100], [56, 1000]], floors=floors).winner == 0
+
+
+def test_a_slow_condition_does_not_hide_the_regret_in_a_fast_one():
+    decision = decided([[611, 10_456], [293, 13_217]])
+    assert np.expm1(decision.regrets.max(axis=1)) == pytest.approx([1.085, 0.264], abs=1e-3)
+
+
+def test_an_unstable_configuration_sets_no_standard_and_slow_ones_are_not_checked():
+    values = [[10, 500], [100, 130], [120, 100], [900, 900], [800, 800]]
+    screen = Rejecting(0)
+    decision = decided(values, screen=screen)
+    assert (decision.order.tolist(), screen.asked) == ([2, 1, 4, 3, 0], {0, 1, 2})
+    assert decided(values, screen=Rejecting(*range(5))).winner is None
+
+
+def test_no_caveat_names_an_unstable_configuration():
+    values = [[90], [100], [101], [300], [400]]
+    close = limit([[1.1], [0.9], [0.9], [0], [0]], half=0.2)
+    named = decided(values, close)
+    assert (named.unlucky.setting, list(named.tied), named.safe) == (0, [2], 3)
+    named = decided(values, close, screen=Rejecting(0, 2, 3))
+    assert (named.unlucky, list(named.tied), named.safe) == (None, [], 4)
 
 
 def test_shares_are_compared_by_their_differences():

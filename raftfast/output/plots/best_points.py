@@ -51,7 +51,7 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
     if len(groups) > _ROWS_MAX:
         facts += f"; {_ROWS_MAX} of {len(groups):,} combinations, evenly spaced"
         groups = [groups[i * (len(groups) - 1) // (_ROWS_MAX - 1)] for i in range(_ROWS_MAX)]
-    if ranking.regions and any(ranking.ranges_of(group.region) for group in groups):
+    if ranking.shows_ranges and any(ranking.ranges_of(group.region) for group in groups):
         return _draw_regions(ranking, groups, title, facts)
     best: list[PointRow] = [group.rows[0] if group.rows else {} for group in groups]
     if ranking.ends:
@@ -115,12 +115,12 @@ def _label_rows(axes: Axes, left: Sequence[str], right: Sequence[str]) -> None:
 
 def _region_label(region: Region | None, ranking: BestPoints) -> str:
     if region is None or not ranking.ranges_of(region):
-        return "no reliable range" if ranking.has_limits else "none"
+        return "no reliable range"
     values = _label(
         {key: region.values.get(key, "any") for key in ranking.regions}, ranking.regions
     )
     share = math.floor(100 * region.outcome + 1e-9)
-    return f"{values}: {share} % qualify" if ranking.has_limits else values
+    return f"{values}: {share} % qualify"
 
 
 @style()

@@ -15,8 +15,8 @@ from ..._util.wording import number
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.cells import is_time
+from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation
-from ...sweeps.analysis.regret import Limit
 from .readouts import explain
 from .style import (
     COLOURS,
@@ -155,7 +155,7 @@ def _draw_limit(axes: Axes, answer: SweepRecommendation, limit: Limit, labels: L
     unit = _unit(column)
     title = f"limit: {', '.join(map(number, bounds))}{unit}"
     if np.isfinite(value[first]):
-        noun = "closest" if answer.winner is None else "answer"
+        noun = "closest" if answer.winner is None else "winner"
         title += f"\n{noun}: {number(value[first], 2 if value[first] < 0.995 else 3)}{unit}"
     axes.set_title(title, color=_LIMIT_COLOUR, fontsize=9)
     name = _axis_label(labels, column).removeprefix("number of ")

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import chain
 from statistics import median_high
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ..._util.aliases import Progress
 from ..._util.wording import at_least, between, counted, decimals, joined
 from ...comparisons.metrics import is_rate
 from ...scenarios.caveats import failover_notes
@@ -18,8 +20,10 @@ from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, Group, PointRow, bound_of
 from ...sweeps.analysis.bins import Span
-from ...sweeps.analysis.recommendation import NoRecommendation, NoSettingsError, recommend
+from ...sweeps.analysis.recommendation import NoRecommendation, NoSettingsError
+from ...sweeps.analysis.recommender import recommend
 from ...sweeps.analysis.regions import RELIABLE, Region
+from ...sweeps.analysis.settings import is_condition
 from ...sweeps.export import as_text
 from . import importance
 from .document import (
@@ -62,6 +66,7 @@ _NEEDLESS = "needless_per_month"
 _GAP = 2
 _TITLE_MAX = 72
 _EMPTY_SHOWN = 5
+_IGNORES_STABILITY = "This order ignores whether a configuration keeps its leader."
 _POINTS_ADVICE = Hint("To see the best single point of each row, add --format md, csv or json.")
 
 
@@ -100,6 +105,8 @@ def _nothing(ranking: BestPoints) -> str:
 def _notes(ranking: BestPoints, *, follows_answer: bool) -> list[str]:
     """Return notes on the marks in the table, and on the points that are left out."""
     notes = _open_ends(ranking)
+    if follows_answer and not all(map(is_condition, ranking.settings)):
+        notes.append(_IGNORES_STABILITY)
     if not follows_answer:
         notes = _few_trials(ranking) + notes
     empty = [key_values(group.values) for group in ranking.groups if not group.rows]
@@ -151,7 +158,9 @@ def doubts(ranking: BestPoints) -> list[str]:
     if _NEEDLESS in ranking.more and _NEEDLESS not in ranking.filtered:
         notes.append("This order ignores needless elections.")
         notes.append(Hint(f"To limit them, use --where '{_NEEDLESS}<=1' in `raftfast top`."))
-    elif edges:
+    elif _NEEDLESS not in ranking.filtered and not all(map(is_condition, ranking.settings)):
+        notes.append(_IGNORES_STABILITY)
+    if edges and _NEEDLESS not in ranking.more:
         which = "At least one of the best points" if ranking.per else "The best point"
         notes.append(
             f"{which} has {joined(edges)} that was tried, so a wider sweep may find a better one."
@@ -270,10 +279,17 @@ def _open_ends(ranking: BestPoints) -> list[str]:
 
 
 class Question(NamedTuple):
-    """What the user chose for the recommendation. None stands for the default."""
+    """What the user chose for the recommendation. None stands for the default.
+
+    Attributes:
+        listed: The number of configurations to list.
+        reporting: A function that opens the progress display of the stability checks.
+    """
 
     by: str | None = None
     largest: bool | None = None
+    listed: int | None = None
+    reporting: Callable[[], AbstractContextManager[Progress | None]] = nullcontext
 
 
 @dataclass
@@ -296,12 +312,21 @@ class BestPointsReport(Report):
     def _answer(self) -> RecommendationReport | NoSettingsError | None:
         if self.question is None:
             return None
-        by, largest = self.question
+        by, largest, listed, reporting = self.question
+        where = self.ranking.where
         try:
-            answer = recommend(self.result, by, where=self.ranking.where, largest=largest)
+            with reporting() as progress:
+                answer = recommend(
+                    self.result,
+                    by,
+                    where=where,
+                    largest=largest,
+                    listed=listed or 0,
+                    progress=progress,
+                )
         except NoSettingsError as error:
             return error
-        report = RecommendationReport(answer, self.layout)
+        report = RecommendationReport(answer, self.layout, listed)
         report.command = self.command
         return report
 
@@ -309,6 +334,15 @@ class BestPointsReport(Report):
     def recommendation(self) -> RecommendationReport | None:
         """The report on the recommended setting, if the sweep has settings to judge."""
         return self._answer if isinstance(self._answer, RecommendationReport) else None
+
+    @property
+    def _has_choice(self) -> bool:
+        return self.recommendation is not None and self.recommendation.answer.has_choice
+
+    @property
+    def _lists_points(self) -> bool:
+        """Whether to list points. Their order would contradict a recommendation."""
+        return self.ranking.is_named or not self._has_choice
 
     def _why_no_answer(self) -> list[Item]:
         """Explain a missing answer, unless the user's options or an empty ranking explain it."""
@@ -329,17 +363,16 @@ class BestPointsReport(Report):
     def document(self, width: int | None = None) -> Document:
         if not width:
             return self._page()
-        if self.ranking.regions and self.ranking.rows:
+        if self.ranking.shows_ranges:
             return Document([*regions(self.ranking), [_POINTS_ADVICE], self.unfinished])
         recommendation = self.recommendation
-        points = sections(self.ranking, width, follows_answer=recommendation is not None)
+        points = []
+        if self._lists_points:
+            points = sections(self.ranking, width, follows_answer=recommendation is not None)
         parts = [*points, self.unfinished, self.limits_of_model()]
         if recommendation is None:
             return Document([self._why_no_answer(), *parts], faults(self.result.spec))
-        first = recommendation.paragraphs(width)
-        # With one condition and no limit, the table of settings would repeat the single points.
-        if recommendation.answer.limits or recommendation.text.names.conditions:
-            first.append(recommendation.table(width))
+        first = [*recommendation.paragraphs(), recommendation.table(width)]
         sections_shown = [*first, *parts, faults(self.result.spec)]
         return Document(sections_shown, hint_lines=self._room_for_hints)
 
@@ -360,7 +393,7 @@ class BestPointsReport(Report):
         return [note for note in notes if note not in said]
 
     def _listed_points(self) -> list[int]:
-        return [row["point"] for row in self.ranking.rows]
+        return [row["point"] for row in self.ranking.rows] if self._lists_points else []
 
     def _facts(self) -> str:
         return "; ".join([facts(self.result), *stalls_of(self.result._store.meta.stalls())])
@@ -389,7 +422,7 @@ class BestPointsReport(Report):
         keys = ranking.per or [key for axis in varying for key in axis.keys]
         if ranking.frontier:
             return f"Trade-off between {what} and {_quantity(ranking.frontier)}"
-        if ranking.regions:
+        if ranking.shows_ranges:
             what = f"best range of {short_name(ranking.regions[0])}"
         elif ranking.per:
             what = f"{'largest' if ranking.largest else 'smallest'} {what}"
@@ -402,8 +435,7 @@ class BestPointsReport(Report):
 
     def _regions(self) -> list[Item]:
         """Return the table of ranges, which follows the plot in an HTML report."""
-        has_regions = self.ranking.regions and self.ranking.rows
-        return list(chain(*regions(self.ranking))) if has_regions else []
+        return list(chain(*regions(self.ranking))) if self.ranking.shows_ranges else []
 
     def _page(self) -> Document:
         status = self.result.status()
@@ -414,8 +446,10 @@ class BestPointsReport(Report):
         listed = sections(self.ranking, follows_answer=recommendation is not None)
         points = [*chain(*listed), *self.limits_of_model()]
         if recommendation is not None:
-            single_points = [FoldedTopic("Single points"), *points]
-            return recommendation.page([self._effects(), single_points], progress)
+            others = [self._effects()]
+            if self._lists_points:
+                others.append([FoldedTopic("Single points"), *points])
+            return recommendation.page(others, progress)
         about = [self._facts(), *progress, *faults(self.result.spec)]
         title = [Strong(self.title()), *self._why_no_answer()]
         if self.ranking.worst:
@@ -427,7 +461,10 @@ class BestPointsReport(Report):
 
     def _effects(self) -> list[Item]:
         among = " among the points that qualify" if self.ranking.where else ""
-        return [Topic(f"Effects of the keys{among}"), *chain(*importance.sections(self.importance))]
+        effects = list(chain(*importance.sections(self.importance)))
+        if self._has_choice:
+            effects.append("The best value of a key is chosen without regard to stability.")
+        return [Topic(f"Effects of the keys{among}"), *effects]
 
     def json(self) -> object:
         return self.ranking.records(self.ranking.shown)
@@ -480,15 +517,10 @@ def _csv_cell(value: Any) -> Any:
 
 
 def regions_sentence(ranking: BestPoints) -> str:
-    """Return the range of the first sampled setting if all groups share it, or else a title."""
-    key = ranking.regions[0]
-    name = short_name(key)
+    """Return the title of the table of ranges."""
+    name = short_name(ranking.regions[0])
     per = key_names(ranking.per)
     found = [group.region for group in ranking.groups if group.region]
-    if not ranking.has_limits:
-        if len(found) > 1 and len({region.values[key] for region in found}) == 1:
-            return f"The best {name} is {text(found[0].values[key])} for every {per}."
-        return f"The table shows the best range of {name} for each {per}."
     wanted = " and ".join(ranking.where)
     reliable = sum(region.is_reliable for region in found)
     if not reliable:
@@ -507,31 +539,22 @@ def regions(ranking: BestPoints) -> list[Sequence[Item]]:
     used = {key for group in ranking.groups for key in ranking.ranges_of(group.region)}
     keys = [key for key in ranking.regions if key in used] or ranking.regions[:1]
     rows = []
-    outcomes = [group.region and group.region.outcome for group in ranking.groups]
-    medians = cells_of(outcomes, ranking.by)
-    for group, median in zip(ranking.groups, medians, strict=True):
+    for group in ranking.groups:
         region = group.region
         if region and ranking.ranges_of(region):
             cells = [text(region.values.get(key, "any")) for key in keys]
-            cells.append(f"{region.points:,}")
-            cells.append(_share(region) if ranking.has_limits else median)
+            cells += [f"{region.points:,}", _share(region)]
         else:
-            cells = ["none" if ranking.has_limits else "-"]
-            cells += [""] * (len(keys) + 1)
+            cells = ["none"] + [""] * (len(keys) + 1)
         rows.append([*map(text, group.values.values()), *cells])
-    last: str = CodeText(ranking.by)
-    hints = []
-    note = "Each row has the bins with the best median, which the last column shows."
-    if ranking.has_limits:
-        last = "qualify"
-        note = (
-            f"A range is reliable if it has enough points, and at least {100 * RELIABLE:g} % of "
-            "them meet the conditions. Keys that are not shown have any value."
-        )
-        hints.append(Hint("To fix a key yourself, add it to --per or --where."))
-    header = [*(heading(CodeText(key)) for key in (*ranking.per, *keys)), "points", last]
+    note = (
+        f"A range is reliable if it has enough points, and at least {100 * RELIABLE:g} % of "
+        "them meet the conditions. Keys that are not shown have any value."
+    )
+    hint = Hint("To fix a key yourself, add it to --per or --where.")
+    header = [*(heading(CodeText(key)) for key in (*ranking.per, *keys)), "points", "qualify"]
     table = Table(header, rows, (), spare=[len(header) - 2], keys=range(len(ranking.per)))
-    return [[Strong(regions_sentence(ranking))], [table], [*_few_trials(ranking), note, *hints]]
+    return [[Strong(regions_sentence(ranking))], [table], [*_few_trials(ranking), note, hint]]
 
 
 def every_point(ranking: BestPoints) -> list[Item]:

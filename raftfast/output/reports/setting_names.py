@@ -12,17 +12,21 @@ from ...scenarios.range_parts import PART_KEYS, range_of
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.cells import NEEDLESS, is_time
+from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation
-from ...sweeps.analysis.regret import Limit
 from ...sweeps.analysis.settings import is_condition
 from .metrics import listed
 from .point_cells import text
 
+_TIMES = {
+    "election_ms": "election time",
+    "committed_ms": "time to the first commit",
+    "unavailable_ms": "time without a leader",
+}
 _QUANTITIES = {
-    "unavailable_ms.mean": "time without a leader",
-    "failover_ms": "mean failover",
-    "failover_tail_ms": "failover (slowest tenth)",
-    "failover_p99_ms": "failover (p99)",
+    "failover_ms": "mean failover time",
+    "failover_tail_ms": "mean time of the slowest 10 % of failovers",
+    "failover_p99_ms": "p99 failover time",
     "rate.availability": "availability",
     NEEDLESS: "number of needless elections a month",
 }
@@ -112,15 +116,18 @@ def condition_words(values: Mapping[str, Any]) -> str:
 
 
 def quantity(column: str) -> str:
-    """Return the name of a metric for a sentence, such as "election time (p99)"."""
+    """Return the name of a metric for a sentence, such as "p99 election time"."""
     if column in _QUANTITIES:
         return _QUANTITIES[column]
     metric = Metric.of(column)
+    is_plain_statistic = metric.statistic == "mean" or metric.quantile is not None
+    if metric.column in _TIMES and is_plain_statistic and not metric.end:
+        return f"{metric.statistic} {_TIMES[metric.column]}"
     name = listed([column])
     if metric.end or "_" in name:
         return column.removeprefix("rate.")
     if metric.is_share:
-        return f"share of {name}"
+        return f"fraction of {name}"
     return f"mean number of {name}" if metric.statistic == "mean" and not metric.is_time else name
 
 

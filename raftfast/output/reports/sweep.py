@@ -1,4 +1,4 @@
-"""The report on a finished sweep: the recommended setting, or else its points and their effects."""
+"""The report on a finished sweep: the recommendation, or else its points and their effects."""
 
 from __future__ import annotations
 
@@ -16,8 +16,9 @@ from ...errors import InputError
 from ...statistics.metric import Metric
 from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points
 from ...sweeps.analysis.settings import has_mixed_sample
+from ...sweeps.analysis.stability import missing_code
 from . import importance
-from .best_points import BestPointsReport, Question, every_point, regions, sections
+from .best_points import BestPointsReport, Question, every_point, sections
 from .document import Document, Figure, Item, Lines
 from .point_cells import as_option
 from .sweep_facts import faults
@@ -47,10 +48,13 @@ class SweepReport(BestPointsReport):
         path: str | None,
         layout: Layout | None,
         metrics: Sequence[str] = (),
+        question: Question | None = None,
     ) -> SweepReport:
         count = _BEST if layout is None and result.spec.size > _LISTED_MAX else _ON_PAGE
         ranking = best_points(result, count=count, more=metrics or None)
-        return cls(result, ranking, layout, question=Question(), path=path, metrics=metrics)
+        return cls(
+            result, ranking, layout, question=question or Question(), path=path, metrics=metrics
+        )
 
     def document(self, width: int | None = None) -> Document:
         if width is None:
@@ -58,9 +62,9 @@ class SweepReport(BestPointsReport):
         recommendation = self.recommendation
         parts: list[Sequence[Item]] = [self._why_no_answer()]
         if recommendation is not None:
-            parts += [*recommendation.paragraphs(width), recommendation.table(width)]
-        elif self._ranges is not None:
-            parts += regions(self._ranges)
+            parts += [*recommendation.paragraphs(), recommendation.table(width)]
+        elif self._per_environment is not None:
+            parts += sections(self._per_environment, width)
         if self._lists_points:
             parts += self._points(width)
         if not self._has_choice:
@@ -72,14 +76,10 @@ class SweepReport(BestPointsReport):
         return Document(parts, [f"{self.path}: {done}" if self.path else done], hint_lines)
 
     @property
-    def _has_choice(self) -> bool:
-        return self.recommendation is not None and self.recommendation.answer.has_choice
-
-    @property
     def _lists_points(self) -> bool:
         if self._has_choice:
             return bool(self.metrics)
-        return self._ranges is None or self.result.spec.size <= _LISTED_MAX
+        return self._per_environment is None or self.result.spec.size <= _LISTED_MAX
 
     def _points(self, width: int) -> list[Sequence[Item]]:
         """Return a table of all points, or of the best points if there are many."""
@@ -111,10 +111,12 @@ class SweepReport(BestPointsReport):
         return done
 
     def _listed_points(self) -> list[int]:
-        """Return the best point, and the best point of each range, unless a setting was judged."""
+        """Return the best points, unless there is a recommendation."""
         if self._has_choice:
             return []
-        rows = [*self.ranking.rows[:1], *(self._ranges.rows if self._ranges else ())]
+        rows = self.ranking.rows[:1]
+        if self._per_environment is not None:
+            rows += self._per_environment.rows
         return [row["point"] for row in rows]
 
     @cached_property
@@ -128,17 +130,19 @@ class SweepReport(BestPointsReport):
         return [key for key in (*by_effect, *varied) if key in varied][:1]
 
     @cached_property
-    def _ranges(self) -> BestPoints | None:
-        """The best ranges of such a sample, which take the place of a recommendation."""
+    def _per_environment(self) -> BestPoints | None:
+        """The best point in each bin of that key, which takes the place of a recommendation."""
         if not self._environment:
             return None
         with suppress(InputError):  # The key has too many values.
             ranking = best_points(self.result, per=self._environment, more=self.metrics)
-            return ranking if ranking.regions and ranking.total else None
+            return ranking if ranking.binned and ranking.total else None
         return None
 
     def _regions(self) -> list[Item]:
-        return list(chain(*regions(self._ranges))) if self._ranges else []
+        if self._per_environment is None:
+            return []
+        return list(chain(*sections(self._per_environment)))
 
     def figure(self) -> Figure:
         if self.recommendation is None or not self.metrics:
@@ -165,23 +169,27 @@ class SweepReport(BestPointsReport):
         """Return suggestions for the commands to run next."""
         if self.path is None:
             return ["The results were not saved. To keep them, add -o results.db."]
-        recommendation = self.recommendation
-        if recommendation is not None and self._has_choice:
-            per = recommendation.text.names.conditions
-            keys = list(recommendation.answer.choices)
-        else:
-            per = self._environment
-            keys = [key for effect in self.importance.effects for key in effect.keys]
+        path = shlex.quote(as_argument(self.path))
+        lines = self._next_after_choice(path) if self._has_choice else self._next_for_points(path)
+        lines = lines[: max(0, self._room_for_hints)]
+        return ["Next:", Lines(lines)] if lines else []
+
+    def _next_after_choice(self, path: str) -> list[str]:
+        """Suggest only what gives the same recommendation. `top` cannot check a strategy's code."""
+        if missing_code(self.result.spec):
+            return []
+        return [f"raftfast top {path} --report report.html"]
+
+    def _next_for_points(self, path: str) -> list[str]:
+        keys = [key for effect in self.importance.effects for key in effect.keys]
         axes = self.result.spec.parts.axes
         together = {key for axis in axes if len(axis.keys) > 1 for key in axis.keys}
         together |= {axis.keys[0] for axis in axes if len(axis) == 1}
         # Points can be compared only if they differ in a single key.
         alone = [key for key in keys or self.result.keys_swept if key not in together]
-        path = shlex.quote(as_argument(self.path))
         lines = [f"raftfast top {path}"]
-        if per:
-            lines[0] += f" --per {as_option(per)}"
+        if self._environment:
+            lines[0] += f" --per {as_option(self._environment)}"
         if alone:
             lines.append(f"raftfast compare {path} --by {as_option(alone[:1])}")
-        room = self._room_for_hints
-        return ["Next:", Lines(lines[:room])] if room > 0 else []
+        return lines

@@ -23,6 +23,7 @@ from ..storage.point_table import DERIVED, NAME
 from .bins import Bins, Span, is_sampled
 from .regions import Region, best_bins, safest
 from .selection import means_nothing, numbers_of, ranked
+from .valid_values import has_value_beyond
 
 ENVIRONMENT = ("network.", "node.", "scenario.", "under")
 """The prefixes of keys that describe what happens to a cluster, not how it is configured."""
@@ -140,6 +141,11 @@ class BestPoints:
             if any(isinstance(group.values[key], Span) for group in self.groups):
                 binned.append(key)
         return binned
+
+    @property
+    def shows_ranges(self) -> bool:
+        """Whether reports show the ranges that meet the limits, instead of the best points."""
+        return bool(self.regions and self.has_limits and self.rows)
 
     @property
     def rows(self) -> list[PointRow]:
@@ -299,7 +305,8 @@ def best_points(
         filtered=compared,
         worst=worst,
         regions=regions if any(group.region for group in groups) else (),
-        edges={} if frontier else _edges(result, groups, displayed_timeouts),
+        # Under a limit, the points beyond an edge may all be slower, or may all miss the limit.
+        edges={} if frontier or has_limits else _edges(result, groups, displayed_timeouts),
     )
 
 
@@ -387,7 +394,7 @@ def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
 
 
 def _edges(result: SweepColumns, groups: Sequence[Group], keys: Sequence[str]) -> dict[str, str]:
-    edges = {}
+    edges: dict[str, str] = {}
     places = result["point"].searchsorted([group.points[0] for group in groups if group.points])
     for key in keys:
         (values,) = result.table.columns([key])
@@ -399,10 +406,12 @@ def _edges(result: SweepColumns, groups: Sequence[Group], keys: Sequence[str]) -
         tried = sorted(set(values) - {None})
         if len(tried) <= 2:
             continue
-        if tried[0] in best:
-            edges[key] = "smallest"
-        elif tried[-1] in best:
-            edges[key] = "largest"
+        for end, value in ("smallest", tried[0]), ("largest", tried[-1]):
+            if value not in best:
+                continue
+            point = int(result["point"][places[best.index(value)]])
+            if has_value_beyond(result.spec, point, key, end):
+                edges.setdefault(key, end)
     return edges
 
 

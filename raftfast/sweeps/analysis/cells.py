@@ -1,27 +1,32 @@
-"""Reads the results of a sweep into a table of settings and conditions."""
+"""Reads the results of a sweep into a table of configurations and conditions."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import IntEnum
+from functools import cached_property
 from typing import Any
 
 import numpy as np
 
 from ..._util.array_types import Bools, Floats, Ints
+from ...statistics.histograms.rows import METRICS
 from ...statistics.metric import Metric
 from ..columns import SweepColumns
 from ..conditions import Condition
 from ..storage.meta_table import FIGURES
-from .regret import Estimates, Limit
+from .limits import Estimates, Limit
 from .selection import means_nothing
 from .settings import ABSENT
 
 NEEDLESS = "needless_per_month"
+CENSORED = "rate.censored"
+CENSORED_MAX = 0.01
+"""Up to this fraction of a point's trials may reach the time limit, and count with that limit."""
 
 
 class State(IntEnum):
-    """Whether a setting has a value in a condition, or else why it has none."""
+    """Whether a configuration has a value in a condition, or else why it has none."""
 
     KNOWN = 0
     CENSORED = 1
@@ -57,11 +62,18 @@ def wanted_points(result: SweepColumns, filters: Sequence[Condition]) -> Bools:
 
 
 class Cells:
-    """Reads the columns of the results in the shape of a table of points."""
+    """Reads the columns of the results in the shape of a table of points.
 
-    def __init__(self, result: SweepColumns, points: Ints) -> None:
+    If at most the fraction `censored_max` of a point's trials is censored, those trials count with
+    the values that they had at the time limit.
+    """
+
+    def __init__(
+        self, result: SweepColumns, points: Ints, censored_max: float = CENSORED_MAX
+    ) -> None:
         self._result = result
         self._points = points
+        self._censored_max = censored_max
         finished = result["point"].astype(np.int64)
         # The last place stands for the points without a row, including ABSENT.
         places = np.full(result.spec.size + 1, finished.size)
@@ -71,13 +83,46 @@ class Cells:
     def of(self, column: Floats | Bools | Ints, missing: float) -> Any:
         return np.append(column, missing)[self._places]
 
+    @cached_property
+    def censored(self) -> Floats:
+        """The fraction of each point's trials that are censored."""
+        fractions: Floats = self.of(self._result["censored"] / self._result["trials"], 0)
+        return fractions
+
+    def is_bound(self, name: str) -> Bools:
+        """Return whether censored trials make each point's estimate a lower bound."""
+        if Metric.of(name).column not in METRICS:
+            return np.zeros(self._points.shape, dtype=bool)
+        is_rarely_censored = (self.censored > 0) & (self.censored <= self._censored_max)
+        is_unknown: Bools = np.isnan(self.of(self._result[name], 0))
+        return is_rarely_censored & (self.censored < 1) & is_unknown
+
     def estimates(self, name: str) -> Estimates:
-        low, high = self._result.interval_of(name) or (name, name)
-        return Estimates(*(self.of(self._result[end], np.nan) for end in (name, low, high)))
+        ends = self._result.interval_of(name) or (name, name)
+        value, low, high = (self.of(self._result[column], np.nan) for column in (name, *ends))
+        is_bound = self.is_bound(name)
+        if is_bound.any():
+            value[is_bound] = self._bounds(name, is_bound)
+            # Only the lower end is stored. An open upper end would tie the point with all others.
+            low[is_bound] = np.fmin(low, value)[is_bound]
+            high[is_bound] = (2 * value - low)[is_bound]
+        return Estimates(value, low, high)
+
+    def _bounds(self, name: str, is_bound: Bools) -> Floats:
+        metric = Metric.of(name)
+        if metric.statistic == "mean":  # This bound is stored, whereas others need the histograms.
+            means: Floats = self.of(self._result[f"{metric.column}.restricted_mean"], np.nan)
+            return means[is_bound]
+        points = self._points[is_bound].tolist()
+        bounds = self._result.table.bounds(name, points, [None] * len(points))
+        return np.array([bounds.get(point, np.nan) for point in points])
 
     def limit(self, rule: Condition) -> Limit:
+        estimates = self.estimates(rule.column)
         is_met = self.of(self._result.table.meet([rule])[0], False)
-        return Limit(rule, self.estimates(rule.column), is_met)
+        is_bound = self.is_bound(rule.column) & ~np.isnan(estimates.value)
+        is_met[is_bound] |= np.array(rule.holds(estimates.value[is_bound].tolist()), dtype=bool)
+        return Limit(rule, estimates, is_met)
 
     def states(self, name: str) -> Ints:
         result = self._result
@@ -95,6 +140,8 @@ class Cells:
         finished[result.is_leaderless()] = State.CENSORED
         finished[means_nothing(result, name)] = State.UNMEASURED
         states: Ints = self.of(finished, State.UNFINISHED)
+        states[(states == State.CENSORED) & self.is_bound(name)] = State.KNOWN
+        states[(states == State.KNOWN) & (self.censored > self._censored_max)] = State.CENSORED
         states[np.isin(self._points, list(result._store.failures()))] = State.FAILED
         states[self._points == ABSENT] = State.EXCLUDED
         return states

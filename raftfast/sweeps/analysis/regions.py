@@ -5,6 +5,7 @@ The single best point of a sample says little, because it is also lucky in all i
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -97,13 +98,20 @@ def _widest(name: str, key: Floats, qualifies: Bools) -> Region | None:
 def best_bins(
     keys: Mapping[str, Bins], places: Places, values: Floats, largest: bool
 ) -> Region | None:
-    """Choose the bin with the best median for one key after another, while enough points remain."""
+    """Choose the bin with the best median for one key after another, while all bins compare.
+
+    If only some bins of the first key have enough points, the region has no values.
+    """
     sign = -1 if largest else 1
     costs = np.nan_to_num(sign * values, nan=np.inf)
-    chosen = {}
+    chosen: dict[str, Any] = {}
     for key, bins in keys.items():
         parts = _parts(bins, places)
         if len(parts) < 2:
+            break
+        if any(i not in parts for i, value in enumerate(bins.values) if value is not None):
+            if not chosen:
+                return Region({}, 0, math.nan)
             break
         # The mean breaks the ties of a share whose median is 0.
         *_, best = min((np.median(costs[part]), costs[part].mean(), i) for i, part in parts.items())

@@ -1,0 +1,77 @@
+"""Explains why a configuration of a sweep does not qualify."""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+
+from ..._util.wording import amount, number
+from ...sweeps.analysis.cells import NEEDLESS, State, is_from_stalls
+from ...sweeps.analysis.limits import Limit
+from ...sweeps.analysis.stability import Flaw
+from .setting_names import SettingNames, limited_figure, percent, quantity
+
+WHY_UNKNOWN = {
+    State.CENSORED: "too many trials reached the time limit",
+    State.UNMEASURED: "the trials cannot measure the {}",
+    State.UNFINISHED: "a point is not finished",
+    State.FAILED: "a point has failed",
+    State.EXCLUDED: "a combination is invalid or was not tried",
+}
+
+
+def rejection(names: SettingNames, row: int) -> str:
+    """Return a clause such as "it cannot keep a leader at latency_ms = 300"."""
+    answer = names.answer
+    if not answer.is_safe[row]:
+        return "a trial violated safety"
+    states = answer.states[row]
+    if (states == State.CENSORED).any():
+        column = int(np.where(states == State.CENSORED, answer.censored[row], -1).argmax())
+        fraction = number(100 * answer.censored[row, column])
+        return f"{fraction} % of its trials reach the time limit{names.within(column)}"
+    if (states != State.KNOWN).any():
+        column = int(states.argmax())
+        why = WHY_UNKNOWN[State(states[column])].format(quantity(answer.by))
+        return f"it has no result{names.within(column)}, because {why}"
+    missed = [limit for limit in answer.limits if not limit.is_met[row].all()]
+    if missed:
+        return _missed_limit(names, row, max(missed, key=lambda limit: limit.excess[row].max()))
+    if row in answer.unstable:
+        return _instability(names, answer.unstable[row])
+    return f"its {quantity(answer.by)} is unknown"
+
+
+def _missed_limit(names: SettingNames, row: int, limit: Limit) -> str:
+    column = limit.worst(row)
+    value = limit.estimates.value[row, column]
+    name = limit.rule.column
+    is_same_for_all = names.are_faults and is_from_stalls(name)
+    within = "" if is_same_for_all else names.within(column)
+    if math.isnan(value):
+        return f"its {quantity(name)} is unknown{within}"
+    if name == NEEDLESS:
+        count = amount(value) if value >= 1000 else limited_figure(value, limit)
+        return f"it causes {count} needless elections a month{within}"
+    return f"its {quantity(name)} is {limited_figure(value, limit)}{within}"
+
+
+def _instability(names: SettingNames, flaw: Flaw) -> str:
+    stability = flaw.stability
+    within = names.within(flaw.condition)
+    if stability.error:
+        return f"its stability check failed{within} ({stability.error})"
+    if math.isinf(stability.needless_per_month):
+        return f"it cannot keep a leader{within}"
+    if not stability.replaces_leader:
+        return (
+            f"it finds no lasting leader after {percent(stability.leaderless)} of crashes{within}"
+        )
+    count = amount(float(f"{stability.needless_per_month:.2g}"))
+    if count == "1":  # Two digits would hide that the limit is exceeded.
+        count = f"{stability.needless_per_month:.3f}"
+    return (
+        f"it causes about {count} needless elections a month{within} (assuming one missed "
+        "heartbeat a day)"
+    )

@@ -1,0 +1,85 @@
+"""Finds the longest stall that a cluster's leader survives about 99 % of the time."""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+
+from ..._util.limits import NS_PER_MS
+from ...core import constants as c
+from ...scenarios.consistency import has_timely_heartbeats
+from ...scenarios.distributions import median_ms, share_above
+from ...scenarios.scenario import Scenario
+from ...scenarios.simulated import Simulated
+from .player import Player, episodes
+from .stability import HEARTBEATS_MAX, has_other_candidates
+from .stalls import MONTH_MS
+from .trials import Pilot
+
+_CLUSTERS = 40
+"""A cluster keeps the phases of its ticks, so the stalls are spread over this many clusters."""
+_FIRST_CLUSTERS = 12
+"""If no stall deposes a leader in this many clusters, the other clusters are not simulated."""
+_EPISODES = np.array(5 * [*[c.FAULT_PAUSE] * 4, c.FAULT_CRASH])
+"""The episodes of one cluster. The crashes vary the leader, and the timeouts that servers keep."""
+_STALLS = _CLUSTERS * int((_EPISODES == c.FAULT_PAUSE).sum())
+_DEPOSED_MAX = _STALLS // 100
+_TIMEOUTS_TRIED = 4
+"""A leader that survives a stall of this many timeouts is taken to survive any stall."""
+_RESOLUTION = 0.02
+SHORTEST_MS = 1.0
+
+
+def tolerated_stall_ms(cluster: Scenario, at_most_ms: float = math.inf) -> float:
+    """Return the length of the longest tolerated stall, or `at_most_ms` if that is tolerated."""
+    if not has_timely_heartbeats(cluster.timeouts, cluster.node):
+        return 0.0
+    if not has_other_candidates(cluster):
+        return at_most_ms
+    player = Player(cluster, has_writes=False, heartbeats_max=HEARTBEATS_MAX)
+    pilot = Pilot(player, cluster.seed, 1)
+    if pilot.is_unstable:
+        return 0.0
+    longest_ms = _TIMEOUTS_TRIED * player.timeout_ns / NS_PER_MS
+    high_ms = min(at_most_ms, longest_ms)
+    if _is_tolerated(high_ms, player, cluster.seed):
+        return at_most_ms
+    low_ms = 0.0
+    while high_ms - low_ms > _RESOLUTION * high_ms and high_ms > SHORTEST_MS:
+        middle_ms = (low_ms + high_ms) / 2
+        if _is_tolerated(middle_ms, player, cluster.seed):
+            low_ms = middle_ms
+        else:
+            high_ms = middle_ms
+    return low_ms
+
+
+def _is_tolerated(stall_ms: float, player: Player, seed: int) -> bool:
+    planned = episodes(_EPISODES, np.zeros(_EPISODES.size), stall_ms * NS_PER_MS)
+    deposed = 0
+    for trial in range(_CLUSTERS):
+        if trial == _FIRST_CLUSTERS and not deposed:
+            break
+        rows, played = player.play(seed, trial, planned)
+        is_stall = _EPISODES[:played] == c.FAULT_PAUSE
+        deposed += int(np.count_nonzero(rows[:played][is_stall, c.EPISODE_CHANGES]))
+        if deposed > _DEPOSED_MAX:
+            return False
+    return True
+
+
+def has_spikes(cluster: Simulated, tolerated_ms: float) -> bool:
+    """Return whether a month has any heartbeat that is late by half of the tolerated stall.
+
+    Long runs simulate only some thousand heartbeats, so they miss the effect of rare delays.
+    """
+    network = cluster.network
+    delays = [network.latency_ms, cluster.node.process_ms]
+    delays += [link.latency_ms for link in network.link]
+    heartbeats = cluster.cluster.nodes * MONTH_MS / cluster.timeouts.heartbeat_ms
+    for delay in filter(None, delays):
+        late_ms = median_ms(delay) + tolerated_ms / 2
+        if heartbeats * share_above(delay, late_ms) >= 1:
+            return True
+    return False

@@ -1,0 +1,74 @@
+"""The results of a sweep's configurations, and the limits that they must meet.
+
+Every array has a row for each configuration and a column for each condition.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import numpy as np
+
+from ..._util.array_types import Bools, Floats
+from ..conditions import Condition
+
+
+class Estimates(NamedTuple):
+    """Values and the ends of their 95 % intervals. An unknown number is nan."""
+
+    value: Floats
+    low: Floats
+    high: Floats
+
+
+@dataclass(frozen=True)
+class Limit:
+    """A condition on results, with the figures that it applies to.
+
+    Attributes:
+        is_met: Whether each point meets the limit. A censored point may do so without a value.
+    """
+
+    rule: Condition
+    estimates: Estimates
+    is_met: Bools
+
+    @property
+    def is_upper(self) -> bool:
+        return not self.rule.sign.startswith(">")
+
+    @property
+    def bound(self) -> float:
+        """The number to compare with. Of a list of values, the smallest stands for all."""
+        return float(self.rule.operand if self.rule.is_order else min(self.rule.operand))
+
+    def worst(self, setting: int) -> int:
+        """Return the condition in which a setting has its worst value, or an unknown value."""
+        values = self.estimates.value[setting]
+        costs = np.nan_to_num(values if self.is_upper else -values, nan=np.inf)
+        return int(np.lexsort([costs, ~self.is_met[setting]])[-1])
+
+    @property
+    def is_surely_met(self) -> Bools:
+        """Whether the whole interval meets the limit."""
+        if not self.rule.is_order:
+            return self.is_met
+        if self.is_upper:
+            return self.is_met & (self.estimates.high <= self.bound)
+        return self.is_met & (self.estimates.low >= self.bound)
+
+    @property
+    def may_be_met(self) -> Bools:
+        """Whether a part of the interval meets the limit."""
+        if not self.rule.is_order:
+            return self.is_met
+        if self.is_upper:
+            return self.is_met | (self.estimates.low < self.bound)
+        return self.is_met | (self.estimates.high > self.bound)
+
+    @property
+    def excess(self) -> Floats:
+        """The distance by which each point misses the limit, as a share of the limit."""
+        distance = np.abs(self.estimates.value - self.bound) / (abs(self.bound) or 1)
+        return np.where(self.is_met, 0, np.nan_to_num(distance, nan=np.inf))

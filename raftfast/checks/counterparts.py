@@ -17,13 +17,14 @@ from ..scenarios import builtin
 from ..scenarios.faults import fault_of, with_time_unit
 from ..scenarios.preset import is_before
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import FORMULA, STRATEGY, TIME_UNIT
+from ..scenarios.schema import EVENTS, FORMULA, STRATEGY, TIME_UNIT
 from ..sweeps.specs.identity import KeyChange
 from ..version import VERSION
 from .baseline import UNNAMED, Baseline, main_name
 from .record import PLACES, Reference, changes, key_differences
 
 _OTHER_EXPERIMENT = "the experiment differs in {}: {} in the baseline, {} now"
+_CORRECTED_PARTS = {FORMULA: "strategy", EVENTS: "built-in scenario"}
 _TRIALS_MAX = 4_000_000
 """The maximum number of trials in a baseline record, unless the new run has at least as many.
 
@@ -88,7 +89,7 @@ def reference_of(baseline: Baseline, scenario: Scenario, *, changed: bool) -> Re
         raise BaselineError(f"{where} {problem} with -n {record.trials}")
     others: list[KeyChange | str] = []
     for change in corrected:
-        subject = "strategy" if change.key == FORMULA else "preset"
+        subject = _CORRECTED_PARTS.get(change.key, "preset")
         others.append(change._replace(note=f"raftfast corrected the {subject}"))
     code = scenario.timeouts.code
     if code is not None and not own and record.scenario.get(STRATEGY) not in code.references:

@@ -89,6 +89,19 @@ def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = 
     return _BUILTIN[name](cluster, unit_ms)
 
 
+def with_learners_counted(name: str, cluster: Cluster, unit_ms: float) -> Any:
+    """Return the events of a built-in scenario before 0.10.0, or None if they were as they are now.
+
+    Those releases counted learners towards a majority.
+    """
+    from msgspec.structs import replace
+
+    if not cluster.learners or name not in (sites.SITE_LOSS, "partition-heal"):
+        return None
+    earlier = tables(name, replace(cluster, learners=()), unit_ms)["scenario"]["event"]
+    return None if earlier == tables(name, cluster, unit_ms)["scenario"]["event"] else earlier
+
+
 def unit_behind(name: str, values: Tables, likely_ms: float) -> float:
     """Return the unit with which a built-in scenario gave the stored `values`.
 
@@ -165,7 +178,8 @@ def _in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables
 
 def _partition_heal(cluster: Cluster, unit_ms: float) -> Tables:
     """A partition separates a majority from the other servers for {10}."""
-    majority = list(range(cluster.nodes // 2 + 1))
+    voters = cluster.voters
+    majority = list(voters[: len(voters) // 2 + 1])
     return _steady(40 * unit_ms, _partition(majority, 10 * unit_ms, 10 * unit_ms))
 
 
@@ -222,7 +236,12 @@ def _rolling_upgrade(cluster: Cluster, unit_ms: float) -> Tables:
 def _site_loss(cluster: Cluster, unit_ms: float) -> Tables:
     """The largest possible minority, including the leader, is down for {10}."""
     leader = _leader(cluster, min)
-    site = [(leader + i) % cluster.nodes for i in range((cluster.nodes - 1) // 2)]
+    voters = sorted(cluster.voters, key=lambda server: (server - leader) % cluster.nodes)
+    if len(voters) < 3:
+        raise Origin("scenario").wrong(
+            sites.SITE_LOSS, f"needs 3 or more voters, not {len(voters)}"
+        )
+    site = voters[: (len(voters) - 1) // 2]
     return {**_outage_of(site, unit_ms), "cluster": {"leader": leader}}
 
 

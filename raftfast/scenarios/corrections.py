@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from .event_overlaps import has_interfering_events
 from .preset import is_before
 from .round_trips import round_trip_ms
+from .scenario import Scenario
 from .simulated import Simulated
 
 _OUTAGE_METRICS = (
@@ -20,9 +22,17 @@ _OUTAGE_METRICS = (
 )
 
 
-def corrected_rules(simulated: Simulated, version: str, metric: str = "digest") -> Iterator[str]:
+LATEST = "0.10.0"
+"""The last release that corrected a rule."""
+
+
+def corrected_rules(simulated: Scenario, version: str, metric: str = "digest") -> Iterator[str]:
     """Yield the name of each rule that was corrected after `version`, and can change the metric."""
     counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
+    if is_before(version, "0.10.0") and has_interfering_events(simulated):
+        yield "the end of an event, which now undoes only that event"
+    if is_before(version, "0.10.0") and simulated._with_learners_counted():
+        yield "the built-in scenario, which now counts only voters towards a majority"
     if is_before(version, "0.8.0") and _may_check_before_response(simulated):
         yield "the start of a running cluster, whose leader now awaits the responses in flight"
     if is_before(version, "0.7.0") and counts_messages and _delays_ignored_requests(simulated):

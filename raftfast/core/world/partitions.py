@@ -6,7 +6,7 @@ from ..config import EngineConfig
 from ..constants import *
 from ..primitives.arrays import integers
 from ..primitives.functions import random_key
-from .network import Network
+from .holds import Holds
 
 
 class Partitions:
@@ -17,8 +17,9 @@ class Partitions:
     server was chosen for that group when the partition began, unless `server` is NONE.
     """
 
-    def __init__(self, network: Network, config: EngineConfig) -> None:
-        self.network = network
+    def __init__(self, holds: Holds, config: EngineConfig) -> None:
+        self.holds = holds
+        self.network = self.holds.network
         self.rng = self.network.rng
         self.trace_buffer = self.network.trace_buffer
         self.nodes = config.nodes
@@ -41,14 +42,14 @@ class Partitions:
                 self.groups[start + i] = 1
                 missing -= 1
 
-    def cut(self, start: int, server: int, group: int, by: int) -> None:
-        """Block all links between different groups if `by` is 1, or unblock them if it is -1."""
+    def cut(self, start: int, server: int, group: int, number: int, by: int) -> None:
+        """Hold all links between different groups if `by` is 1, or release them if it is -1."""
         for i in range(self.nodes):
             own_group = group if i == server else self.groups[start + i]
             for j in range(self.nodes):
                 other = group if j == server else self.groups[start + j]
                 if own_group != other:
-                    self.network.block_link(i, j, by)
+                    self.holds.cut(i, j, number, by)
 
     def trace(self, start: int, server: int, group: int, now: int) -> None:
         """Record each server's group in this partition, and its side under all current cuts."""

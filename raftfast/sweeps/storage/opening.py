@@ -14,6 +14,7 @@ from operator import itemgetter
 from ..._util.aliases import FilePath
 from ..._util.arguments import for_caller, naming_arguments
 from ...errors import InputError, Notice, RunError
+from ...scenarios.preset import is_before
 from ...scenarios.schema import TIME_UNIT
 from ...statistics.histograms import rows
 from ...version import VERSION
@@ -250,6 +251,11 @@ def merge(out: FilePath, parts: Sequence[FilePath]) -> SweepResult:
 
 def _copy(source: Store, store: Store) -> None:
     """Copy the points that are missing from `store`, or that have more trials in `source`."""
+    # A resumed sweep finds corrected results by the version of the oldest trials.
+    version = source.meta.definition()["version"]
+    if is_before(version, store.meta.definition()["version"]):
+        with store.file.writing():
+            store.file.set_meta("version", version)
     theirs = source.header()
     trials = theirs.index("trials")
     digest = theirs.index("digest")

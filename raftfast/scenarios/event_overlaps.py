@@ -1,0 +1,92 @@
+"""Finds scripts in which one event can disturb the end of another.
+
+Before 0.10.0, the end of an event applied the opposite action, and a crash or a pause of a server
+that already had that fault was dropped. Only the scripts that this module finds have changed since.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from functools import lru_cache
+
+from .caveats import begins_too_late
+from .distributions import share_above
+from .fault_events import RANDOM_SIDES, group_numbers
+from .schema import Event
+from .simulated import Simulated
+
+_CUTS = ("isolate", "partition", "block")
+_RELEASED_BY = {"crash": ("restart",), "pause": ("resume", "crash")}
+_ROUNDING_MS = 1e-5
+_REPEATED_MS = (1e-6, math.inf)  # A repetition practically never falls on the first nanosecond.
+
+
+def has_interfering_events(simulated: Simulated) -> bool:
+    horizon_ms = simulated.stop.horizon_ms
+    events = [event for event in simulated.scenario.event if not begins_too_late(event, horizon_ms)]
+    has_spare_servers = len(simulated.cluster.running) > 2
+    return _do_interfere(tuple(events), has_spare_servers)
+
+
+@lru_cache(maxsize=64)  # The points of a sweep share their scripts.
+def _do_interfere(events: Sequence[Event], has_spare_servers: bool) -> bool:
+    may_lack_servers = not has_spare_servers or any(event.do == "crash" for event in events)
+    for place, event in enumerate(events):
+        if event.for_ms is None and event.groups != RANDOM_SIDES:
+            continue
+        others = [*events[:place], *events[place + 1 :]]
+        if event.do in _RELEASED_BY and _is_server_held_again(event, others):
+            return True
+        if event.do in ("isolate", "partition") and _is_link_cut_again(event, others):
+            return True
+        if event.do == "partition" and _may_lack_its_server(event, others, may_lack_servers):
+            return True
+    return False
+
+
+def _is_server_held_again(event: Event, others: Sequence[Event]) -> bool:
+    """Return whether a server can crash or pause again before the event's scheduled end."""
+    meeting = [other for other in others if _may_meet(event, other) and _may_share(event, other)]
+    may_end_early = any(other.do in _RELEASED_BY[event.do] for other in meeting)
+    if may_end_early and event.every_ms is not None:
+        return True
+    for other in meeting:
+        # A placeholder never chooses a server that is down.
+        spares_held_server = other.do == "crash" and isinstance(other.who, str)
+        if other.do == event.do and (may_end_early or not spares_held_server):
+            return True
+    return False
+
+
+def _is_link_cut_again(event: Event, others: Sequence[Event]) -> bool:
+    """Return whether a link can be unblocked, and cut again, before the event's scheduled end."""
+    actions = {other.do for other in others if _may_meet(event, other)}
+    return "unblock" in actions and (event.every_ms is not None or not actions.isdisjoint(_CUTS))
+
+
+def _may_lack_its_server(partition: Event, others: Sequence[Event], may_lack_servers: bool) -> bool:
+    """Return whether a partition can find no server for its placeholder, with any effect."""
+    members = list(group_numbers(partition))
+    has_placeholder = any(isinstance(member, str) for member in members)
+    if "leader" not in members and not (has_placeholder and may_lack_servers):
+        return False
+    has_other_cuts = partition.every_ms is not None or any(other.do in _CUTS for other in others)
+    return len(members) > 1 or has_other_cuts
+
+
+def _may_meet(event: Event, other: Event) -> bool:
+    """Return whether `other` can begin between the start of `event` and its scheduled end."""
+    earliest_ms, latest_ms = event.at_ms or _REPEATED_MS
+    other_earliest_ms, other_latest_ms = other.at_ms or _REPEATED_MS
+    if other_latest_ms < earliest_ms:
+        return False
+    gap_ms = other_earliest_ms - latest_ms - _ROUNDING_MS
+    return event.for_ms is None or gap_ms < 0 or share_above(event.for_ms, gap_ms) > 0
+
+
+def _may_share(event: Event, other: Event) -> bool:
+    """Return whether two events can act on the same server."""
+    if isinstance(event.who, tuple) and isinstance(other.who, tuple):
+        return not set(event.who).isdisjoint(other.who)
+    return True

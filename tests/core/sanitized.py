@@ -25,6 +25,7 @@ from ..support import rules, shortcut_scenarios, shortcuts
 from ..support.columns import columns
 from ..support.examples import SEED, examples
 from ..support.scenarios import scenarios
+from . import test_holds, test_quiet_code
 
 EXAMPLES = examples(6)
 SERVERS = [int(nodes) for nodes in os.environ.get("RAFTFAST_SERVERS", "3,14").split(",")]
@@ -71,6 +72,17 @@ def test_clusters_that_run_for_long(generator) -> None:
     cases = shortcuts.scenarios(generator, 0)
     for scenario, first in islice(cases, EXAMPLES):
         shortcuts.compare(scenario, first, 2, 0)
+
+
+def test_rules_and_classes_beside_skipped_heartbeats() -> None:
+    for seed in range(2 * EXAMPLES):
+        with suppress(InputError):  # A strategy may return an invalid timeout.
+            run(test_quiet_code.random_scenario(seed), 1)
+
+
+def test_events_that_overlap() -> None:
+    for seed in range(10 * EXAMPLES):
+        run(Scenario.from_dict(test_holds.random_script(seed)), 2)
 
 
 @settings(max_examples=EXAMPLES, suppress_health_check=list(HealthCheck))

@@ -59,6 +59,7 @@ def test_a_built_in_option_as_a_rule_gives_the_same_results(rule, option, pre_vo
     assert rows(plain, trials) != built_in
 
 
+@pytest.mark.filterwarnings("ignore:Empty overrides no method")
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", preset.names())
 def test_empty_rules_change_nothing(name):

@@ -1,0 +1,113 @@
+"""Describes a server and a message to the user's rules, as the classes of `raftfast.rules`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ..constants import *
+from ..primitives.arrays import integers
+from ..primitives.functions import gil, kind_of, payload_of, sender_of, to_float
+from .custom_timeouts import CustomTimeouts
+
+
+class RuleArguments:
+    """Builds the arguments of a rule. The packets that it gets carry no notes."""
+
+    def __init__(self, strategy: CustomTimeouts) -> None:
+        self.strategy = strategy
+        self.raft = strategy.raft
+        self.log_lengths = integers(self.raft.nodes)
+        self.distinct_logs = 0
+        self.server_type: Any = None
+        self.request_type: Any = None
+        self.response_type: Any = None
+        self.set_type: Any = None
+        self.no_voters: Any = None
+        self.method_names: Any = None
+        self.role_names: Any = None
+        self.server_ids: Any = None
+        self.priorities: Any = None
+        self.divide_exactly: Any = None
+
+    def connect(self, caller: Any) -> None:
+        """Take from a `RuleCaller` what the core cannot import."""
+        self.server_type = caller.server_type
+        self.request_type = caller.request_type
+        self.response_type = caller.response_type
+        self.set_type = caller.set_type
+        self.no_voters = self.set_type()
+        self.method_names = caller.method_names
+        self.role_names = caller.role_names
+        self.server_ids = caller.server_ids
+        self.priorities = caller.priorities
+        self.divide_exactly = caller.divide_exactly
+        self.distinct_logs = len(caller.log_lengths)
+        for i in range(self.distinct_logs):
+            self.log_lengths[i] = int(caller.log_lengths[i])
+
+    def server(
+        self, method: int, server: int, response: int, now: int, u: float, actions: Any
+    ) -> Any:
+        """Return the `Server` for a call. `response` is the packet at hand, or NONE."""
+        granted = self.no_voters
+        refused = self.no_voters
+        if self.raft.is_campaigning(server):
+            granted = self.voters_with(ANSWER_GRANTED, server, response)
+            refused = self.voters_with(ANSWER_REFUSED, server, response)
+        now_ms = self.in_ms(now + self.strategy.skipped_ns)
+        heard_ms = self.in_ms(self.raft.contact[server] + self.strategy.skipped_ns)
+        return self.server_type(
+            server,
+            self.role_names[self.raft.role[server]],
+            self.raft.term[server],
+            self.server_ids[self.raft.voted_for[server]],
+            self.server_ids[self.raft.leader[server]],
+            self.log_of(self.raft.log[server]),
+            now_ms,
+            heard_ms,
+            u,
+            self.priorities,
+            granted,
+            refused,
+            self.method_names[method],
+            actions,
+        )
+
+    def request(self, packet: int, term: int, note: Any) -> Any:
+        is_pre_vote = kind_of(packet) == PACKET_PRE_VOTE_REQUEST
+        log = self.log_of(payload_of(packet) & (TRANSFER_FLAG - 1))
+        is_transfer = payload_of(packet) >= TRANSFER_FLAG
+        return self.request_type(sender_of(packet), term, is_pre_vote, log, is_transfer, note)
+
+    def response(self, packet: int, note: Any) -> Any:
+        is_pre_vote = kind_of(packet) == PACKET_PRE_VOTE_RESPONSE
+        is_granted = payload_of(packet) != 0
+        return self.response_type(sender_of(packet), is_pre_vote, is_granted, note)
+
+    def in_ms(self, time_ns: int) -> float:
+        if -EXACT_FLOAT_MAX <= time_ns <= EXACT_FLOAT_MAX:
+            return to_float(time_ns) / MILLISECOND_NS
+        with gil:  # C would round twice.
+            return float(self.divide_exactly(time_ns))
+
+    def voters_with(self, answer: int, server: int, response: int) -> Any:
+        voters: Any = []
+        for voter in range(self.raft.nodes):
+            if self.answer_of(server, voter, response) == answer:
+                voters.append(voter)
+        return self.set_type(voters) if voters else self.no_voters
+
+    def answer_of(self, server: int, voter: int, response: int) -> int:
+        """Return a voter's ANSWER_ constant, as if `response` (or NONE) were already counted."""
+        answer = self.raft.answer_of(server, voter)
+        if voter == server or answer == ANSWER_GRANTED:
+            return ANSWER_GRANTED
+        if response != NONE and sender_of(response) == voter:
+            return ANSWER_GRANTED if payload_of(response) else ANSWER_REFUSED
+        return answer
+
+    def log_of(self, position: int) -> int:
+        """Convert a log's position, which is 0 for the shortest log even if it has entries."""
+        if position < self.distinct_logs:
+            return self.log_lengths[position]
+        return self.log_lengths[self.distinct_logs - 1] + position

@@ -17,14 +17,14 @@ from ..scenarios import builtin
 from ..scenarios.faults import fault_of, with_time_unit
 from ..scenarios.preset import is_before
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import EVENTS, FORMULA, STRATEGY, TIME_UNIT
+from ..scenarios.schema import EVENTS, FORMULA, PARAMETERS, STRATEGY, TIME_UNIT
 from ..sweeps.specs.identity import KeyChange
 from ..version import VERSION
 from .baseline import UNNAMED, Baseline, main_name
 from .record import PLACES, Reference, changes, key_differences
 
 _OTHER_EXPERIMENT = "the experiment differs in {}: {} in the baseline, {} now"
-_CORRECTED_PARTS = {FORMULA: "strategy", EVENTS: "built-in scenario"}
+_CORRECTED_PARTS = {FORMULA: "strategy", PARAMETERS: "strategy", EVENTS: "built-in scenario"}
 _TRIALS_MAX = 4_000_000
 """The maximum number of trials in a baseline record, unless the new run has at least as many.
 

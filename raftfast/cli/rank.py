@@ -182,7 +182,8 @@ def command(
     if settings.trials:
         options["trials"] = settings.trials
     try:
-        with reporting(0, "fits") as progress:
+        # Fits differ a hundredfold in their duration, so their number does not tell the time left.
+        with reporting(0, "fits", may_end_early=True) as progress:
             board = rank(
                 base,
                 strategy,

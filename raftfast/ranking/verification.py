@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from .. import engine
+from .._util.aliases import Progress
 from .._util.limits import NS_PER_MS, ns
 from .._util.processes import each_result
 from ..core import constants as c
@@ -142,7 +143,11 @@ class Verification:
 
 
 def verified(
-    scenarios: Mapping[str, Scenario], fits: Mapping[str, Fitted], limit: float, jobs: int | None
+    scenarios: Mapping[str, Scenario],
+    fits: Mapping[str, Fitted],
+    limit: float,
+    jobs: int | None,
+    progress: Progress | None = None,
 ) -> Verification:
     """Audit a fitted strategy in each environment, and search faults once for each cluster size."""
     found = Verification((), {})
@@ -157,14 +162,16 @@ def verified(
         if known and scenario.protocol.pre_vote == "off":
             found = replace(found, flaw=known.flaw)
         if not found.stuck and scenario.cluster.nodes not in found.scopes:
-            found = _with_faults(found, scenario, jobs)
+            found = _with_faults(found, scenario, jobs, progress)
             if found.stuck and (cured := _with_pre_vote(scenario)):
-                again = _with_faults(Verification((), {}), cured, jobs)
+                again = _with_faults(Verification((), {}), cured, jobs, progress)
                 found = replace(found, pre_vote_helps=not (again.stuck or again.shared_faults))
     return found
 
 
-def _with_faults(found: Verification, scenario: Scenario, jobs: int | None) -> Verification:
+def _with_faults(
+    found: Verification, scenario: Scenario, jobs: int | None, progress: Progress | None
+) -> Verification:
     """Find the worst of the smallest faults under which the strategy is stuck."""
     judge = Judge(scenario)
     faults, scope = judge.faults()
@@ -177,7 +184,9 @@ def _with_faults(found: Verification, scenario: Scenario, jobs: int | None) -> V
     uniform = Judge(scenario.replace(**{SCALE: scale}).with_strategy("uniform"))
     blame = partial(_blame, judge, uniform)
     with closing(each_result(blame, faults, jobs, in_order=True)) as blamed:
-        for forms, (fault, is_shared) in blamed:
+        for tried, (forms, (fault, is_shared)) in enumerate(blamed, 1):
+            if progress:
+                progress(tried, len(faults))
             worst = found.stuck
             if worst and (worst.unavailable == 1 or forms[0].size > worst.fault.size):
                 break

@@ -6,7 +6,7 @@ import io
 import random
 import re
 from collections.abc import Callable, Iterator
-from contextlib import redirect_stdout, suppress
+from contextlib import closing, redirect_stdout, suppress
 from copy import deepcopy
 from functools import partial
 from typing import Any, NamedTuple
@@ -26,6 +26,7 @@ from .worker import Worker
 _TRIALS = 20
 _CALLS = 2000
 _HEARTBEATS = 200
+_GENERATORS = random.Random, np.random.RandomState, np.random.Generator
 _ADDRESS = re.compile(r" at 0x\w+")
 
 
@@ -38,19 +39,19 @@ class _Call(NamedTuple):
 class _Recorder:
     """Stands in for one server's instance of a strategy, and keeps the calls of its methods."""
 
-    def __init__(self, maker: Callable[[], Any], fixes_randomness: bool) -> None:
+    def __init__(self, maker: Callable[[], Any], generators: _Generators | None) -> None:
         self.calls: list[_Call] = []
-        self._fixes_randomness = fixes_randomness
-        if fixes_randomness:
-            _seed_generators(None)  # The constructor may draw, too.
+        self._generators = generators
+        if generators:
+            generators.seed(None)  # The constructor may draw, too.
         self._instance = maker()
 
     def __getattr__(self, method: str) -> Callable[..., Any]:
         return partial(self.call, method)
 
     def call(self, method: str, *arguments: Any) -> Any:
-        if self._fixes_randomness:
-            _seed_generators(self._instance)
+        if self._generators:
+            self._generators.seed(self._instance)
         if method == "timeout_ms":
             wait_ms = self._instance.timeout_ms(*arguments)
             self.calls.append(_Call(method, arguments, f"{float(wait_ms):g} ms"))
@@ -71,10 +72,29 @@ def _without_addresses(action: _Action) -> str:
     return f"{action.name}({_ADDRESS.sub('', arguments)})"
 
 
-def _seed_generators(instance: Any) -> None:
-    """Seed the global random generators, and those that an instance can reach by a name."""
-    random.seed(0)
-    np.random.seed(0)
+class _Generators:
+    """Seeds the user's random generators, and gives them their states back when it is closed."""
+
+    def __init__(self) -> None:
+        self._states: dict[int, tuple[Any, Any]] = {}
+
+    def seed(self, instance: Any) -> None:
+        """Seed the global generators, and those that an instance can reach by a name."""
+        for generator in (random, np.random, *_named_generators(instance)):
+            if id(generator) not in self._states:
+                self._states[id(generator)] = generator, _state_of(generator)
+            if isinstance(generator, np.random.Generator):
+                _set_state(generator, type(generator.bit_generator)(0).state)
+            else:
+                generator.seed(0)
+
+    def close(self) -> None:
+        # Generators can share their state, so the earliest record must be restored last.
+        for generator, state in reversed(self._states.values()):
+            _set_state(generator, state)
+
+
+def _named_generators(instance: Any) -> Iterator[Any]:
     methods = [getattr(instance, name, None) for name in ("timeout_ms", *METHODS)]
     namespaces = (
         getattr(instance, "__dict__", {}),
@@ -83,10 +103,25 @@ def _seed_generators(instance: Any) -> None:
     )
     for namespace in namespaces:
         for value in namespace.values():
-            if isinstance(value, random.Random | np.random.RandomState):
-                value.seed(0)
-            elif isinstance(value, np.random.Generator):
-                value.bit_generator.state = type(value.bit_generator)(0).state
+            if isinstance(value, _GENERATORS) and not isinstance(value, random.SystemRandom):
+                yield value
+
+
+def _state_of(generator: Any) -> Any:
+    if isinstance(generator, np.random.Generator):
+        return generator.bit_generator.state
+    if hasattr(generator, "get_state"):
+        return generator.get_state(legacy=False)
+    return generator.getstate()
+
+
+def _set_state(generator: Any, state: Any) -> None:
+    if isinstance(generator, np.random.Generator):
+        generator.bit_generator.state = state
+    elif hasattr(generator, "set_state"):
+        generator.set_state(state)
+    else:
+        generator.setstate(state)
 
 
 class Difference(NamedTuple):
@@ -101,18 +136,21 @@ def first_difference(scenario: Simulated, *, fixes_randomness: bool) -> Differen
     config = engine_config(scenario)
     makers = config.strategy.function().makers
     # The real run shows the prints and reports the errors.
-    with redirect_stdout(io.StringIO()):
-        recorded = _record(config, scenario.seed, fixes_randomness)
+    with redirect_stdout(io.StringIO()), closing(_Generators()) as restored:
+        generators = restored if fixes_randomness else None
+        recorded = _record(config, scenario.seed, generators)
         # Replaying one server after another also reveals state that the servers share.
         for server, recorder in sorted(recorded, key=lambda pair: pair[0]):
-            replayed = _outcomes(makers[server], recorder.calls, fixes_randomness)
+            replayed = _outcomes(makers[server], recorder.calls, generators)
             for call, outcome in zip(recorder.calls, replayed, strict=False):
                 if outcome != call.outcome:
                     return Difference(server, call.method, call.outcome, outcome)
     return None
 
 
-def _record(config: EngineConfig, seed: int, fixes_randomness: bool) -> list[tuple[int, _Recorder]]:
+def _record(
+    config: EngineConfig, seed: int, generators: _Generators | None
+) -> list[tuple[int, _Recorder]]:
     """Begin the first trials, and return each instance of the strategy with its server."""
     limit_ns = min(config.limit_ns, _HEARTBEATS * config.heartbeat_ns)
     # Without a crash, a running cluster would never ask for a candidate's timeout.
@@ -120,7 +158,7 @@ def _record(config: EngineConfig, seed: int, fixes_randomness: bool) -> list[tup
     recorded: list[tuple[int, _Recorder]] = []
 
     def make(server: int, maker: Callable[[], Any]) -> _Recorder:
-        recorder = _Recorder(maker, fixes_randomness)
+        recorder = _Recorder(maker, generators)
         recorded.append((server, recorder))
         return recorder
 
@@ -136,11 +174,11 @@ def _record(config: EngineConfig, seed: int, fixes_randomness: bool) -> list[tup
 
 
 def _outcomes(
-    maker: Callable[[], Any], calls: list[_Call], fixes_randomness: bool
+    maker: Callable[[], Any], calls: list[_Call], generators: _Generators | None
 ) -> Iterator[str]:
     """Make the same calls on a new instance, and yield their outcomes."""
     try:
-        replayer = _Recorder(maker, fixes_randomness)
+        replayer = _Recorder(maker, generators)
         for call in calls:
             replayer.call(call.method, *call.arguments)
             yield replayer.calls[-1].outcome

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from .event_overlaps import has_interfering_events
+from .named_strategies import beneath_rules
 from .preset import is_before
 from .round_trips import round_trip_ms
 from .scenario import Scenario
@@ -33,6 +34,10 @@ def corrected_rules(simulated: Scenario, version: str, metric: str = "digest") -
         yield "the end of an event, which now undoes only that event"
     if is_before(version, "0.10.0") and simulated._with_learners_counted():
         yield "the built-in scenario, which now counts only voters towards a majority"
+    if is_before(version, "0.10.0") and beneath_rules(simulated._resolved.given):
+        yield "the timeouts beside rules, which now follow the scenario's strategy"
+    if is_before(version, "0.10.0") and _has_instance_of_rules(simulated):
+        yield "an instance of Rules, of which each server now gets a copy"
     if is_before(version, "0.8.0") and _may_check_before_response(simulated):
         yield "the start of a running cluster, whose leader now awaits the responses in flight"
     if is_before(version, "0.7.0") and counts_messages and _delays_ignored_requests(simulated):
@@ -52,6 +57,11 @@ def corrected_rules(simulated: Scenario, version: str, metric: str = "digest") -
     can_fail = has_faults or outlasts_election or simulated.clients.lease != "none"
     if can_fail and metric.startswith(("digest", *_OUTAGE_METRICS)):
         yield "availability, which now needs a quorum that still supports the leader"
+
+
+def _has_instance_of_rules(simulated: Simulated) -> bool:
+    code = simulated.timeouts.code
+    return code is not None and code.has_rules and not code.is_class_or_function
 
 
 def _may_check_before_response(simulated: Simulated) -> bool:

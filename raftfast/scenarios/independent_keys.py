@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from . import heartbeat_share, range_parts, settings
 from .given import Given, Layer
 from .layers import merge_layers
-from .named_strategies import named
+from .named_strategies import NamedStrategy, beneath_rules, named
 from .rules import names_file, parse_value
 from .scenario import Scenario
-from .schema import DISTRIBUTIONS, PARAMETERS, checked
+from .schema import DISTRIBUTIONS, PARAMETERS, STRATEGY, checked
 
 _ELECTION = "timeouts.election_ms"
 _INDEPENDENT = {
@@ -96,9 +96,14 @@ class Template:
         table = replace(self.table, **fields)
         # A named strategy widens a fixed timeout.
         low_ms, high_ms = table.election_ms
-        if table.strategy in named() and low_ms == high_ms:
+        if self._named and low_ms == high_ms:
             return None
         return table
+
+    @cached_property
+    def _named(self) -> NamedStrategy | None:
+        kept = beneath_rules(merge_layers(self._layers))
+        return named().get(str(kept.values[STRATEGY]) if kept else self.table.strategy)
 
     @cached_property
     def _election(self) -> _Election | None:
@@ -107,8 +112,7 @@ class Template:
         merged = merge_layers(self._layers)
         if any(map(settings.is_setting, merged.values)) or heartbeat_share.is_used(merged):
             return None
-        strategy = named().get(self.table.strategy)
-        if strategy and strategy.widths:
+        if self._named and self._named.widths:
             return None
         for key in range_parts.RANGES:
             if key != _ELECTION and range_parts.deciding(merged, key):

@@ -1,22 +1,31 @@
-"""Finds the methods of a strategy that look like rules, but that raftfast would never call."""
+"""Finds mistakes in rules that would otherwise leave them without effect, and without an error."""
 
 from __future__ import annotations
 
+import ast
 import difflib
 import inspect
 import warnings
+from collections.abc import Iterator
+from functools import lru_cache
+from types import CodeType
 
 from .. import callbacks
+from .._util.error_messages import show
 from .._util.wording import joined
 from ..errors import InputError, Notice
-from ..rules import METHODS, Rules
+from ..rules import METHODS, ROLES, Rules
+from .code_contents import Contents, with_nested
 
 _CALLED = (*METHODS, "timeout_ms")
 _TYPO_SIMILARITY = 0.85  # "onRequest" is a typo, but "my_request" and "timeout" are helpers.
 
 
 def check_methods(strategy: object, name: str) -> None:
-    """Raise InputError if a rule has a wrong name or signature, or lacks the base class."""
+    """Raise InputError if a rule has a wrong name or signature, or lacks the base class.
+
+    Other likely mistakes get a warning.
+    """
     cls = strategy if isinstance(strategy, type) else type(strategy)
     methods = [member for member in dir(cls) if callable(getattr(cls, member, None))]
     if callbacks.has_rules(strategy):
@@ -24,6 +33,8 @@ def check_methods(strategy: object, name: str) -> None:
             _check_spelling(method, name)
         for method in METHODS:
             _check_parameters(cls, method, name)
+        for problem in _likely_mistakes(strategy, name):
+            warnings.warn(problem, Notice, stacklevel=2)
         return
 
     uncalled = [method for method in METHODS if method in methods]
@@ -59,3 +70,58 @@ def _check_parameters(cls: type, method: str, name: str) -> None:
         remedy = f"write {method}({', '.join(parameters)})"
         problem = f"{name}: {method} has the wrong parameters; {remedy}"
         raise InputError(problem, key="strategy") from None
+
+
+def _likely_mistakes(rules: object, name: str) -> Iterator[str]:
+    methods = {method: getattr(rules, method) for method in METHODS}
+    functions = {method: getattr(bound, "__func__", bound) for method, bound in methods.items()}
+    is_inherited = all(functions[method] is getattr(Rules, method) for method in METHODS)
+    if is_inherited and not callbacks.has_timeouts(rules):
+        yield f"{name} overrides no method, so it changes nothing; define {joined(METHODS, 'or')}"
+
+    roles = joined([show(role) for role in ROLES], "or")
+    for function in Contents(rules).functions:
+        for line, literal in _false_roles(function.__code__):
+            where = f"{function.__code__.co_filename}:{line}"
+            yield f"{where}: {name} compares me.role with {literal}, which is no role; use {roles}"
+
+    if isinstance(rules, Rules) and (error := callbacks.copy_problem(rules)):
+        problem = f"the instance of {name} cannot be copied ({error})"
+        yield f"{problem}, so all servers and trials share it; it must keep no state"
+
+
+@lru_cache(maxsize=1024)
+def _false_roles(code: CodeType) -> list[tuple[int, str]]:
+    """Return the line and the text of each literal that is compared with a role, but is none."""
+    if not any("role" in part.co_names for part in with_nested(code)):
+        return []
+    try:
+        lines, first_line = inspect.getsourcelines(code)
+        # A method is indented, so it needs a block around it.
+        tree = ast.parse("if True:\n" + "".join(f" {line}" for line in lines))
+    except (OSError, SyntaxError):
+        return []
+    servers = {"me", *code.co_varnames[1:2]} if code.co_name in METHODS else {"me"}
+    found = []
+    for node in ast.walk(tree):
+        for literal in _compared_with_role(node, servers):
+            if literal.value not in ROLES:
+                found.append((first_line + literal.lineno - 2, ast.unparse(literal)))
+    return found
+
+
+def _compared_with_role(node: ast.AST, servers: set[str]) -> Iterator[ast.Constant]:
+    def is_role(operand: ast.AST) -> bool:
+        return any(ast.unparse(operand) == f"{server}.role" for server in servers)
+
+    others: list[ast.AST] = []
+    if isinstance(node, ast.Match) and is_role(node.subject):
+        patterns = (part for case in node.cases for part in ast.walk(case.pattern))
+        others = [pattern.value for pattern in patterns if isinstance(pattern, ast.MatchValue)]
+    elif isinstance(node, ast.Compare):
+        tests_substring = isinstance(node.ops[0], ast.In | ast.NotIn)
+        operands = [node.left, *node.comparators]
+        if any(map(is_role, operands)):
+            for operand in operands:
+                others += getattr(operand, "elts", [] if tests_substring else [operand])
+    yield from (other for other in others if isinstance(other, ast.Constant))

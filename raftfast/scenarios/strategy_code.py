@@ -8,17 +8,16 @@ baseline never runs any code.
 from __future__ import annotations
 
 import ast
-import hashlib
 import importlib.abc
 import importlib.util
 import inspect
 import os
 import sys
-import sysconfig
-from collections.abc import Callable, Iterator, Mapping
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
-from functools import lru_cache, partial
+from functools import lru_cache
 from importlib.machinery import ModuleSpec
 from pathlib import Path
 from types import ModuleType
@@ -26,19 +25,23 @@ from typing import Any
 
 from .. import callbacks
 from .._util import prints
+from .._util.call_end import current_call
 from .._util.files import read_text
 from .._util.wording import joined
 from ..errors import InputError
 from ..rules import Rules
+from .code_contents import Contents
+from .earlier_hashes import earlier_hashes, module_hash, modules_of, text_hash
 from .named_strategies import CODE_FILE, RULES_ONLY
 from .rule_methods import check_methods
 
 _UNVERSIONED = "compiled"
-_HASH_DIGITS = 12
 MIB_MAX = 2
 """The size of the largest Python file that is read."""
 Imports = tuple[tuple[str, str, str], ...]
 """The name, the path and the source code of each module, sorted by name."""
+_before_runs: dict[str, str] = {}
+"""For the hash of each state that runs have left a strategy in, its hash before those runs."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -47,13 +50,13 @@ class Code:
 
     Attributes:
         name: The name of the strategy in reports.
-        version: A hash of the source code of the strategy and of the user's modules that it
-            imports, or "compiled" if there is no source.
+        version: A hash of the strategy's file and of the modules beside it that it imports. For an
+            object, this is its first `current_hash`, or "compiled" if there is no source.
         implementation: The class, instance or function itself.
         origin: The file's path, its source code and the name of the class, if the strategy was
             loaded from a file. Otherwise it is None.
         imports: The name, path and source code of each module beside the file that it imports.
-        earlier_version: The hash that release 0.3.0 computed, which ignored imported modules.
+        earlier_versions: The hashes that earlier releases computed, latest first.
     """
 
     name: str
@@ -61,19 +64,31 @@ class Code:
     implementation: object
     origin: tuple[str, str, str] | None = None
     imports: Imports = ()
-    earlier_version: str = ""
+    earlier_versions: tuple[str, ...] = ()
 
     @property
     def reference(self) -> str:
         """The value of the key `strategy` in scenarios that use this code."""
-        if self.has_rules and not self.has_timeouts:
-            return f"{self.name}@{self.version}{RULES_ONLY}"
-        return f"{self.name}@{self.version}"
+        return self._reference(self.version)
 
     @property
-    def references(self) -> tuple[str, str]:
-        """The `reference`, and the one that an earlier release may have stored for this code."""
-        return self.reference, f"{self.name}@{self.earlier_version or self.version}"
+    def references(self) -> dict[str, str]:
+        """The `reference` and those that earlier releases have stored, each with its version."""
+        versions = self.version, *self.earlier_versions
+        return {self._reference(version): version for version in versions}
+
+    def _reference(self, version: str) -> str:
+        is_rules_only = self.has_rules and not self.has_timeouts
+        return f"{self.name}@{version}{RULES_ONLY if is_rules_only else ''}"
+
+    def current_hash(self) -> str:
+        """Return a hash of the code and values that the strategy can reach now.
+
+        Call this before the strategy runs. Whatever then changes until the user's program regains
+        control, such as a cache or a counter, never changes this hash.
+        """
+        files = [self.origin[0], *(path for _, path, _ in self.imports)] if self.origin else []
+        return _current_hash(self.implementation, files)
 
     @property
     def has_source(self) -> bool:
@@ -96,6 +111,11 @@ class Code:
     def is_class_or_function(self) -> bool:
         return isinstance(self.implementation, type) or callbacks.is_function(self.implementation)
 
+    @property
+    def can_be_replayed(self) -> bool:
+        """Whether calls can be repeated from the start, which a shared instance does not allow."""
+        return self.is_class_or_function or callbacks.is_template(self.implementation)
+
     def takes(self, parameter: str) -> bool:
         """Return whether the strategy is a class or a function that accepts a parameter."""
         strategy: Any = self.implementation
@@ -112,7 +132,7 @@ class Code:
         if self.origin is not None:
             return _unpickled_file, (self.version, *self.origin, self.imports)
         modules = {
-            module.__name__: _module_hash(module) for module in _modules(self.implementation)
+            module.__name__: module_hash(module) for module in modules_of(self.implementation)
         }
         return _unpickled_object, (self.name, self.version, self.implementation, modules)
 
@@ -122,12 +142,28 @@ class Code:
             raise TypeError("the address of a compiled function is valid only in this process")
         if self.origin is not None:
             return self.__reduce__()
-        return _unchanged, (_of_object(self.implementation).version, *self.__reduce__())
+        return _unchanged, (self.current_hash(), *self.__reduce__())
+
+
+def _current_hash(strategy: object, known_files: Sequence[str] = ()) -> str:
+    call = current_call()
+    if call is not None and id(strategy) in call.notes:
+        return str(call.notes[id(strategy)])
+    found = Contents(strategy, known_files).hash
+    before = _before_runs.get(found, found)
+
+    def remember_changes() -> None:
+        _before_runs[Contents(strategy, known_files).hash] = before
+
+    if call is not None:
+        call.notes[id(strategy)] = before
+        call.callback(remember_changes)
+    return before
 
 
 def _unchanged(version: str, load: Callable[..., Code], arguments: tuple[Any, ...]) -> Code:
     code = load(*arguments)
-    if _of_object(code.implementation).version != version:
+    if code.current_hash() != version:
         raise ValueError(f"the program has changed a value that {code.name} uses")
     return code
 
@@ -139,8 +175,8 @@ def _unpickled_file(version: str, *arguments: Any) -> Code:
 
 def _unpickled_object(name: str, version: str, strategy: object, modules: dict[str, str]) -> Code:
     """Raise InputError if this process has its own version of a module that the strategy uses."""
-    for module in _modules(strategy):
-        if modules.get(module.__name__) not in (None, _module_hash(module)):
+    for module in modules_of(strategy):
+        if modules.get(module.__name__) not in (None, module_hash(module)):
             problem = f"this worker has another version of {module.__file__}, which {name} uses"
             raise InputError(f"{problem}; give all workers the same file", key="strategy")
     return Code(name, version, strategy)
@@ -166,65 +202,38 @@ def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
     return code.reference, {code.reference: code}
 
 
+def all_loaded(strategies: Iterable[object]) -> tuple[list[str], dict[str, Code]]:
+    """Load the strategies of a sweep like `loaded`, and number the objects that share a name."""
+    references = []
+    codes: dict[str, Code] = {}
+    times_used: Counter[str] = Counter()
+    for strategy in strategies:
+        reference, its_codes = loaded(strategy)
+        for code in its_codes.values():
+            times_used[code.name] += 1
+            numbered = code
+            if code.origin is None and times_used[code.name] > 1:
+                numbered = replace(code, name=f"{code.name}#{times_used[code.name]}")
+            reference = numbered.reference
+            codes[reference] = numbered
+        references.append(reference)
+    return references, codes
+
+
 def _of_object(strategy: object) -> Code:
     name = callbacks.name_of(strategy)
     check_methods(strategy, name)
     if not callbacks.is_python(strategy):
         callbacks.address(strategy)
         return Code(name, _UNVERSIONED, strategy)
-    parts = list(_description(strategy, set()))
-    if inspect.isfunction(strategy):
-        # The source is not enough, because several lambdas may share a line.
-        code = strategy.__code__
-        constants = [constant for constant in code.co_consts if not inspect.iscode(constant)]
-        body = [code.co_code, code.co_names, constants] if name == "<lambda>" else []
-        parts.append(([body, strategy.__kwdefaults__],))
-    without_modules = [part for part in parts if not inspect.ismodule(part)]
-    earlier = [part if isinstance(part, str) else repr(part[0]) for part in without_modules]
-    texts = filter(None, map(_text, parts))
-    return Code(name, _hash("\n".join(texts)), strategy, earlier_version=_hash("\n".join(earlier)))
-
-
-def _modules(strategy: object) -> list[ModuleType]:
-    """Return the user's own modules that a class or instance uses or is defined in."""
-    if not callbacks.is_python(strategy):
-        return []
-    used = (inspect.getmodule(strategy), *_description(strategy, set()))
-    modules = [part for part in used if inspect.ismodule(part)]
-    return [module for module in modules if module.__name__ != "__main__" and source_of(module)]
-
-
-def _module_hash(module: ModuleType) -> str:
-    return _hash(source_of(module) or "")
-
-
-def _text(part: str | ModuleType | tuple[object]) -> str | None:
-    if isinstance(part, tuple):
-        return _stable_repr(part[0])
-    return part if isinstance(part, str) else source_of(part)
-
-
-def _stable_repr(value: Any) -> str:
-    """Return `repr`, but with sorted sets, whose order differs from process to process."""
-    if isinstance(value, set | frozenset):
-        return f"{{{', '.join(sorted(map(_stable_repr, value)))}}}"
-    if type(value) not in (list, tuple, dict):
-        return repr(value)
-    text = repr(value)
-    parts = list(value)
-    if isinstance(value, dict):
-        parts += value.values()
-    for part in parts:
-        if isinstance(part, set | frozenset | list | tuple | dict) and part is not value:
-            text = text.replace(repr(part), _stable_repr(part))
-    return text
+    return Code(name, _current_hash(strategy), strategy, earlier_versions=earlier_hashes(strategy))
 
 
 @lru_cache(maxsize=16)
 def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Code:
     sources = [source, *(f"{module}\n{text}" for module, _, text in imports)]
-    version = _hash("\n".join(sources).replace("\r\n", "\n"))
-    earlier = _hash(source.replace("\r\n", "\n"))
+    version = text_hash("\n".join(sources).replace("\r\n", "\n"))
+    earlier = text_hash(source.replace("\r\n", "\n"))
     prints.follow_parent()
     module = ModuleType(f"raftfast_strategy_{version}")
     module.__file__ = path
@@ -248,7 +257,7 @@ def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Co
     check_methods(strategy, shown)
     if not callbacks.is_python(strategy):
         callbacks.address(strategy)
-    return Code(shown, version, strategy, (path, source, name), imports, earlier)
+    return Code(shown, version, strategy, (path, source, name), imports, (earlier,))
 
 
 def _is_strategy(name: str, value: object) -> bool:
@@ -256,59 +265,6 @@ def _is_strategy(name: str, value: object) -> bool:
     if isinstance(value, type):
         return callbacks.is_python(value) and name != "Strategy" and value is not Rules
     return inspect.isfunction(value) and value.__code__.co_varnames[:1] == ("draw",)
-
-
-def _hash(text: str) -> str:
-    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:_HASH_DIGITS]
-
-
-def _description(value: object, seen: set[int]) -> Iterator[str | ModuleType | tuple[object]]:
-    """Yield the parts that describe the behaviour of a class or instance, for hashing.
-
-    The parts are its methods' source code, and its attribute values, each in a tuple. They also
-    recursively cover the global names and modules that the methods use, but not the rest of the
-    file.
-    """
-    if inspect.ismodule(value):
-        yield value
-        return
-    if id(value) in seen:
-        return
-    members: Mapping[str, object] = {}
-    value = getattr(value, "__func__", None) or getattr(value, "fget", None) or value
-    if inspect.isfunction(value):
-        seen.add(id(value))
-        try:
-            yield inspect.getsource(value)
-        except OSError:  # There is no source file, as in an interactive session.
-            yield repr((value.__code__.co_code, value.__code__.co_consts, value.__code__.co_names))
-        used = inspect.getclosurevars(value)
-        members = {**used.globals, **used.nonlocals, "defaults": value.__defaults__}
-    elif isinstance(value, type):
-        seen.add(id(value))
-        members = _class_members(value)
-    elif isinstance(value, partial):
-        members = {"function": value.func, "arguments": value.args, **value.keywords}
-    elif callbacks.is_python(value):
-        seen.add(id(value))
-        members = {"class": type(value), "state": value.__getstate__()}
-    else:
-        yield (value,)
-    for name in sorted(members):
-        yield name
-        yield from _description(members[name], seen)
-
-
-def _class_members(cls: type) -> dict[str, object]:
-    """Return the methods and attributes that the user defined in a class and its bases."""
-    members = {}
-    for base in reversed(cls.__mro__):
-        if base.__module__ == "builtins" or base is Rules:
-            continue
-        for name, member in vars(base).items():
-            if name in ("__init__", "__post_init__") or not name.startswith(("__", "_abc", "_is_")):
-                members[name] = member
-    return members
 
 
 def beside(path: str, source: str) -> Imports:
@@ -344,17 +300,6 @@ def _imported(source: str, package: str) -> Iterator[str]:
                 parts = f"{start}{alias.name}".split(".")
                 for length in range(1, len(parts) + 1):
                     yield ".".join(parts[:length])
-
-
-def source_of(module: ModuleType) -> str | None:
-    """Return the source code of a user's own module, or None for a library."""
-    path = getattr(module, "__file__", None) or ""
-    libraries = sysconfig.get_path("stdlib"), f"{Path(__file__).parents[1]}{os.sep}"
-    if not path.endswith(".py") or "-packages" in path or path.startswith(libraries):
-        return None
-    with suppress(OSError):
-        return Path(path).read_text("utf-8", "replace")
-    return None
 
 
 class _Finder(importlib.abc.SourceLoader):

@@ -242,7 +242,7 @@ def test_every_printed_regret_agrees_with_its_table(tmp_path, axes, count):
 def test_a_floor_is_mentioned_only_if_it_has_changed_a_regret(folder, faults):
     note = "times count as at least 50.0 ms, a tenth of the shortest election timeout"
     line = f"{SWEEP} -L election-timeout=500,2000 -n 100 -L scenario=leader-crash,"
-    assert note in words(printed(folder, f"{line}rolling-upgrade -L latency=2 -p loss=1%"))
+    assert note in words(printed(folder, f"{line}rolling-upgrade -L heartbeat-interval=50,100"))
     assert "times count" not in words(printed(folder, f"{line}rolling-upgrade") + faults)
 
 

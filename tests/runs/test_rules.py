@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import random
+import re
+import threading
 import warnings
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import raftfast
 from raftfast import InputError, Notice, Rules, Scenario
 from raftfast.runs.repeatable import shares_state
 from raftfast.runs.traces.timeline import timeline
+from raftfast.scenarios.corrections import corrected_rules
+from raftfast.scenarios.named_strategies import named
 
 from ..support import rules
 from ..support.command import raftfast as run_command
@@ -24,6 +29,26 @@ FORMULA = "low_ms + step * server + u"
 def veto(in_tmp_path):
     Path("veto.py").write_text(RULES)
     return "veto.py:Veto"
+
+
+class Idle(Rules):
+    def on_timeout(self, me):
+        pass
+
+
+class Hesitant(Rules):
+    def __init__(self, skips=1):
+        self.left = [skips]
+
+    def on_timeout(self, me):
+        if self.left[0] > 0:
+            self.left[0] -= 1
+            me.ignore()
+
+
+class TimedByState:
+    def timeout_ms(self, draw):
+        return draw.uniform_ms + 50 * self.left[0]
 
 
 def rules_with(method, body, bases=(Rules,)):
@@ -119,23 +144,43 @@ def test_notes_without_equality_are_no_reason_for_a_warning():
 def test_rules_keep_a_formula_from_any_layer_and_in_stored_scenarios():
     keys = {"formula": FORMULA, "parameters.step": 20}
     plain = Scenario.of({}, **keys)
-    together = Scenario.of({}, **keys, strategy=rules.Empty)
+    together = Scenario.of({}, **keys, strategy=Idle)
     stored = Scenario.from_dict(together.to_dict())
     assert stored.timeouts.formula == FORMULA
     for scenario in (
         together,
-        plain.with_strategy(rules.Empty),
-        Scenario.of({}, strategy=rules.Empty).replace(**keys),
-        stored.with_strategy(rules.Empty),
+        plain.with_strategy(Idle),
+        Scenario.of({}, strategy=Idle).replace(**keys),
+        stored.with_strategy(Idle),
     ):
-        assert scenario.strategy == "Empty" and not scenario.without_effect()
+        assert scenario.strategy == "Idle" and not scenario.without_effect()
         assert raftfast.run(scenario, 20).digest == raftfast.run(plain, 20).digest
 
 
-def test_rules_replace_a_named_strategy_and_their_own_timeouts_replace_a_formula():
-    slots = Scenario.of({}, strategy="slots")
-    for scenario in (slots, Scenario.from_dict(slots.to_dict())):
-        assert scenario.with_strategy(rules.Empty).timeouts.formula is None
+@pytest.mark.parametrize("strategy", [*named(), "150 + 9 * server + u", "mine = 150 + 9 * u"])
+@pytest.mark.parametrize("preset", ["paper", "consul"])
+def test_a_rule_that_does_nothing_keeps_every_strategy(preset, strategy):
+    given = Scenario.of({"preset": preset, "timeouts.strategy": strategy})
+    expected = raftfast.run(given, 20).digest
+    for scenario in (given, Scenario.from_dict(given.to_dict())):
+        ruled = scenario.with_strategy(Idle)
+        assert raftfast.run(ruled, 20).digest == expected
+        stored = Scenario.from_dict(ruled.to_dict())
+        assert raftfast.run(stored, 20, strategy=Idle).digest == expected
+
+
+@pytest.mark.parametrize("strategy", ["slots", "by-log"])
+def test_a_sweep_with_a_rule_keeps_the_strategy(strategy):
+    def digests(**options):
+        tables = {"base": {"timeouts.strategy": strategy}}
+        vary = {"election_ms": [[100, 200], [150, 150], [200, 600]], "log": ["distinct"]}
+        with raftfast.sweep(tables, vary=vary, trials=20, jobs=1, **options) as points:
+            return list(points["digest"])
+
+    assert digests(strategy=Idle) == digests()
+
+
+def test_the_timeouts_of_a_rule_replace_a_formula():
     timed = rules_with("timeout_ms", lambda self, draw: 200)
     assert Scenario.of({}, formula="low_ms + u").with_strategy(timed).timeouts.formula is None
 
@@ -149,9 +194,9 @@ def test_both_sides_of_a_comparison_keep_the_formula(veto):
 
 def test_a_note_on_a_preset_admits_that_rules_may_fill_the_gap():
     plain = Scenario.of("nats", log="distinct")
-    *notes, added = plain.with_strategy(rules.Empty).caveats
-    assert notes == plain.caveats and "do not take Empty into account" in added
-    assert Scenario.of("paper", strategy=rules.Empty).caveats == []
+    *notes, added = plain.with_strategy(Idle).caveats
+    assert notes == plain.caveats and "do not take Idle into account" in added
+    assert Scenario.of("paper", strategy=Idle).caveats == []
 
 
 def test_a_file_stores_no_code(veto):
@@ -236,3 +281,106 @@ def test_a_skipped_pre_vote_was_not_won():
 def test_an_ignored_timeout_is_not_reported_as_a_timer_that_never_expired():
     idle = rules_with("on_timeout", lambda self, me: me.ignore())
     assert timeline(trace_of(idle)).finding == "No leader within 140 ms: no server campaigned."
+
+
+@pytest.mark.parametrize("under", ["leader-crash", "rolling-restart"])
+@pytest.mark.parametrize("base", [object, TimedByState])
+def test_each_server_gets_a_copy_of_an_instance(under, base):
+    cls = type("Mine", (Hesitant, base), {})
+    template = cls(skips=1)
+    results = [raftfast.run("paper", 30, scenario=under, strategy=x) for x in (cls, template)]
+    assert results[0].digest == results[1].digest
+    assert template.left == [1]
+
+
+def test_an_instance_that_cannot_be_copied_is_shared_with_a_warning():
+    shared = Hesitant()
+    shared.lock = threading.Lock()
+    with pytest.warns(Notice, match="cannot be copied .* all servers and trials share it"):
+        raftfast.run("paper", 5, strategy=shared)
+    assert shared.left == [0]
+
+
+def test_only_the_corrected_uses_of_rules_are_flagged():
+    def corrections(scenario, strategy, version="0.9.0"):
+        return list(corrected_rules(Scenario.of(scenario, strategy=strategy), version))
+
+    slots = {"timeouts.strategy": "slots"}
+    assert "gets a copy" in corrections({}, Hesitant())[0]
+    assert "follow the scenario's strategy" in corrections(slots, Hesitant)[0]
+    assert corrections({}, Hesitant) == corrections(slots, Hesitant(), "0.10.0") == []
+    assert corrections({"timeouts.formula": "150 + u"}, Hesitant) == []
+
+
+class Misspelt(Rules):
+    def on_timeout(self, server):
+        if server.role == "Follower" or self._is_running(server):
+            server.ignore()
+
+    def _is_running(self, me):
+        match me.role:
+            case "leader" | "canditate":
+                return me.role not in ("follower", "precandidate")
+        return None != me.role  # noqa: E711, SIM300
+
+
+class WellSpelt(Rules):
+    role = "voter"
+
+    def on_request(self, me, request):
+        if me.role in "pre-candidate or candidate" and self.role == "voter" and me.role != "leader":
+            me.refuse()
+
+
+def test_a_literal_that_is_no_role_gets_a_warning():
+    with pytest.warns(Notice) as notices:
+        Scenario.of({}, strategy=Misspelt)
+    literals = set()
+    for notice in notices:
+        line, literal = re.search(r"py:(\d+): .* with (.*), which", str(notice.message)).groups()
+        assert literal.strip("'") in Path(__file__).read_text("utf-8").splitlines()[int(line) - 1]
+        literals.add(literal)
+    assert literals == {"'Follower'", "'canditate'", "'precandidate'", "None"}
+    with warnings.catch_warnings(action="error"):
+        Scenario.of({}, strategy=WellSpelt)
+
+
+def test_a_rule_that_overrides_nothing_gets_a_warning():
+    with pytest.warns(Notice, match="Mine overrides no method"):
+        Scenario.of({}, strategy=rules_with("_veto", lambda self, me: None))
+    with warnings.catch_warnings(action="error"):
+        Scenario.of({}, strategy=rules_with("timeout_ms", lambda self, draw: 200))
+
+
+@pytest.mark.parametrize("method", ["__init__", "on_timeout", "on_request", "timeout_ms"])
+def test_ctrl_c_in_the_code_is_an_interrupt(method):
+    def interrupted(self, *arguments):
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        raftfast.run("paper", 5, strategy=rules_with(method, interrupted, (Idle,)))
+
+
+def test_the_search_for_shared_state_restores_every_generator():
+    class Jitter:
+        unused = random.Random(1), np.random.default_rng(1), np.random.RandomState(1)
+        first, second, third = unused
+
+        def timeout_ms(self, draw):
+            return 150 + 150 * random.random()
+
+    np.random.seed(1)
+    assert not shares_state(Scenario.of({}, strategy=Jitter))
+    fresh = random.Random(1), np.random.default_rng(1), *map(np.random.RandomState, [1, 1])
+    assert [x.random() for x in (*Jitter.unused, np.random)] == [x.random() for x in fresh]
+
+
+def test_a_sweep_varies_classes_instances_and_functions(in_tmp_path):
+    strategies = [Hesitant, Hesitant(2), lambda draw: 150 + 90 * draw.u, "slots"]
+    with raftfast.sweep("paper", "r.db", vary={"strategy": strategies}, trials=50) as points:
+        alone = [raftfast.run("paper", 50, strategy=x).digest for x in strategies]
+        assert list(points["digest"]) == alone
+        assert re.fullmatch(r"Hesitant@\w{12}\+rules", points["strategy"][0])
+        assert "Hesitant#2" in str(points) and "@" not in str(points)
+    with raftfast.sweep("r.db", strategy=strategies[:-1], trials=60) as points:
+        assert set(points["trials"]) == {60}

@@ -9,6 +9,7 @@ from typing import Any
 
 from ..._util.wording import joined, number, typed
 from ...comparisons.metrics import is_rate
+from ...scenarios.named_strategies import without_hash
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
 from ...sweeps.analysis.bins import Span
@@ -25,6 +26,8 @@ def text(value: Any, column: str = "") -> str:
         return f"{metric_value(column, value)} %"
     if isinstance(value, Span):
         return " to ".join(map(text, value))
+    if isinstance(value, str):
+        return without_hash(value)
     if not column:
         value = typed(value)
     return number(value, 5) if isinstance(value, float) else str(as_text(value))
@@ -32,6 +35,9 @@ def text(value: Any, column: str = "") -> str:
 
 def cells_of(values: Sequence[Any], column: str = "") -> list[str]:
     """Format values like `text`, but give all numbers the same decimals."""
+    references = {value for value in values if isinstance(value, str)}
+    if len(set(map(text, references))) < len(references):  # Files in two folders share a name.
+        return [str(value) for value in values]
     is_number = [isinstance(value, int | float) and not isinstance(value, bool) for value in values]
     floats = (value for value in values if isinstance(value, float))
     places = max((_decimals(value, column) for value in floats), default=0)

@@ -156,7 +156,9 @@ class RecommendationReport(Report):
         if trials is not None:
             arguments.append(f"trials={trials}")
         objects = [repr(name) if CODE_FILE.fullmatch(name) else name for name in names]
-        if len(objects) == 1:
+        if not all(name.isidentifier() or CODE_FILE.fullmatch(name) for name in names):
+            arguments.append("strategy=...")  # Only the user can name a lambda or an instance.
+        elif len(objects) == 1:
             arguments.append(f"strategy={objects[0]}")
         elif objects:
             arguments.append(f"strategy=[{', '.join(objects)}]")

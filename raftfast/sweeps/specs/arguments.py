@@ -11,6 +11,7 @@ from typing import Any
 from ..._util.arguments import warn_unused
 from ..._util.plain_data import plain_data
 from ..._util.wording import counted
+from ...callbacks import is_python
 from ...errors import InputError
 from ...scenarios import builtin, preset as presets
 from ...scenarios.keywords import (
@@ -61,22 +62,28 @@ def spec_of(
 
 
 def names_code(axis: Axis) -> bool:
-    is_strategy = whole_key(axis.keys[0]) == STRATEGY
-    return is_strategy and any(CODE_FILE.fullmatch(str(value)) for value in axis.columns[0])
+    return any(CODE_FILE.fullmatch(str(value)) for value in _strategies_of(axis))
 
 
 def _loaded(axis: Axis, codes: dict[str, Any]) -> Axis:
-    """Replace each FILE.py:Class of an axis with its reference, and add its code to `codes`."""
-    if not names_code(axis):
+    """Replace the code among an axis's values with its reference, and add that code to `codes`."""
+    if not any(map(_is_object, _strategies_of(axis))) and not names_code(axis):
         return axis
-    from ...scenarios.strategy_code import loaded
+    from ...scenarios.strategy_code import all_loaded
 
-    references = []
-    for value in axis.columns[0]:
-        reference, code = loaded(str(value))
-        references.append(reference)
-        codes.update(code)
+    values = [value if _is_object(value) else str(value) for value in axis.columns[0]]
+    references, its_codes = all_loaded(values)
+    codes.update(its_codes)
     return replace(axis, columns=(references,))
+
+
+def _strategies_of(axis: Axis) -> Sequence[object]:
+    return axis.columns[0] if whole_key(axis.keys[0]) == STRATEGY else ()
+
+
+def _is_object(value: object) -> bool:
+    """Return whether a value is a strategy that has been passed as itself, and not as a text."""
+    return callable(value) or is_python(value)
 
 
 def sorted_keywords(

@@ -19,10 +19,12 @@ from ...scenarios.schema import TIME_UNIT
 from ...statistics.histograms import rows
 from ...version import VERSION
 from ..results import SweepResult
+from ..specs.corrections import corrections_since
 from ..specs.identity import differences, has_site_loss_with_places
 from ..specs.spec import Spec
 from ..specs.time_unit import with_common_unit
 from .database import MEMORY, refuse_special
+from .meta_table import StoredCode
 from .store import Finished, Store
 
 # How long to wait for the lock. When a sweep ends, its workers may hold the lock a little longer.
@@ -232,10 +234,14 @@ def merge(out: FilePath, parts: Sequence[FilePath]) -> SweepResult:
         raise InputError("expects the files to merge, as a list", key="parts")
     with ExitStack() as opened:
         sources = [opened.enter_context(closing(Store.open(path))) for path in paths]
-        spec = sources[0].spec()
-        for source in sources:
+        renamed = _earlier_references(sources)
+        specs = [source.spec() for source in sources]
+        if renamed:
+            specs = [spec.with_references(renamed) for spec in specs]
+        spec = specs[0]
+        records: dict[str, StoredCode] = {}
+        for source, other in zip(sources, specs, strict=True):
             places = (f"in {sources[0].path}", f"in {source.path}")
-            other = source.spec()
             changes = spec.differences(other, places)
             if changes and not _is_layered_otherwise(spec, other):
                 problem = f"belongs to another sweep than {sources[0].path} "
@@ -243,10 +249,43 @@ def merge(out: FilePath, parts: Sequence[FilePath]) -> SweepResult:
                 if len(changes) == 1 and changes[0].startswith(f"{TIME_UNIT}:"):
                     problem += "; to match raftfast 0.5, repeat the new shard with time_unit=own"
                 raise InputError(problem, source=source.path)
+            source.meta.check_code(records, "in the files before it")
+            records |= source.meta.code()
+        _warn_of_corrections(spec, sources)
+        records = {renamed.get(reference, reference): x for reference, x in records.items()}
         with open_locked(spec, out, f"in {sources[0].path}") as (store, _, _):
+            store.meta.check_code(records, f"in {sources[0].path}")
+            store.meta.add_code(records)
             for source in sources:
                 _copy(source, store)
     return SweepResult(store)
+
+
+def _earlier_references(sources: Sequence[Store]) -> dict[str, str]:
+    """Return the reference that some files have from an earlier release, by the current one."""
+    records = {name: code for source in sources for name, code in source.meta.code().items()}
+    if not records:
+        return {}
+    used = set().union(*(source.spec().strategies() for source in sources))
+    return {
+        reference: earlier
+        for reference, code in records.items()
+        for earlier in used.intersection(code["earlier"])
+    }
+
+
+def _warn_of_corrections(spec: Spec, sources: Sequence[Store]) -> None:
+    """Warn if some files were written before a correction that concerns them, and some after."""
+    paths = {source.meta.definition()["version"]: source.path for source in sources}
+    if len(paths) == 1:
+        return
+    corrections = {version: corrections_since(spec, version) for version in paths}
+    fewest = min(corrections.values(), key=len)
+    for version, rules in corrections.items():
+        if missed := [rule for rule in rules if rule not in fewest]:
+            problem = f"raftfast {version} wrote it before the correction of {missed[0]}"
+            remedy = "its points may not be comparable with the others, so run that shard again"
+            warnings.warn(f"{paths[version]}: {problem}; {remedy}", Notice, stacklevel=4)
 
 
 def _copy(source: Store, store: Store) -> None:

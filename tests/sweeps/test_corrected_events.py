@@ -1,0 +1,79 @@
+"""Results from before the correction of overlapping events are never mixed with later ones."""
+
+import gzip
+from pathlib import Path
+
+import pytest
+
+import raftfast
+from raftfast import InputError, Notice, Scenario
+from raftfast.scenarios import builtin
+from raftfast.scenarios.corrections import corrected_rules
+
+FIRST_SHARD = Path(__file__).parents[1] / "data" / "0.9.0" / "overlaps.db.gz"
+"""Points 0 and 2 of SWEEP, as 0.9.0 wrote them. It restarted server 0 at 11 s."""
+EVENTS = [
+    {"do": "crash", "who": 0, "at_ms": 1000, "for_ms": 10_000},
+    {"do": "restart", "who": 0, "at_ms": 2000},
+    {"do": "crash", "who": [0, 1], "at_ms": 6000},
+]
+BASE = {"preset": "paper", "cluster": {"leader": 2}, "stop": {"duration_ms": 20_000}}
+BASE["scenario"] = {"kind": "steady", "event": EVENTS}
+SWEEP = {"base": BASE, "sweep": {"nodes": [3, 4, 5]}}
+
+
+@pytest.fixture
+def old(in_tmp_path):
+    Path("old.db").write_bytes(gzip.decompress(FIRST_SHARD.read_bytes()))
+    return "old.db"
+
+
+def digests(path=None, **options):
+    with raftfast.sweep(SWEEP, path, trials=10, jobs=1, **options) as points:
+        return list(points["digest"])
+
+
+def test_a_resumed_sweep_runs_the_corrected_points_again(old):
+    with pytest.warns(Notice, match="corrects results of point 0"):
+        assert digests(old) == digests()
+
+
+def test_a_merge_with_a_later_shard_warns(old):
+    digests("new.db", shard=(2, 2))
+    with pytest.warns(Notice, match="old.db: raftfast 0.9.0 wrote it before the correction"):
+        raftfast.merge("all.db", ["new.db", old]).close()
+
+
+def corrections(scenario):
+    return list(corrected_rules(scenario, "0.9.0"))
+
+
+def test_only_scripts_whose_events_can_meet_are_flagged():
+    def with_events(events):
+        return Scenario.from_dict({**BASE, "scenario": {"kind": "steady", "event": events}})
+
+    assert corrections(with_events(EVENTS))
+    assert not corrections(with_events([{**EVENTS[0], "for_ms": 500}, *EVENTS[1:]]))
+    assert not corrections(with_events([EVENTS[0], {**EVENTS[2], "who": 1}]))
+
+
+@pytest.mark.parametrize("name", builtin.names())
+def test_a_built_in_scenario_is_flagged_only_if_it_has_counted_learners(name):
+    assert not corrections(Scenario.of("etcd", name, nodes=5))
+    with_learners = Scenario.of("etcd", name, nodes=5, learners=[3, 4])
+    assert bool(corrections(with_learners)) == (name in ("site-loss", "partition-heal"))
+
+
+@pytest.mark.parametrize("learners", [[3, 4], [0, 1], [1, 3], [0], [2, 3, 4, 5]])
+def test_a_majority_and_a_minority_consist_of_voters(learners):
+    keys = {"nodes": 7, "learners": learners}
+    voters = set(range(7)) - set(learners)
+    (partition,) = Scenario.of("etcd", "partition-heal", **keys).scenario.event
+    assert len(voters & set(partition.groups[0])) == len(voters) // 2 + 1
+    (outage,) = Scenario.of("etcd", "site-loss", **keys).scenario.event
+    assert len(voters & set(outage.who)) == (len(voters) - 1) // 2
+
+
+def test_two_voters_have_no_minority_that_could_be_lost():
+    with pytest.raises(InputError, match="needs 3 or more voters, not 2"):
+        Scenario.of("etcd", "site-loss", nodes=3, learners=[2])

@@ -12,6 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from tests.support.sabotage import (
+    is_open,
     sabotage_misses,
     sabotaged_cells,
     tolerance_misses,
@@ -35,14 +36,20 @@ def main():
         tolerance_misses: list(tolerated_cells()),
         unchanged_misses: list(unchanged_cells(rng, options.rounds)),
     }
-    total = misses = 0
+    total = misses = open_cells = unchanged = 0
     for judge, all_cells in parts.items():
         cells = [cell for cell in all_cells if re.search(options.only, str(cell))]
         total += len(cells)
+        if judge is sabotage_misses:
+            open_cells = sum(map(is_open, cells))
+        if judge is unchanged_misses:
+            unchanged = len(cells)
         for cell, miss, output in judge(cells, options.seed):
             misses += 1
             print(f"MISS {cell}: {miss}", output if options.verbose else "", flush=True)
-    print(f"{total - misses} of {total} cells hold")
+    print(f"{misses} misses in {total - open_cells - unchanged} cells that must pass or must fail")
+    print(f"{open_cells} other cells may do either, and were only checked for errors")
+    print(f"{unchanged} unchanged inputs were judged by their rate of false alarms")
     return 1 if misses else 0
 
 

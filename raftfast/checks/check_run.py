@@ -127,7 +127,7 @@ class CheckRun:
         parts: list[CheckedScenario | CheckedElections] = [*self.checked, *self.measured]
         for part in parts:
             values = part.plain_values()
-            size, failures, _ = values.new
+            size, failures = values.new.size, values.new.failures
             if 2 * failures > size:
                 clauses.append(f"{part.title}: {failures:,} of {size:,} {values.terms.failed}")
         return clauses

@@ -11,6 +11,7 @@ from ..comparisons.benchmark_runs import MINIMUM, run_metrics
 from ..comparisons.election_files import joined_elections
 from ..comparisons.elections import CENSORED, is_known
 from ..readers.folders import as_runs
+from ..readers.method import Method
 from ..statistics.metric import Metric, full_metric
 from .benchmark_trends import best_points
 from .history import HistoryPoint, HistoryStep, Trend, Version
@@ -58,8 +59,13 @@ def _are_reruns(file: Version, other: Version) -> bool:
     if not commit or commit != _clean_commit(other):
         return False
     shared = file.measured.keys() & other.measured.keys()
-    return not any(
-        file.measured[name].method.conflict(other.measured[name].method) for name in shared
+    methods = [(file.measured[name].method, other.measured[name].method) for name in shared]
+    return not any(own.conflict(its) or _differ_in_processor(own, its) for own, its in methods)
+
+
+def _differ_in_processor(method: Method, other: Method) -> bool:
+    return (
+        any(method.processors) and any(other.processors) and method.processors != other.processors
     )
 
 
@@ -88,6 +94,9 @@ def by_file(trend: Trend, files: Sequence[Version]) -> Trend:
     def moved(points: Sequence[HistoryPoint]) -> list[HistoryPoint]:
         return [point._replace(version=spans[point.version].start) for point in points]
 
+    def moved_steps(steps: Sequence[HistoryStep]) -> list[HistoryStep]:
+        return [step._replace(version=spans[step.version].start) for step in steps]
+
     points = []
     for point in trend.points:
         span = spans[point.version]
@@ -100,7 +109,12 @@ def by_file(trend: Trend, files: Sequence[Version]) -> Trend:
         points=points,
         levels=moved(trend.course),
         bounds=moved(trend.bounds),
-        steps=[step._replace(version=spans[step.version].start) for step in trend.steps],
+        steps=moved_steps(trend.steps),
+        processor_changes=moved_steps(trend.processor_changes),
+        step_ranges={
+            spans[version].start: (spans[earliest].start, spans[latest].start)
+            for version, (earliest, latest) in trend.step_ranges.items()
+        },
         outliers=[spans[version].start for version in trend.outliers],
     )
 
@@ -131,7 +145,12 @@ def _judged_as(trend: Trend, judged: Trend) -> Trend:
         if after.version in stepped
     ]
     return replace(
-        trend, steps=steps, is_drift=judged.is_drift, verdict=judged.verdict, is_shown=False
+        trend,
+        steps=steps,
+        step_ranges=judged.step_ranges,
+        is_drift=judged.is_drift,
+        verdict=judged.verdict,
+        is_shown=False,
     )
 
 

@@ -1,4 +1,4 @@
-"""The floor of a check: three rules on plain values, which run after all tests.
+"""The floor of a check: rules on plain values, which run after all tests.
 
 A test fails a check only if it proves a breach, so every loss of information favours a pass. The
 floor bounds that loss. It is the same for every kind of input, and it can only add breaches.
@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 
+from .._util.wording import time_text
 from ..comparisons.elections import CENSORED
 from ..statistics.counts import binomial_tail
 from ..statistics.differences import ALPHA, UNKNOWN, count_difference
@@ -21,6 +22,7 @@ from .thresholds import ALL, BREACHED, UNCHECKED, UNDECIDED, Threshold
 _FAILURE_LEVEL = 0.005
 """At this level, eight new failures are clearly more than none."""
 _ORIGIN = "(for every check)"
+_LIFTED_BY = 'which only a looser limit on this metric, or "off", allows'
 
 
 def with_floor(results: list[CheckResult], values: PlainValues, looks: int) -> list[CheckResult]:
@@ -32,7 +34,8 @@ def with_floor(results: list[CheckResult], values: PlainValues, looks: int) -> l
     breaches += (_of_absolute_limit(result, values) for result in results)
     for column in _watched_times(results, values):
         if not _is_explained(column, [*results, *filter(None, breaches)]):
-            breaches.append(_of_doubling(column, results, values))
+            breach = _of_doubling(column, results, values)
+            breaches.append(breach or _of_doubled_mean(column, results, values))
     for breach in filter(None, breaches):
         results = _with_breach(results, breach)
     return results
@@ -73,6 +76,10 @@ def _of_failures(
 
     if new.has_only_failures and allowed_rate < 1:
         words = values.terms.all_failed
+    elif values.are_failures_errors and (strictest or ALL not in values.off):
+        if any(result.status == BREACHED for result in limited):
+            return None
+        words = f"{new.failures:,} of {new.size:,} {values.terms.failed}"
     elif old and allowed_rate <= usual_rate and (strictest or ALL not in values.off):
         new_share = new.size / (new.size + old.size)
         is_clear = binomial_tail(new.failures, new.failures + old.failures, new_share) < level
@@ -136,12 +143,40 @@ def _of_doubling(
     else:
         limit = Threshold(metric, f"<= +{allowed_ms:g} {_ORIGIN}", "change", None, allowed_ms)
     median_ms = new.median if new.median < math.inf else None
-    words = 'which only a looser limit on this metric, or "off", allows'
-    breach = replace(values.added_result(limit), reference=old.median, value=median_ms, words=words)
+    breach = values.added_result(limit)
+    breach = replace(breach, reference=old.median, value=median_ms, words=_LIFTED_BY)
     for result in results:
         if result.metric == metric and result.ratio_ends != UNKNOWN:
             return replace(breach, ends=result.ends, ratio_ends=result.ratio_ends)
     return breach
+
+
+def _of_doubled_mean(
+    column: str, results: list[CheckResult], values: PlainValues
+) -> CheckResult | None:
+    """Return a breach if the mean time without a leader has more than doubled.
+
+    A collapse in a minority of the trials leaves the central values as they were.
+    """
+    metric = f"{column}.mean"
+    if column != values.main_time or metric in values.off:
+        return None
+    if not (values.old and values.old.mean and values.new.mean):
+        return None
+    new, old = values.new.mean(column), values.old.mean(column)
+    (new_low_ms, _), (_, old_high_ms) = new.ends, old.ends
+    if new_low_ms is None or old_high_ms is None or old.value is None:
+        return None
+    if not all(times and times.are_enough for times in values.times(column)):
+        return None
+    doubled_ms = max(2 * values.growth * old_high_ms, values.timeout_ms)
+    allowed_ms = _as_limits_allow(doubled_ms, column, old_high_ms, results)
+    if new_low_ms <= allowed_ms:
+        return None
+    limit = Threshold(metric, f"<= {allowed_ms:.0f} {_ORIGIN}", "absolute", None, allowed_ms)
+    breach = replace(values.added_result(limit), value=new.value, ends=new.ends)
+    words = f"up from {time_text(old.value)}, {_LIFTED_BY}"
+    return replace(breach, at_least=(None, new.at_least), words=words)
 
 
 def _watched_times(results: list[CheckResult], values: PlainValues) -> list[str]:
@@ -171,6 +206,12 @@ def _allowed_ms(
 ) -> float:
     """Return twice a time of the baseline, or more if a limit of the user allows more."""
     doubled_ms = 2 * values.growth * time_ms or values.most_after_zero_ms
+    return _as_limits_allow(doubled_ms, column, time_ms, results)
+
+
+def _as_limits_allow(
+    doubled_ms: float, column: str, time_ms: float, results: list[CheckResult]
+) -> float:
     limited = _slowdown_limits(column, results)
     if not limited:
         central = f"{column}.p50", f"{column}.mean"

@@ -193,6 +193,8 @@ def commits(path: str) -> list[Commit]:
         listed = _through_links(path, _log(folder, link, path))
     if not listed:
         listed = _through_links(path, _log(folder, real_path, path))
+    if listed and real_path != os.path.abspath(path):
+        listed = _as_each_commit_resolves(path, listed)
     if not listed:
         remedy = "commit it, or list several files from oldest to newest"
         raise InputError(f"git does not track this file; {remedy}", source=path)
@@ -255,6 +257,58 @@ def _through_links(path: str, listed: Sequence[Commit], depth: int = 0) -> list[
             if not versions or change.blob != versions[-1].blob:
                 versions.append(change._replace(path=commit.path))
     return versions
+
+
+def _as_each_commit_resolves(path: str, listed: Sequence[Commit]) -> list[Commit]:
+    """Follow all links of a path, including those to folders, as they were in each commit.
+
+    `listed` supplies the versions from before the path existed.
+    """
+    folder = os.path.dirname(os.path.realpath(path))
+    root = os.fsdecode(_git(folder, "rev-parse", "--show-toplevel", source=path)).rstrip("\n")
+    name = _name_in(os.path.realpath(root), path)
+    if name == os.path.relpath(os.path.realpath(path), os.path.realpath(root)):
+        return list(listed)  # The links lie outside of the repository.
+    words = ["log", "--first-parent", "--reverse", "--no-show-signature", "-z"]
+    log = _git(root, *words, "--format=%H%x00%cs%x00%s", source=path).decode(errors="replace")
+    fields = log.split("\0")
+    every = list(zip(fields[::3], fields[1::3], fields[2::3], strict=False))
+    name = name.replace(os.sep, "/")
+    blobs = _blobs(root, [f"{commit_id}:{name}" for commit_id, _, _ in every], path)
+    versions: list[Commit] = []
+    for commit, blob in zip(every, blobs, strict=True):
+        if blob and (not versions or blob != versions[-1].blob):
+            versions.append(Commit(*commit, name, blob))
+    if not versions:
+        return list(listed)
+    place = {commit_id: number for number, (commit_id, _, _) in enumerate(every)}
+    earlier = [commit for commit in listed if place[commit.id] <= place[versions[0].id]]
+    if earlier and earlier[-1].blob == versions[0].blob:
+        return earlier + versions[1:]
+    return versions
+
+
+def _name_in(root: str, path: str) -> str:
+    """Return a path relative to the root of its repository, with the links inside it kept."""
+    parts = Path(os.path.abspath(path)).parts
+    for length in range(1, len(parts) + 1):
+        start = Path(os.path.realpath(Path(*parts[:length])))
+        if start.is_relative_to(root):
+            return str(start.relative_to(root).joinpath(*parts[length:]))
+    return path
+
+
+def _blobs(root: str, names: Sequence[str], source: str) -> Iterator[str | None]:
+    """Yield the id of the file to which each REVISION:PATH leads, or None."""
+    words = ["cat-file", "--batch-check", "--follow-symlinks"]
+    lines = iter(
+        _git(root, *words, source=source, stdin=os.fsencode("\n".join(names))).splitlines()
+    )
+    for line in lines:
+        if line.partition(b" ")[0] in (*_BROKEN_LINKS, b"notdir"):
+            next(lines)  # This line has the name at which git gave up.
+        found = re.fullmatch(rb"(\w+) blob \d+", line)
+        yield found[1].decode() if found else None
 
 
 def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:

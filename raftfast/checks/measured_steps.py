@@ -20,6 +20,8 @@ _ALPHA_BODY, _ALPHA_OTHERS = 0.025, 0.005
 The first probability applies to the test on the fastest elections (see _BODY). The second applies
 to the tests on the mean, the tail and the failure rate.
 """
+_MEANS_SD = 0.1
+"""The least relative noise, if each version has only one mean, as Go writes by default."""
 _BODY = 0.7
 """The fraction of elections that count as the fastest. These best reveal a changed timeout."""
 
@@ -130,7 +132,8 @@ def _log_means(runs: Sequence[Elections], share: float) -> _LogMeans:
     sizes = np.array([part.size for part in moments])
     squares = np.array([part.squares for part in moments])
     degrees = int(sizes.sum()) - sizes.size
-    pooled = squares.sum() / degrees if degrees else 1.0
+    assumed = _MEANS_SD**2 if all(run.are_means for run in runs) else 1.0
+    pooled = squares.sum() / degrees if degrees else assumed
     # A run that has not seen the rare times would seem more precise than it is.
     variances = np.maximum(squares / np.maximum(sizes - 1, 1), pooled) / sizes
     means = np.array([part.mean for part in moments])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 
@@ -11,6 +12,7 @@ from ..comparisons.benchmark_runs import (
     MEAN,
     MEDIAN,
     are_runs,
+    failure_rate,
     has_few_runs,
     is_benchmark,
     run_metrics,
@@ -123,6 +125,7 @@ class CheckedScenario(CheckedPart):
             may_fail=may_fail,
             growth=growth,
             most_after_zero_ms=record.stop.horizon_ms / 2,
+            timeout_ms=reference.timeouts_ms[0] if reference else math.inf,
         )
 
     def timed_record(self) -> Record:
@@ -165,12 +168,16 @@ class CheckedElections(CheckedPart):
     """Measured elections and their results.
 
     `before` holds the baseline's elections, if any, and `off` the metrics that are "off".
+    `limits_failures` says whether the user has set a threshold on rate.censored, and `has_baseline`
+    whether the check has a baseline, even if that lacks this benchmark.
     """
 
     benchmark: str
     elections: Elections
     before: Elections | None
     off: Collection[str] = ()
+    limits_failures: bool = False
+    has_baseline: bool = False
 
     @property
     def sides(self) -> list[Elections]:
@@ -199,7 +206,19 @@ class CheckedElections(CheckedPart):
         off = set(self.off)
         if self._only_default in off:
             off.add(MEDIAN)
-        return PlainValues(blank, new, old, off, terms=OF_ROUNDS, size_min=1)
+        are_errors = self._are_failures_errors
+        return PlainValues(
+            blank, new, old, off, terms=OF_ROUNDS, size_min=1, are_failures_errors=are_errors
+        )
+
+    @property
+    def _are_failures_errors(self) -> bool:
+        """A round of one iteration may be an unlucky election, but a longer round has an error."""
+        if self.limits_failures or (self.before and failure_rate(self.before)):
+            return False
+        is_gated = self.has_baseline or any(result.status != UNCHECKED for result in self.results)
+        timed = [run for side in self.sides for run in side.runs if run.has_times]
+        return is_gated and all(run.iterations != 1 for run in timed)
 
     @property
     def _only_default(self) -> str:

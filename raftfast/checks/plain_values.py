@@ -13,6 +13,8 @@ from ..comparisons.benchmark_runs import failed_rounds
 from ..comparisons.elections import CENSORED, Elections, applies_to, without_limit
 from ..comparisons.sides import TwoSides
 from ..statistics.benchmark_runs import values_ms, without_timer
+from ..statistics.estimate import Estimate
+from ..statistics.metric import Metric
 from ..statistics.observed import Observed, observed
 from .record import Record
 from .result import CheckResult
@@ -67,11 +69,13 @@ class PlainSide(NamedTuple):
         size: Their number.
         failures: How many of them found no leader, or failed.
         times: Returns the times of a measurement such as election_ms, or None if it has none.
+        mean: Returns the mean of a measurement of simulated trials, with its interval.
     """
 
     size: int
     failures: int
     times: Callable[[str], PlainTimes | None]
+    mean: Callable[[str], Estimate] | None = None
 
     @property
     def failure_rate(self) -> float:
@@ -108,6 +112,8 @@ class PlainValues:
         may_fail: Whether the part may be meant to have no leader.
         growth: The factor by which the times may grow only because trials last longer.
         most_after_zero_ms: What counts as the doubling of a time that was 0.
+        timeout_ms: The shortest election timeout of a simulated baseline.
+        are_failures_errors: Whether a single new failure is an error in the code, and not chance.
     """
 
     blank: CheckResult
@@ -120,6 +126,8 @@ class PlainValues:
     may_fail: bool = False
     growth: float = 1.0
     most_after_zero_ms: float = math.inf
+    timeout_ms: float = math.inf
+    are_failures_errors: bool = False
 
     def times(self, column: str) -> tuple[PlainTimes | None, PlainTimes | None]:
         """Return the new times of a measurement, and the times of the baseline."""
@@ -143,7 +151,13 @@ def of_record(record: Record, later: Record | None = None) -> PlainSide:
     def times(column: str) -> PlainTimes | None:
         return PlainTimes.of(record.histograms().observed(column, record.stop))
 
-    return PlainSide(record.trials, failures, times)
+    def mean(column: str) -> Estimate:
+        # As in a summary, the interval allows for outages that these trials have not seen.
+        outage_ms = record.timeouts_ms[1] if record.stop.lasting_ms else None
+        sample = record.histograms().observed(column, record.stop, outage_ms)
+        return sample.estimate(Metric.of(f"{column}.mean"))
+
+    return PlainSide(record.trials, failures, times, mean)
 
 
 def of_measured(side: Elections, earlier: Elections | None = None) -> PlainSide:

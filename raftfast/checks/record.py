@@ -15,7 +15,7 @@ from ..comparisons.sides import HistogramColumns, Trials
 from ..scenarios.faults import fault_of
 from ..scenarios.layers import flatten
 from ..scenarios.scenario import Scenario
-from ..scenarios.schema import STRATEGY, TIME_UNIT, Stop
+from ..scenarios.schema import STRATEGY, TIME_UNIT, Stop, Timeouts
 from ..statistics.estimate import Estimate
 from ..statistics.histograms.histograms import Histograms
 from ..statistics.metric import RATE, Metric
@@ -102,6 +102,13 @@ class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         """The rule that ended the trials."""
         values = {key: self.scenario.get(f"stop.{key}") for key in Stop.__struct_fields__}
         return Stop(**{key: value for key, value in values.items() if value is not None})
+
+    @property
+    def timeouts_ms(self) -> tuple[float, float]:
+        """The shortest and the longest election timeout."""
+        low_ms, high_ms = self.scenario.get("timeouts.election_ms", Timeouts().election_ms)
+        scale = self.scenario.get("timeouts.scale") or 1
+        return low_ms * scale, high_ms * scale
 
     def repeats(self, before: Record) -> bool:
         """Return whether these results equal the results in `before`.

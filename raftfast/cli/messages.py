@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import click
 
 from .._util.printable import in_line, without_commands
-from ..readers.reading import in_brief, readings
+from ..readers.reading import as_one, in_brief, readings
 from .invocation import asked
 
 _READINGS_REPORTED = "raftfast.readings_reported"
@@ -40,6 +40,8 @@ def advise_readings() -> None:
     if context.command.name == "tune":
         # A cluster has many files, in which no column or unit must be guessed.
         advise_once(in_brief(new))
+    elif context.command.name == "history" and len(new) > 1:
+        advise_once([str(as_one(new))])
     else:
         advise_once(str(reading) for reading in new)
     context.meta[_READINGS_REPORTED] = len(all_readings)

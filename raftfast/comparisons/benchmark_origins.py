@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from .._util.error_messages import listed
 from .._util.wording import joined
 from .elections import Elections
+from .moved_tests import move_notes
 
 _ID_SHOWN = 7
 _UNSTATED = "none stated"
@@ -55,5 +56,6 @@ def origin_caveats(sides: Mapping[str, Collection[Elections]]) -> list[str]:
 
 
 def origin_notes(sides: Mapping[str, Collection[Elections]]) -> list[str]:
-    """Return the `origin_caveats` as sentences."""
-    return [f"{clause[0].upper()}{clause[1:]}." for clause in origin_caveats(sides)]
+    """Return the `origin_caveats` as sentences, and name the files whose tests have moved."""
+    caveats = [f"{clause[0].upper()}{clause[1:]}." for clause in origin_caveats(sides)]
+    return caveats + move_notes(side for benchmarks in sides.values() for side in benchmarks)

@@ -18,6 +18,7 @@ from ..readers.method import Method, pooled_method
 from ..readers.outcomes import checked_rules
 from ..readers.run_summary import RunSummary
 from .elections import Elections, elections, further_columns
+from .moved_tests import with_latest_paths
 
 Side = Mapping[str, Elections]
 """The elections of each benchmark in one version."""
@@ -71,7 +72,7 @@ def matched(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]], list[str
     If the names from files or parameters match nothing, their fallback names are used, with a
     warning. The second result has a clause for each such guess.
     """
-    named = with_matching_names(sides)
+    named = with_latest_paths(with_matching_names(sides))
     fallbacks = [_fallback_names(side) for side in named]
     renamed = []
     guesses = []

@@ -134,6 +134,13 @@ class Output:
             self.benchmarks[name] = Benchmark(name, full_name)
         return self.benchmarks[name]
 
+    def require(self, record: Mapping[str, Any], name: str, *columns: str) -> None:
+        """Raise InputError if one of these cells in a row of the benchmark `name` is empty."""
+        for column in columns:
+            if record.get(column) == "":
+                problem = f"a row of {name or 'a benchmark'} has an empty cell in {column}"
+                raise self.file.fail(f"{problem}; fill it in, or delete the row")
+
 
 Reader = Callable[[Output, Records, Any], None]
 """A function that fills in the output, given the records of a file and its whole JSON document."""

@@ -36,7 +36,7 @@ def context_of_csv(lines: Sequence[str]) -> dict[str, Any]:
     context: dict[str, Any] = {"caches": []}
     for line in lines:
         if line.startswith("Running "):
-            context["executable"] = line.removeprefix("Running ").strip()
+            context["executable"] = line.removeprefix("Running ").strip(" \t,;")
         elif match := _CORES.match(line):
             context["num_cpus"] = int(match[1])
         elif match := _CACHE.match(line):
@@ -65,9 +65,12 @@ def read_google(output: Output, records: Records, document: Any) -> None:
         elif record.get("error_occurred") in (True, "true"):
             benchmark(name).failures += 1
         else:
+            output.require(record, name, "name", "iterations", *_TIMES, "time_unit")
             _add_round(benchmark(name), record)
     for name, rows in aggregates.items():
         if "mean" in rows and not benchmark(name).metrics:
+            for row in (rows[key] for key in STATISTICS.values() if key in rows):
+                output.require(row, row["name"], "iterations", *_TIMES, "time_unit")
             _add_aggregates(benchmark(name), rows)
         else:
             output.left_out["summary row"] += [row["name"] for row in rows.values()]

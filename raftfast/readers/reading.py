@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -76,6 +77,45 @@ def in_brief(read: Sequence[Reading]) -> list[str]:
     where = f" in {folder}" if folder else ""
     others = [str(reading) for reading in read if reading not in plain]
     return [f"read {len(plain):,} files{where}: {joined(names)}", *others]
+
+
+def as_one(read: Sequence[Reading]) -> Reading:
+    """Return one report for the versions of a history, which are mostly alike."""
+    used: Counter[str] = Counter()
+    left_out: dict[str, dict[str, None]] = defaultdict(dict)
+    unlabelled: Counter[str] = Counter()
+    for reading in read:
+        used.update(reading.used)
+        for noun, labels in reading.left_out.items():
+            left_out[noun] |= dict.fromkeys(filter(None, labels))
+            unlabelled[noun] += labels.count("")
+    columns = dict.fromkeys(reading.column for reading in read if reading.column)
+    units = dict.fromkeys(reading.unit for reading in read if reading.unit)
+    return Reading(
+        f"{read[0].file} to {read[-1].file} ({counted(len(read), 'version')})",
+        used,
+        joined(list(columns), "or") if columns else None,
+        joined(list(units), "or") if units else None,
+        _merged_notes(read),
+        {noun: [*labels, *[""] * unlabelled[noun]] for noun, labels in left_out.items()},
+    )
+
+
+def _merged_notes(read: Sequence[Reading]) -> tuple[str, ...]:
+    """Return the notes of all files, and then a few other notes with the files that have them."""
+    files: dict[str, list[str]] = defaultdict(list)
+    for reading in read:
+        for note in reading.notes:
+            files[note].append(reading.file)
+    shared = [note for note, own in files.items() if len(own) == len(read)]
+    others = [
+        f"in {own[0] if len(own) == 1 else counted(len(own), 'version')}, {note}"
+        for note, own in files.items()
+        if note not in shared
+    ]
+    if len(others) > _EXAMPLES:
+        others[_EXAMPLES:] = [counted(len(others) - _EXAMPLES, "other note")]
+    return *shared, *others
 
 
 def _examples(noun: str, labels: Iterable[str]) -> list[str]:

@@ -192,6 +192,8 @@ def _value_ms(key: str, scenario: Simulated) -> float:
         return timeouts.heartbeat_ms
     if key == "timeouts.first_ms":
         return timeouts.first_ms[0] if timeouts.first_ms else math.inf
+    if key == "timeouts.candidate_ms":
+        return (timeouts.candidate_ms or timeouts.election_ms)[0] * (timeouts.scale or 1)
     if key == "protocol.check_quorum_ms":
         return scenario.quorum_window_ms
     return timeouts.scaled_ms[0]
@@ -204,12 +206,10 @@ def explanation(excess: Excess, scenario: Scenario) -> str:
         f"From a round trip of {time(excess.limit_ms)} on, {rule.reason}. The simulation may not "
         "show that."
     )
-    if not rule.key:
-        return text
     declared = scenario.declared_settings
     names = (name for name in declared if rule.key in declared[name].sets)
-    setting = next(names, rule.key)
-    return f"{text} To avoid it, raise {setting}."
+    setting = next(names, None)
+    return f"{text} To avoid it, raise {setting}." if setting else text
 
 
 def stated_limit(preset: str) -> str | None:

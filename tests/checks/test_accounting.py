@@ -244,7 +244,7 @@ def test_a_package_that_loses_a_benchmark_of_an_earlier_baseline_is_a_breach():
 def test_a_failed_round_does_not_fail_its_package_but_a_crash_does(ending, code):
     write_run("old", APPEND + 20 * ELECT)
     write_run("new", APPEND + 20 * ELECT + ending)
-    assert said(GATE)[0] == code
+    assert said(f"{GATE} --threshold rate.censored<=+0")[0] == code
 
 
 def test_a_file_with_nothing_but_a_failed_package_names_the_package():

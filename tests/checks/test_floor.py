@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from raftfast import check
+from raftfast import Rules, check
 
 from ..support.benchmark_files import autosave, go, hyperfine, write_run
 from ..support.command import raftfast
@@ -236,3 +236,52 @@ def test_every_report_shows_a_breach_of_the_floor(form):
     output = json.dumps(json.loads(done.stdout)) if form == "json" else done.stdout
     assert (done.returncode, "<= +100%" in output) == (3, True)
     assert 'name="election_ms.p50 &lt;= +100%' in Path("j.xml").read_text()
+
+
+class RefusesAll(Rules):
+    def on_request(self, me, request):
+        me.refuse()
+
+
+@pytest.mark.parametrize("fault", ["partition-heal", "rejoin", "deaf"])
+@pytest.mark.parametrize(
+    ("threshold", "code"),
+    [
+        ("unavailable_ms.p50 <= +10%", 3),
+        ("leader_changes.mean <= +10%", 3),
+        ("unavailable_ms.mean <= +12000%", 0),
+    ],
+)
+def test_a_collapse_in_a_minority_of_the_trials_fails(fault, threshold, code):
+    keys = {"under": fault, "nodes": 5, "trials": 200, "jobs": 1}
+    check("etcd", save="b.json", **keys)
+    options = {"against": "b.json", "allow_changed": True, "thresholds": [threshold], **keys}
+    assert check("etcd", strategy=RefusesAll, **options).exit_code == code
+    assert check("etcd", seed=2, **options).exit_code == 0
+
+
+def test_a_mean_that_stays_below_the_election_timeout_may_double():
+    def cut(for_ms):
+        event = {"do": "isolate", "who": [0, 1], "at_ms": 1000, "for_ms": for_ms}
+        rare = {**event, "at_ms": [1000, 100_000]}
+        return {"kind": "steady", "duration": 20_000, "event": [rare]}
+
+    assert simulated(cut(1), cut(3000), trials=200).exit_code == 0
+    assert simulated(cut(1), cut(20_000), trials=200).exit_code == 3
+
+
+@pytest.mark.parametrize(
+    ("iterations", "old_failures", "thresholds", "code"),
+    [(5, 0, [], 3), (1, 0, [], 0), (5, 1, [], 0), (5, 0, ["rate.censored <= +0"], 0)],
+)
+@pytest.mark.parametrize("layout", ["{}/1.txt", "{}"])
+def test_an_error_in_some_rounds_is_a_breach(layout, iterations, old_failures, thresholds, code):
+    def write(side, failures):
+        for number in (1, 2, 3):
+            failed = failures if number == 1 else 0
+            text = go({"BenchmarkMerge": [1.0, 1.01, 1.02, 1.0, *[INF] * failed]})
+            write_run(f"{side}/{number}.txt", text.replace("\t1\t", f"\t{iterations}\t"))
+        return layout.format(side)
+
+    old, new = write("old", old_failures), write("new", 2)
+    assert check(measured=new, against=old, thresholds=thresholds or None).exit_code == code

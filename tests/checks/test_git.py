@@ -9,7 +9,7 @@ import pytest
 
 import raftfast
 from raftfast.checks import git
-from raftfast.checks.history_api import in_numeric_order
+from raftfast.checks.stored_runs import in_numeric_order
 
 from ..support.benchmark_files import TOOLS, write_run
 from ..support.command import raftfast as command
@@ -149,3 +149,14 @@ def test_a_broken_link_is_named_as_the_reason(target, reason):
         raftfast.check(measured=[1, 2], against="HEAD:now.csv")
     with pytest.raises(raftfast.InputError):
         raftfast.history("now.csv")
+
+
+@pytest.mark.parametrize("path", ["latest/times.csv", "short.csv"])
+def test_history_follows_a_link_to_a_folder_as_it_was_in_each_commit(path):
+    Path("short.csv").symlink_to("latest/times.csv")
+    commit("v2/times.csv", "unused")
+    for number, folder in enumerate(["v1", "v1", "v2", "v2"]):
+        Path("latest").unlink(missing_ok=True)
+        Path("latest").symlink_to(folder)
+        commit(f"{folder}/times.csv", str(number))
+    assert list(git.contents(path, git.commits(path))) == [b"0", b"1", b"2", b"3"]

@@ -70,8 +70,8 @@ def test_every_format_has_the_values_of_a_trend():
         {"index": 2, "version": "v2", "subject": "Edit 2", "before": 200, "after": 250}
     ]
     assert [row[2:] for row in shown.csv()[1][1:]] == [
-        ["v1", "day 1", "Edit 1", 200, 199, 202, False, None],
-        ["v2", "day 2", "Edit 2", 250, 249, 252, True, None],
+        ["v1", "day 1", "Edit 1", 200, 199, 202, False, None, False],
+        ["v2", "day 2", "Edit 2", 250, 249, 252, True, None, False],
     ]
 
 

@@ -163,7 +163,7 @@ def test_output_without_a_recommendation_runs_no_check(folder, distant, monkeypa
 
 
 @pytest.mark.slow
-@pytest.mark.follows("describe them to the sweep with")
+@pytest.mark.follows("--stalls and --stall-ms")
 def test_longer_stalls_change_the_recommendation(folder, rough_rates):
     line = f"{SWEEP} {TIMEOUTS} -n 200"
     assert "stalls of up to 3" in words(printed(folder, line))

@@ -21,7 +21,7 @@ LIMITS_MS = {
     "nuraft": 250,
     "openraft": 50,
     "openraft-0.9.9": 50,
-    "rabbitmq-ra": 5000,
+    "rabbitmq-ra": 101,
     "vault": 2500,
 }
 LIMITED = [name for name in preset.names() if round_trips.rules_of(name)]

@@ -40,6 +40,7 @@ PASSED, INVALID, BREACHED, INCOMPLETE = 0, 2, 3, 4
 VICTIM_MS = 200.0
 RUNS = 3
 TAIL_SIZE = 200
+WITHOUT_TAIL = {*OF_MEANS, "pytest autosave"}
 
 
 class Cell(NamedTuple):
@@ -93,6 +94,12 @@ def demand(cell):
     return demand_if_slow(cell)
 
 
+def is_open(cell):
+    """Whether a cell may both pass and fail. It then shows only that the command works."""
+    codes, _ = demand(cell)
+    return PASSED in codes and len(codes) > 1
+
+
 def demand_if_gone(cell):
     if cell.family == "simulated":
         return {PASSED}, "a CI job may check a part of the baseline's scenarios"
@@ -102,13 +109,22 @@ def demand_if_gone(cell):
 
 
 def demand_if_slow(cell):
+    is_strict = cell.flag == "--strict"
     if reason := why_unwatched(cell):
-        return {PASSED, BREACHED, INCOMPLETE}, reason
+        return ({PASSED, INCOMPLETE} if is_strict else {PASSED}), reason
+    if cell.size == 1 and has_contrary_value(cell):
+        return {PASSED, BREACHED, INCOMPLETE}, "half of the values contradict the others"
+    if is_one_unlimited_time(cell) and not is_strict:
+        return {PASSED}, "one election may triple by chance, and no limit of the user applies"
     if reason := why_not_plain(cell):
-        if cell.flag == "--strict":
-            return {INVALID, BREACHED, INCOMPLETE}, ""
-        return {PASSED, INVALID, BREACHED}, reason
+        return ({BREACHED, INCOMPLETE}, "") if is_strict else ({PASSED, BREACHED}, reason)
     return {BREACHED}, ""
+
+
+def is_one_unlimited_time(cell):
+    is_one = cell.size == number_of_runs(cell) == 1 and cell.sabotage in ("slow", "slow+new item")
+    is_election = cell.family != "simulated" and cell.source not in OF_MEANS
+    return is_one and is_election and cell.limits in ("default", "example file")
 
 
 def has_baseline(cell):
@@ -123,7 +139,8 @@ def is_steady(cell):
 
 def has_contrary_value(cell):
     if cell.sabotage == "slow+old outlier":
-        return has_baseline(cell)
+        # One value of a benchmark can breach an absolute limit, whatever the baseline holds.
+        return has_baseline(cell) and not (cell.family == "tools" and "absolute" in cell.limits)
     return cell.sabotage == "slow+fast"
 
 
@@ -134,12 +151,11 @@ def why_unwatched(cell):
     if cell.source == "late writes" and not has_baseline(cell):
         return "the absolute limits are on the election, and not on the first write"
     if cell.sabotage == "slow tail":
-        if cell.layout == "folder":
+        has_tail = cell.limits == "relative on another metric" and cell.source not in WITHOUT_TAIL
+        if cell.layout == "folder" and not has_tail and cell.limits != "absolute on the mean":
             return "the best run is judged by its fastest round, unless a limit names the tail"
         if cell.limits == "absolute on the median" and not has_baseline(cell):
             return "a limit on the median says nothing about the tail"
-    if cell.size == 1 and has_contrary_value(cell):
-        return "one of the two values contradicts the other"
     return ""
 
 
@@ -159,7 +175,8 @@ def why_too_small(cell):
         return "a few stalls may cost the leadership by chance"
     if cell.size == 2 and has_contrary_value(cell):
         return "one of the three values contradicts the others"
-    has_enough = cell.size > 2 or cell.layout == "folder" or cell.source in OF_MEANS
+    is_large = cell.size * number_of_runs(cell) > (2 if has_baseline(cell) else 4)
+    has_enough = is_large or cell.layout == "folder" or cell.source in OF_MEANS
     needs_no_test = cell.family == "tools" and cell.limits.startswith("absolute")
     return "" if has_enough or needs_no_test else "one or two elections may triple by chance"
 

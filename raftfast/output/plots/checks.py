@@ -50,6 +50,8 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
         facts += "; bands are 95 % intervals"
     if has_lines:
         facts += ", and dashed lines are steps"
+    if any(trend.processor_changes for trend in trends):
+        facts += "; dotted lines are changes of the processor"
     if any(trend.bounds for trend in trends):
         facts += "; triangles are lower bounds"
     if len(trends) < len(history.trends):
@@ -68,6 +70,8 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
         if not trend.is_drift:
             for step in trend.steps:
                 axes.axvline(step.version - 0.5, color=COLOURS[1], linestyle="--", linewidth=1)
+        for change in trend.processor_changes:
+            axes.axvline(change.version - 0.5, color="grey", linestyle=":", linewidth=1)
         axes.set_title(f"{shorten(trend.title, 50)}: {label}")
         axes.ticklabel_format(axis="y", useOffset=False)
         axes.grid(visible=False, axis="x")

@@ -2,20 +2,33 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+import math
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from itertools import accumulate
+from operator import mul
 
+from ..._util.error_messages import listed
 from ..._util.wording import counted, joined, signed
-from ...checks.history import Trend, Version
+from ...checks.history import HistoryStep, Trend, Version
 from ...comparisons.benchmark_origins import short_commit
 from ...comparisons.benchmark_runs import FAILED, MORE_FAILURES, NEW, REMOVED, are_runs
 from ...statistics.benchmark_runs import FASTER, SLOWER, TOLERANCE
 from ...statistics.metric import Metric
-from .benchmark_table import BenchmarkRow, benchmark_table, few_names, rank_of, short_names
-from .document import Item
+from .benchmark_table import (
+    BenchmarkRow,
+    benchmark_table,
+    few_names,
+    rank_of,
+    short_names,
+    worst_first,
+)
+from .document import Hint, Item
 
 _STEPS_WIDTH = 24
 """A table of 80 columns would cut a longer list of steps."""
+_SHOWN_MAX = 20
+_SHOWS_ALL = "--format md shows them, too."
 _PHRASES = {
     FAILED: "fails",
     MORE_FAILURES: "fails more often",
@@ -24,40 +37,96 @@ _PHRASES = {
 }
 
 
-def trend_sections(trends: Sequence[Trend], versions: Sequence[Version]) -> list[list[Item]]:
+def trend_sections(
+    trends: Sequence[Trend], versions: Sequence[Version], *, is_short: bool
+) -> list[list[Item]]:
     if not trends:
         return []
     trends = shown_trends(trends)
     metrics = [Metric.of(trend.metric) for trend in trends]
     statistics = list(dict.fromkeys(metric.statistic for metric in metrics if metric.is_time))
     rows = [_row(trend, versions, is_labelled=len(statistics) > 1) for trend in trends]
+    names = short_names([row.name for row in rows])
     is_cut = any(len(row.detail) > _STEPS_WIDTH for row in rows)
     steps: list[Item] = []
     if is_cut or any(version.commit for version in versions):
-        steps += _step_lines(trends, [row.name for row in rows], versions)
+        steps += _step_lines(trends, names, versions, _SHOWN_MAX if is_short else None)
     if is_cut:
         rows = [
-            row._replace(detail="see below") if trend.steps else row
+            row._replace(detail=counted(len(trend.steps), "step"))
+            if len(row.detail) > _STEPS_WIDTH
+            else row
             for row, trend in zip(rows, trends, strict=True)
         ]
-    table = benchmark_table(rows, ("first", "last"), "steps at")
-    return [[table], steps, list(_rules(trends, statistics, versions))]
+    rows = worst_first(rows)
+    hidden = rows[_SHOWN_MAX:] if is_short else []
+    table = benchmark_table(rows[: len(rows) - len(hidden)], ("first", "last"), "steps at")
+    rules = [*_rules(trends, statistics, versions), *_processor_notes(trends, names, versions)]
+    return [[table, *_hidden_rows(hidden)], steps, list(rules)]
+
+
+def _hidden_rows(rows: Sequence[BenchmarkRow]) -> list[Item]:
+    if not rows:
+        return []
+    verdicts = Counter(row.verdict for row in rows)
+    counts = joined([f"{count:,} {verdict}" for verdict, count in verdicts.items()])
+    return [f"The table leaves out {counted(len(rows), 'row')}: {counts}.", Hint(_SHOWS_ALL)]
 
 
 def _step_lines(
-    trends: Sequence[Trend], names: Sequence[str], versions: Sequence[Version]
-) -> Iterator[str]:
-    """Yield a sentence for each version with a step, which has room for the name of its file."""
+    trends: Sequence[Trend], names: Sequence[str], versions: Sequence[Version], most: int | None
+) -> Iterator[Item]:
+    """Yield a sentence for each version with a step, beginning with the worst lasting step."""
+    steps = [
+        (_lasting_rise(trend, step), name, step)
+        for trend, name in zip(trends, names, strict=True)
+        for step in trend.steps
+    ]
+    steps.sort(key=lambda entry: (-entry[0], entry[2].version))
     changes: dict[int, list[str]] = defaultdict(list)
-    for trend, name in zip(trends, short_names(names), strict=True):
-        for index, before, after in trend.steps:
-            size = f"{signed(100 * (after / before - 1), 1)} %" if before else "up from 0"
-            changes[index].append(f"{name} {size}")
-    for index in sorted(changes):
+    for _, name, (index, before, after) in steps[:most]:
+        size = f"{signed(100 * (after / before - 1), 1)} %" if before else "up from 0"
+        changes[index].append(f"{name} {size}")
+    for index, own in changes.items():
         place = versions[index].name
         if commit := versions[index].commit:
             place += f", the first run of {short_commit(commit)}"
-        yield f"Step at {place}: {'; '.join(changes[index])}."
+        yield f"Step at {place}: {'; '.join(own)}."
+    if most is not None and steps[most:]:
+        yield f"The list leaves out {counted(len(steps) - most, 'step')}."
+        yield Hint(_SHOWS_ALL)
+
+
+def _lasting_rise(trend: Trend, step: HistoryStep) -> float:
+    """Return the factor of a slowdown that later steps have not undone, which is at least 1."""
+    factors = [
+        other.after / other.before if other.before else math.inf
+        for other in trend.steps
+        if other.version >= step.version
+    ]
+    return max(1.0, min(accumulate(factors, mul)))
+
+
+def _processor_notes(
+    trends: Sequence[Trend], names: Sequence[str], versions: Sequence[Version]
+) -> Iterator[str]:
+    changes = [change for trend in trends for change in trend.processor_changes]
+    if changes:
+        places = listed(versions[index].name for index in sorted({x.version for x in changes}))
+        count = counted(len(changes), "change")
+        yield f"The steps leave out {count} that came with another processor, at {places}."
+    ranges = [
+        f"{name} from {versions[earliest].name} to {versions[latest].name}"
+        for trend, name in zip(trends, names, strict=True)
+        for earliest, latest in trend.step_ranges.values()
+    ]
+    if ranges:
+        yield f"The processor changed near some steps, so they may lie elsewhere: {listed(ranges)}."
+    if any(trend.converted_first is not None for trend in trends):
+        yield (
+            "If the first and the last version ran on different processors, the first time is "
+            "converted to the last processor, or left out if that is impossible."
+        )
 
 
 def _rules(
@@ -118,6 +187,8 @@ def _row(trend: Trend, versions: Sequence[Version], *, is_labelled: bool) -> Ben
     first, last = points[0], points[-1]
     has_last = all(version.is_rerun for version in versions[last.version + 1 :])
     first_ms = None if has_last and first is last else first.value
+    if trend.converted_first is not None:
+        first_ms = None if math.isnan(trend.converted_first) else trend.converted_first
     last_ms = last.value if has_last else None
     return BenchmarkRow(name, first_ms, last_ms, trend.verdict, steps)
 

@@ -488,3 +488,16 @@ def test_the_build_date_in_a_banner_does_not_lengthen_the_logs(tmp_path, banner)
     log = tmp_path / "0"
     log.write_text(f"{banner}\n{log.read_text()}")
     assert read_cluster([tmp_path]).days == 0.5
+
+
+@pytest.mark.parametrize(
+    ("step", "logged_s"), [("post-unseal", 899), ("cluster", 900), ("leader advertisement", 900)]
+)
+def test_a_leader_of_vault_that_cannot_be_set_up_has_an_error(tmp_path, step, logged_s):
+    """Vault logs two of these failures only after it has given up its lock."""
+    error = f"{step} setup failed: no key"
+    lines = [(logged_s, f"[ERROR] core: {error}"), role(899.5, "a", "follower")]
+    old = [*leads(9, "a", 8), *sorted(lines)]
+    data = vault(tmp_path, old, leads(900, "b", 9))
+    assert data.elections[-1].cause == "error"
+    assert [x.error for x in data.leader_errors] == [error]

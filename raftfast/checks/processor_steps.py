@@ -1,0 +1,152 @@
+"""Separates the steps of a benchmark's code from the changes of the processor that ran it.
+
+Only versions that ran on the same processor are compared. A step between two such versions may
+belong to any version in between, so the steps that all processors show are then combined.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from itertools import pairwise
+from typing import NamedTuple
+
+from ..comparisons.elections import Elections
+from ..statistics.benchmark_runs import FASTER, SAME, SLOWER, TOLERANCE, UNDECIDED
+from ..statistics.metric import Metric
+from .history import HistoryPoint, HistoryStep, Trend
+
+Sides = Mapping[int, Elections]
+_OF_TIMES = (SLOWER, FASTER, SAME, UNDECIDED)
+
+
+class _Change(NamedTuple):
+    """A step on one processor, which one of the versions from `earliest` to `latest` has caused."""
+
+    earliest: int
+    latest: int
+    before: float
+    after: float
+
+    @property
+    def is_rise(self) -> bool:
+        return self.after > self.before
+
+
+def without_processor_changes(
+    trends: Sequence[Trend], sides: Sides, search: Callable[[Sides], list[Trend]]
+) -> list[Trend]:
+    """Return the trends of a benchmark with only the steps that one processor has confirmed.
+
+    `search` returns the trends of some of the versions.
+    """
+    groups: dict[tuple[str, ...], dict[int, Elections]] = defaultdict(dict)
+    for version, side in sides.items():
+        if side.method.processors:
+            groups[side.method.processors][version] = side
+    if sum(map(any, groups)) < 2:
+        return list(trends)
+    searched = [trend for group in groups.values() for trend in search(group)]
+    separated = []
+    for trend in trends:
+        parts = [part for part in searched if part.metric == trend.metric]
+        is_time = Metric.of(trend.metric).is_time
+        separated.append(_combined(trend, parts, sides) if is_time and parts else trend)
+    return separated
+
+
+def _combined(trend: Trend, parts: Sequence[Trend], sides: Sides) -> Trend:
+    """`parts` has the same trend for each processor."""
+    changes = _merged([change for part in parts for change in _changes_of(part, trend)])
+    places = {_likeliest(change, trend, sides): change for change in changes}
+    steps = [HistoryStep(at, change.before, change.after) for at, change in sorted(places.items())]
+    latest = max(parts, key=lambda part: part.course[-1].version)
+    combined = replace(
+        trend,
+        steps=steps,
+        step_ranges={
+            at: (change.earliest, change.latest)
+            for at, change in places.items()
+            if change.earliest < change.latest
+        },
+        processor_changes=[
+            change for change in _processor_changes(trend, sides) if change.version not in places
+        ],
+        is_drift=latest.is_drift and not steps,
+        outliers=sorted(version for part in parts for version in part.outliers),
+    )
+    if latest.course[0].version == trend.course[0].version:
+        return combined
+    return _judged_on_last_processor(combined, latest)
+
+
+def _changes_of(part: Trend, whole: Trend) -> Iterator[_Change]:
+    versions = [point.version for point in part.course if point.version not in part.outliers]
+    confirmed = {step.version for step in whole.steps}
+    for step in part.steps:
+        previous = max(version for version in versions if version < step.version)
+        # A few versions hardly show how much runs vary, so a small step needs the whole series.
+        is_confirmed = previous + 1 == step.version and step.version in confirmed
+        if part.limit or is_confirmed or _is_large(step.before, step.after):
+            yield _Change(previous + 1, step.version, step.before, step.after)
+
+
+def _is_large(before: float, after: float) -> bool:
+    return max(before, after) > (1 + TOLERANCE) * min(before, after)
+
+
+def _merged(changes: Sequence[_Change]) -> list[_Change]:
+    """Join the changes that one version can explain, and narrow down the range of that version."""
+    merged: list[_Change] = []
+    for change in sorted(changes, key=lambda change: change.latest):
+        for place, known in reversed(list(enumerate(merged))):
+            if known.is_rise == change.is_rise and change.earliest <= known.latest:
+                merged[place] = known._replace(earliest=max(known.earliest, change.earliest))
+                break
+        else:
+            merged.append(change)
+    return merged
+
+
+def _likeliest(change: _Change, trend: Trend, sides: Sides) -> int:
+    """Return the version of the range whose jump is the most like the change."""
+    errors = {}
+    for before, after in _switches(trend, sides):
+        if change.earliest <= after.version <= change.latest:
+            low, high = sorted([after.value * change.before, before.value * change.after])
+            errors[after.version] = high / low if low else math.inf
+    return min(errors, key=errors.__getitem__, default=change.latest)
+
+
+def _switches(trend: Trend, sides: Sides) -> Iterator[tuple[HistoryPoint, HistoryPoint]]:
+    """Yield the consecutive points that come from different processors."""
+    for before, after in pairwise(trend.course):
+        if sides[before.version].method.processors != sides[after.version].method.processors:
+            yield before, after
+
+
+def _processor_changes(trend: Trend, sides: Sides) -> Iterator[HistoryStep]:
+    stepped = {step.version for step in trend.steps}
+    for before, after in _switches(trend, sides):
+        if after.version in stepped or _is_large(before.value, after.value):
+            yield HistoryStep(after.version, before.value, after.value)
+
+
+def _judged_on_last_processor(trend: Trend, latest: Trend) -> Trend:
+    """Compare the last version with what the first version would have taken on its processor."""
+    start = latest.course[0]
+    earlier = [step for step in trend.steps if step.version <= start.version and step.before]
+    growth = math.prod(step.after / step.before for step in earlier)
+    first_ms = start.value / (growth or 1.0)
+    last_ms = latest.course[-1].value
+    verdict = latest.verdict if latest.verdict in _OF_TIMES else UNDECIDED
+    if earlier and _is_large(first_ms, last_ms):
+        verdict = SLOWER if last_ms > first_ms else FASTER
+    elif earlier:
+        verdict = UNDECIDED
+    if trend.verdict not in _OF_TIMES:  # Failures, and new or removed benchmarks, stay as they are.
+        verdict = trend.verdict
+    is_known = bool(earlier) or len(latest.course) > 1
+    return replace(trend, verdict=verdict, converted_first=first_ms if is_known else math.nan)

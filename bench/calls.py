@@ -92,6 +92,20 @@ def storing(tables: Tables) -> Run:
     return run
 
 
+def merging(tables: Tables) -> Workload:
+    """The command `merge` on two shards of a sweep."""
+    return Workload("start", 1, prepare=partial(_merging, tables), rounds=1)
+
+
+def _merging(tables: Tables) -> Run:
+    folder = tempfile.TemporaryDirectory()
+    paths = [os.path.join(folder.name, f"{k}.db") for k in (1, 2)]
+    for k, path in enumerate(paths, 1):
+        raftfast.sweep(tables, path, shard=(k, 2), jobs=1).close()
+    run = _program((*PYTHON, "-m", "raftfast", "merge", "merged.db", *paths), "", str)
+    return lambda size, _kept=folder: run(size)
+
+
 def command(line: str, tables: Tables | None = None) -> Workload:
     """A whole command of raftfast, which finds the tables in input.toml."""
     return program((*PYTHON, "-m", "raftfast", *line.split()), tables)

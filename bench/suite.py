@@ -150,6 +150,7 @@ def full_sizes(presets: Iterable[str]) -> dict[str, Workload]:
             "run input.toml -n 1e7 -q --jobs=1", REALISTIC["etcd with a disk"]
         ),
         "`raftfast sweep`, 10,000 points of 100 trials": program(calls.SWEEP, sampled_sweep(10**4)),
+        "`raftfast merge`, two shards of those points": calls.merging(sampled_sweep(10**4)),
         MIXED_SWEEP: mixed_sweep(10, 10_000),
         "first result of 100,000 points": program(
             (*PYTHON, "-c", _FIRST_RESULT), sampled_sweep(10**5)

@@ -60,7 +60,7 @@ from .sweeps.results import SweepResult as SweepResult
 from .sweeps.runner import SweepProgress as SweepProgress, sweep as sweep
 from .sweeps.specs.axes import Axis as Axis
 from .sweeps.specs.spec import Point as Point, Spec as Spec
-from .sweeps.storage.opening import merge as merge
+from .sweeps.storage.merging import merge as merge
 from .sweeps.storage.store import RowBlock as RowBlock
 from .tuning.api import tune as tune
 from .tuning.clusters.cluster_data import ClusterData as ClusterData

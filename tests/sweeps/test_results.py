@@ -10,7 +10,8 @@ from raftfast.sweeps.conditions import order, parse_conditions
 from raftfast.sweeps.export import export
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.specs.spec import Spec
-from raftfast.sweeps.storage.opening import merge, open_for
+from raftfast.sweeps.storage.merging import merge
+from raftfast.sweeps.storage.opening import open_for
 
 POINTS = [
     {"name": "slow", "timeouts.election_ms": [400, 900], "protocol.check_quorum": True},

@@ -1,4 +1,4 @@
-"""Opens a results file so that only one sweep can write to it, and merges results files."""
+"""Opens a results file so that only one sweep can write to it."""
 
 from __future__ import annotations
 
@@ -6,26 +6,22 @@ import json
 import os
 import time
 import warnings
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager, suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import replace
-from operator import itemgetter
 
-from ..._util.aliases import FilePath
-from ..._util.arguments import for_caller, naming_arguments
+from ..._util import moved
+from ..._util.arguments import for_caller
 from ...errors import InputError, Notice, RunError
-from ...scenarios.preset import is_before
-from ...scenarios.schema import TIME_UNIT
 from ...statistics.histograms import rows
 from ...version import VERSION
-from ..results import SweepResult
-from ..specs.corrections import corrections_since
 from ..specs.identity import differences, has_site_loss_with_places
 from ..specs.spec import Spec
 from ..specs.time_unit import with_common_unit
 from .database import MEMORY, refuse_special
-from .meta_table import StoredCode
-from .store import Finished, Store
+from .store import Store
+
+__getattr__ = moved.names(__name__, "sweeps.storage.merging", "merge")
 
 # How long to wait for the lock. When a sweep ends, its workers may hold the lock a little longer.
 _TIMEOUT_S = 3.0
@@ -100,7 +96,7 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
     spec = spec.with_rules_of(begun)
     begun_spec = spec.with_presets_of(begun)
     if changes := begun.differences(begun_spec, (f"in {store.path}", place)):
-        if _is_layered_otherwise(begun, begun_spec):
+        if is_layered_otherwise(begun, begun_spec):
             return Spec(replace(spec.parts, base=begun.parts.base, known=begun.parts.known))
         problem = f"belongs to another sweep ({'; '.join(changes)})"
         option = " with -o" if place == "now" else ""  # `merge` has no such option.
@@ -113,7 +109,7 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
     return begun_spec
 
 
-def _is_layered_otherwise(first: Spec, second: Spec) -> bool:
+def is_layered_otherwise(first: Spec, second: Spec) -> bool:
     """Return whether an earlier release stored the same points with its keys in other layers."""
     if first.parts.base.keys_win and second.parts.base.keys_win:
         return False
@@ -202,128 +198,3 @@ class Lock:
                     os.unlink(self._path)
         os.close(self._file)
         self._file = None
-
-
-@naming_arguments()
-def merge(out: FilePath, parts: Sequence[FilePath]) -> SweepResult:
-    """Merge several results files from the same sweep into one file.
-
-    If several files contain a point, the version with the most trials is kept. Unfinished points
-    are not copied. The error of a failed point is copied only if no file has results for it.
-
-    Args:
-        out: The results file to add the points to. It is created if it is missing.
-        parts: The results files to read, such as the shards of a sweep.
-
-    Returns:
-        The results. Close them when you are done, or use them in a `with` statement.
-
-    Raises:
-        InputError: The files belong to different sweeps or cannot be read.
-        RunError: Two files have different results for the same trials.
-
-    Example:
-        >>> for k in (1, 2):
-        ...     sweep({"sweep": {"nodes": [3, 5]}}, f"part{k}.db", shard=(k, 2), trials=100).close()
-        >>> with merge("whole.db", ["part1.db", "part2.db"]) as points:
-        ...     points.status()["done"]
-        2
-    """
-    paths = [] if isinstance(parts, str) else list(parts)
-    if not paths:
-        raise InputError("expects the files to merge, as a list", key="parts")
-    with ExitStack() as opened:
-        sources = [opened.enter_context(closing(Store.open(path))) for path in paths]
-        renamed = _earlier_references(sources)
-        specs = [source.spec() for source in sources]
-        if renamed:
-            specs = [spec.with_references(renamed) for spec in specs]
-        spec = specs[0]
-        records: dict[str, StoredCode] = {}
-        for source, other in zip(sources, specs, strict=True):
-            places = (f"in {sources[0].path}", f"in {source.path}")
-            changes = spec.differences(other, places)
-            if changes and not _is_layered_otherwise(spec, other):
-                problem = f"belongs to another sweep than {sources[0].path} "
-                problem += f"({'; '.join(changes)})"
-                if len(changes) == 1 and changes[0].startswith(f"{TIME_UNIT}:"):
-                    problem += "; to match raftfast 0.5, repeat the new shard with time_unit=own"
-                raise InputError(problem, source=source.path)
-            source.meta.check_code(records, "in the files before it")
-            records |= source.meta.code()
-        _warn_of_corrections(spec, sources)
-        records = {renamed.get(reference, reference): x for reference, x in records.items()}
-        with open_locked(spec, out, f"in {sources[0].path}") as (store, _, _):
-            store.meta.check_code(records, f"in {sources[0].path}")
-            store.meta.add_code(records)
-            for source in sources:
-                _copy(source, store)
-    return SweepResult(store)
-
-
-def _earlier_references(sources: Sequence[Store]) -> dict[str, str]:
-    """Return the reference that some files have from an earlier release, by the current one."""
-    records = {name: code for source in sources for name, code in source.meta.code().items()}
-    if not records:
-        return {}
-    used = set().union(*(source.spec().strategies() for source in sources))
-    return {
-        reference: earlier
-        for reference, code in records.items()
-        for earlier in used.intersection(code["earlier"])
-    }
-
-
-def _warn_of_corrections(spec: Spec, sources: Sequence[Store]) -> None:
-    """Warn if some files were written before a correction that concerns them, and some after."""
-    paths = {source.meta.definition()["version"]: source.path for source in sources}
-    if len(paths) == 1:
-        return
-    corrections = {version: corrections_since(spec, version) for version in paths}
-    fewest = min(corrections.values(), key=len)
-    for version, rules in corrections.items():
-        if missed := [rule for rule in rules if rule not in fewest]:
-            problem = f"raftfast {version} wrote it before the correction of {missed[0]}"
-            remedy = "its points may not be comparable with the others, so run that shard again"
-            warnings.warn(f"{paths[version]}: {problem}; {remedy}", Notice, stacklevel=4)
-
-
-def _copy(source: Store, store: Store) -> None:
-    """Copy the points that are missing from `store`, or that have more trials in `source`."""
-    # A resumed sweep finds corrected results by the version of the oldest trials.
-    version = source.meta.definition()["version"]
-    if is_before(version, store.meta.definition()["version"]):
-        with store.file.writing():
-            store.file.set_meta("version", version)
-    theirs = source.header()
-    trials = theirs.index("trials")
-    digest = theirs.index("digest")
-    # The keys of a [[point]] may be in a different order.
-    head = itemgetter(*map(theirs.index, store.header()[: digest + 1]))
-    columns = store.columns(["point", "trials", "digest"])
-    existing = {row[0]: row[1:] for row in zip(*columns, strict=True)}
-    for block in source.blocks():
-        wanted: list[Finished] = []
-        for row, statistics in zip(block.heads, block.statistics, strict=True):
-            count, had = existing.get(row[0], (0, ""))
-            if row[trials] == count and row[digest] != had:
-                problem = f"{source.path}: the results of point {row[0]} differ from those in "
-                problem += f"{store.path}; were both written by the same version of raftfast?"
-                raise RunError(problem)
-            if row[trials] > count and (whole := source.whole(row[0])) is not None:
-                wanted.append(Finished(head(row), statistics, whole))
-        with store.file.writing():
-            store.finish(wanted)
-            for point in wanted:
-                number = point.whole.point
-                store.keep_samples((number, *kept) for kept in source.samples(number))
-    if (stalls := source.meta.stalls()) is not None:
-        store.meta.set_stalls(stalls)
-        faultless = {**store.meta.faultless_figures(), **source.meta.faultless_figures()}
-        store.meta.keep_figures({**source.meta.stall_problems(), **source.meta.figures()})
-        store.meta.keep_figures(faultless, are_faultless=True)
-    done = set(store.columns(["point"])[0])
-    with store.file.writing():
-        store.fail(
-            (point, error) for point, error in source.failures().items() if point not in done
-        )

@@ -1,0 +1,120 @@
+"""`raftfast.merge`: joins the results files of a sweep's shards."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+from contextlib import ExitStack, closing
+
+from ..._util.aliases import FilePath, Progress
+from ..._util.arguments import naming_arguments
+from ...errors import InputError, Notice
+from ...scenarios.schema import TIME_UNIT
+from ..results import SweepResult
+from ..specs.corrections import corrections_since
+from ..specs.spec import Spec
+from .meta_table import StoredCode
+from .opening import is_layered_otherwise, open_locked
+from .shard_copy import copy_shard
+from .store import Store
+
+
+@naming_arguments()
+def merge(
+    out: FilePath, parts: Sequence[FilePath], progress: Progress | None = None
+) -> SweepResult:
+    """Merge several results files from the same sweep into one file.
+
+    If several files contain a point, the version with the most trials is kept. Unfinished points
+    are not copied. The error of a failed point is copied only if no file has results for it.
+
+    Args:
+        out: The results file to add the points to. It is created if it is missing.
+        parts: The results files to read, such as the shards of a sweep.
+        progress: A function that is called with the number of points read and their total.
+
+    Returns:
+        The results. Close them when you are done, or use them in a `with` statement.
+
+    Raises:
+        InputError: The files belong to different sweeps or cannot be read.
+        RunError: Two files have different results for the same trials.
+
+    Example:
+        >>> for k in (1, 2):
+        ...     sweep({"sweep": {"nodes": [3, 5]}}, f"part{k}.db", shard=(k, 2), trials=100).close()
+        >>> with merge("whole.db", ["part1.db", "part2.db"]) as points:
+        ...     points.status()["done"]
+        2
+    """
+    paths = [] if isinstance(parts, str) else list(parts)
+    if not paths:
+        raise InputError("expects the files to merge, as a list", key="parts")
+    with ExitStack() as opened:
+        sources = [opened.enter_context(closing(Store.open(path))) for path in paths]
+        renamed = _earlier_references(sources)
+        specs = [source.spec() for source in sources]
+        if renamed:
+            specs = [spec.with_references(renamed) for spec in specs]
+        spec = specs[0]
+        records: dict[str, StoredCode] = {}
+        for source, other in zip(sources, specs, strict=True):
+            places = (f"in {sources[0].path}", f"in {source.path}")
+            changes = spec.differences(other, places)
+            if changes and not is_layered_otherwise(spec, other):
+                problem = f"belongs to another sweep than {sources[0].path} "
+                problem += f"({'; '.join(changes)})"
+                if len(changes) == 1 and changes[0].startswith(f"{TIME_UNIT}:"):
+                    problem += "; to match raftfast 0.5, repeat the new shard with time_unit=own"
+                raise InputError(problem, source=source.path)
+            source.meta.check_code(records, "in the files before it")
+            records |= source.meta.code()
+        _warn_of_corrections(spec, sources)
+        records = {renamed.get(reference, reference): x for reference, x in records.items()}
+        with open_locked(spec, out, f"in {sources[0].path}") as (store, _, _):
+            store.meta.check_code(records, f"in {sources[0].path}")
+            store.meta.add_code(records)
+            _copy_all(sources, store, progress)
+    return SweepResult(store)
+
+
+def _earlier_references(sources: Sequence[Store]) -> dict[str, str]:
+    """Return the reference that some files have from an earlier release, by the current one."""
+    records = {name: code for source in sources for name, code in source.meta.code().items()}
+    if not records:
+        return {}
+    used = set().union(*(source.spec().strategies() for source in sources))
+    return {
+        reference: earlier
+        for reference, code in records.items()
+        for earlier in used.intersection(code["earlier"])
+    }
+
+
+def _warn_of_corrections(spec: Spec, sources: Sequence[Store]) -> None:
+    """Warn if some files were written before a correction that concerns them, and some after."""
+    paths = {source.meta.definition()["version"]: source.path for source in sources}
+    if len(paths) == 1:
+        return
+    corrections = {version: corrections_since(spec, version) for version in paths}
+    fewest = min(corrections.values(), key=len)
+    for version, rules in corrections.items():
+        if missed := [rule for rule in rules if rule not in fewest]:
+            problem = f"raftfast {version} wrote it before the correction of {missed[0]}"
+            remedy = "its points may not be comparable with the others, so run that shard again"
+            warnings.warn(f"{paths[version]}: {problem}; {remedy}", Notice, stacklevel=4)
+
+
+def _copy_all(sources: Sequence[Store], store: Store, progress: Progress | None) -> None:
+    total = sum(source.count_finished() for source in sources)
+    done = 0
+
+    def advance(points: int) -> None:
+        nonlocal done
+        done += points
+        if progress is not None:
+            progress(done, total)
+
+    advance(0)
+    for source in sources:
+        copy_shard(source, store, advance)

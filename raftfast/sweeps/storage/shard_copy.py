@@ -1,0 +1,126 @@
+"""Copies the finished points of one results file into another file of the same sweep."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from operator import itemgetter
+from typing import NamedTuple
+
+from ..._util.processes import each_result
+from ...errors import RunError
+from ...scenarios.preset import is_before
+from .batch import HAS_BATCHES, RowBatch
+from .store import Finished, Store
+
+_TASK_POINTS = 500
+_PROCESS_MIN_POINTS = 3000
+
+
+class _Task(NamedTuple):
+    """Some points of a shard, divided by whether the merged file lacks them or has them, too."""
+
+    new: Sequence[int]
+    shared: Sequence[int]
+
+
+class _Reader:
+    """Verifies points in the process where it is called, with its own connection to the shard."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._store: Store | None = None
+
+    def __call__(self, task: _Task) -> RowBatch | None:
+        if not task.new:
+            return None
+        self._store = self._store or Store.open(self._path)
+        return self._store.batch_of(task.new)
+
+    def close(self) -> None:
+        if self._store is not None:
+            self._store.close()
+
+
+def copy_shard(source: Store, store: Store, advance: Callable[[int], None]) -> None:
+    """Copy the points that are missing from `store`, or that have more trials in `source`.
+
+    `advance` is called with the number of points of each step, and each step is one transaction.
+    """
+    # A resumed sweep finds corrected results by the version of the oldest trials.
+    version = source.meta.definition()["version"]
+    if is_before(version, store.meta.definition()["version"]):
+        with store.file.writing():
+            store.file.set_meta("version", version)
+    if HAS_BATCHES and not source.file.is_copy and source.header() == store.header():
+        _copy_batches(source, store, advance)
+    else:
+        for points in source.finished_points(_TASK_POINTS):
+            _copy_rows(source, store, points)
+            advance(len(points))
+    _copy_figures(source, store)
+    with store.file.writing():
+        failures = source.failures().items()
+        store.fail((point, error) for point, error in failures if not store.has_rows([point]))
+
+
+def _copy_batches(source: Store, store: Store, advance: Callable[[int], None]) -> None:
+    """Let workers verify the new points, whose rows SQLite then copies without decoding them."""
+
+    def tasks() -> Iterator[_Task]:
+        for points in source.finished_points(_TASK_POINTS):
+            shared = store.has_rows(points)
+            yield _Task([point for point in points if point not in shared], sorted(shared))
+
+    jobs = None if source.count_finished() >= _PROCESS_MIN_POINTS else 1
+    has_samples = source.has_samples()
+    with (
+        closing(_Reader(source.path)) as reader,
+        closing(each_result(reader, tasks(), jobs, in_order=True)) as results,
+    ):
+        for task, batch in results:
+            if batch is not None:
+                with store.adding(batch):
+                    store.drop_unfinished(task.new)
+                    if has_samples:
+                        _copy_samples(source, store, task.new)
+            if task.shared:
+                _copy_rows(source, store, task.shared)
+            advance(len(task.new) + len(task.shared))
+
+
+def _copy_rows(source: Store, store: Store, points: Sequence[int]) -> None:
+    """Copy points one by one, which allows for other columns and for points that `store` has."""
+    theirs = source.header()
+    trials = theirs.index("trials")
+    digest = theirs.index("digest")
+    # The keys of a [[point]] may be in a different order.
+    head = itemgetter(*map(theirs.index, store.header()[: digest + 1]))
+    own_heads = (row for block in store.blocks(points) for row in block.heads)
+    existing = {row[0]: (row[trials], row[digest]) for row in own_heads}
+    wanted: list[Finished] = []
+    for block in source.blocks(points):
+        for row, statistics in zip(block.heads, block.statistics, strict=True):
+            count, had = existing.get(row[0], (0, ""))
+            if row[trials] == count and row[digest] != had:
+                problem = f"{source.path}: the results of point {row[0]} differ from those in "
+                problem += f"{store.path}; were both written by the same version of raftfast?"
+                raise RunError(problem)
+            if row[trials] > count and (whole := source.whole(row[0])) is not None:
+                wanted.append(Finished(head(row), statistics, whole))
+    with store.file.writing():
+        store.finish(wanted)
+        _copy_samples(source, store, [point.whole.point for point in wanted])
+
+
+def _copy_samples(source: Store, store: Store, points: Sequence[int]) -> None:
+    for point in points:
+        store.keep_samples((point, *kept) for kept in source.samples(point))
+
+
+def _copy_figures(source: Store, store: Store) -> None:
+    if (stalls := source.meta.stalls()) is not None:
+        store.meta.set_stalls(stalls)
+        faultless = {**store.meta.faultless_figures(), **source.meta.faultless_figures()}
+        store.meta.keep_figures({**source.meta.stall_problems(), **source.meta.figures()})
+        store.meta.keep_figures(faultless, are_faultless=True)

@@ -26,6 +26,7 @@ from ...scenarios.clients import LEASES
 from ...scenarios.formulas import names_in
 from ...scenarios.scenario import Scenario
 from ...statistics.estimate import Estimate
+from ...statistics.histograms.reported_values import BARS
 from ...statistics.metric import Metric
 from ...statistics.summary import rate
 from .document import (
@@ -43,7 +44,6 @@ from .document import (
 )
 from .words import WIDTH, assumptions, describe, fault_lines, few_trials
 
-_BARS = 8
 _SERVERS_MAX = 9
 _BEYOND_MIN = 10
 """The number of trials beyond a percentile that the table of the tail needs."""
@@ -282,7 +282,7 @@ class RunReport(Report):
         return [Table(["won by", "", "95 % interval"], rows)] if rows else []
 
     def _long_run(self) -> list[Item]:
-        if self.result.has_samples:
+        if self.result._is_exact:
             return []
         slowest = joined([str(trial) for trial in self.result.slowest_trials])
         return [
@@ -436,7 +436,7 @@ class RunReport(Report):
         return 'A value with ">" is a lower bound, because of the censored trials.'
 
     def _histogram(self) -> list[Item]:
-        edges, counts = self.result.election_histogram(_BARS)
+        edges, counts = self.result.election_histogram(BARS)
         if (counts > 0).sum() < 2:
             return []
         name = "election_ms" if self.is_lasting else self.main_time

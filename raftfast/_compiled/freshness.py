@@ -1,7 +1,8 @@
 """Detects a compiled simulator that does not match the source code in a clone of the repository.
 
 The build stores a *stamp* in the simulator. The stamp has a line for each source file, with a hash
-of the file's bytes, a hash of its code, and its name. Comments and docstrings are not code.
+of the file's bytes, a hash of its code, and its name. Comments and docstrings are not code, and
+line ends do not count.
 """
 
 from __future__ import annotations
@@ -66,8 +67,9 @@ def _sources() -> dict[str, bytes]:
                 if name.startswith(".") or not name.endswith(suffixes):
                     continue
                 path = os.path.join(folder, name)
+                inner_path = path.removeprefix(_PACKAGE + os.sep).replace(os.sep, "/")
                 with open(path, "rb") as file:
-                    sources[path.removeprefix(_PACKAGE + os.sep)] = file.read()
+                    sources[inner_path] = file.read().replace(b"\r\n", b"\n")
     return sources
 
 

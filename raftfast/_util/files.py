@@ -44,11 +44,11 @@ def read_text(
             if not pipes and not stat.S_ISREG(os.fstat(file.fileno()).st_mode):
                 raise refused(f"is not a regular file; must be {what}")
             content = _read(file, most_mib * 2**20)
-    except IsADirectoryError:
-        raise refused(f"is a directory; must be {what}") from None
     except TimeoutError:
         raise refused(f"nothing was written to this pipe for {_PIPE_TIMEOUT_S} s") from None
     except (OSError, ValueError) as error:
+        if os.path.isdir(path):  # Windows reports a denied permission.
+            raise refused(f"is a directory; must be {what}") from None
         raise refused(unreadable(error)) from None
     if len(content) > most_mib * 2**20:
         raise refused(f"is over {most_mib} MiB; must be {what}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -28,12 +29,24 @@ def usable_bytes(threads: int = 1) -> float:
 
 def physical_bytes() -> float:
     # Free memory would be too strict a limit, because most memory in use only holds caches.
+    if sys.platform == "win32":
+        return _windows_bytes()
     try:
         pages = os.sysconf("SC_PHYS_PAGES")
         page_bytes = os.sysconf("SC_PAGE_SIZE")
-    except (AttributeError, ValueError, OSError):  # Windows has no sysconf; others lack some names.
+    except (AttributeError, ValueError, OSError):  # Some systems lack these names.
         return math.inf
     return pages * page_bytes if pages > 0 else math.inf
+
+
+def _windows_bytes() -> float:
+    import ctypes
+
+    # MEMORYSTATUSEX begins with its own size and the load, in 32 bits each, and then the total.
+    status = (ctypes.c_uint64 * 8)()
+    status[0] = ctypes.sizeof(status)
+    is_known = ctypes.windll.kernel32.GlobalMemoryStatusEx(status)  # type: ignore[attr-defined]
+    return int(status[1]) if is_known else math.inf
 
 
 def _left_by_cgroups() -> Iterator[int]:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-import shlex
 import warnings
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from .._util.command_lines import quoted
 from .._util.error_messages import listed, show
 from ..comparisons.election_files import matched
 from ..comparisons.elections import Elections
@@ -211,7 +211,7 @@ def _ways_to_match(known: Mapping[str, Elections], now: Mapping[str, Elections])
     new_headings = _group_headings(now)
     is_table = not any(times.method.tool for times in (*known.values(), *now.values()))
     if is_table and old_headings and old_headings != new_headings:
-        return [f"use --per {shlex.quote(','.join(old_headings))}"]
+        return [f"use --per {quoted(','.join(old_headings))}"]
     return []
 
 

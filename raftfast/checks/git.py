@@ -106,6 +106,7 @@ def resolved(name: str) -> str:
 
     To git, PATH starts at the root of the repository, but users also mean the current folder.
     """
+    name = name.replace(os.sep, "/")  # Git knows only this separator.
     revision, _, path = name.partition(":")
     here = f"{revision}:./{path}"
     if path.startswith(("./", "../")):

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-import shlex
 from contextlib import suppress
 
 import click
 
+from .._util.command_lines import quoted
 from .._util.files import whole_file
 from .._util.printable import as_argument
 from .._util.toml import file_text, inline, pairs
@@ -95,9 +95,9 @@ def command(
     if os.path.exists(path) and not force:
         remedy = "use --force to overwrite it with the example, or give a new name"
         if start:  # With --force alone, `init --check FILE` would overwrite the scenario file.
-            remedy = f"choose another name with -o, or add -o {shlex.quote(path)} --force"
+            remedy = f"choose another name with -o, or add -o {quoted(path)} --force"
         raise InputError(f"already exists; {remedy}", source=path)
-    quoted = shlex.quote(as_argument(path))
+    argument = quoted(as_argument(path))
     lines = [f"{path} written. Edit it, then run:"]
     if workflow:
         text = checklist.workflow(folder)
@@ -110,20 +110,20 @@ def command(
         ]
     elif check:
         text = _check_file(start, path) if start else checklist.template()
-        named = "" if path == _CHECK else f" {quoted}"
+        named = "" if path == _CHECK else f" {argument}"
         for option in ("--save", "--against"):
             lines.append(f"  raftfast check{named} {option} baseline.json")
     elif measure:
         from ..harness import system
 
         text = system.template()
-        lines.append(f"  raftfast measure {quoted} -n 3")
+        lines.append(f"  raftfast measure {argument} -n 3")
     elif start:
         text = _scenario_file(start, path)
-        lines.append(f"  raftfast run {quoted}")
+        lines.append(f"  raftfast run {argument}")
     else:
         text = spec.template()
-        lines.append(f"  raftfast sweep {quoted}")
+        lines.append(f"  raftfast sweep {argument}")
     with whole_file(path) as file:
         file.write(text.encode())
     formats.say([Lines(lines, indent=0)])

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Sequence
 
 import click
 
+from .._util.command_lines import quoted
 from .._util.error_messages import close_name, hint
 
 _NAME = "raftfast"
@@ -71,7 +71,7 @@ def unknown_command(name: str, known: Sequence[str]) -> str:
         return f"{name}: unknown command; {_NO_COMMANDS[name]}"
     otherwise = f"must be one of {', '.join(known)}"
     if name.endswith(".toml"):
-        otherwise = f"to simulate a file: {_NAME} run {shlex.quote(name)}"
+        otherwise = f"to simulate a file: {_NAME} run {quoted(name)}"
     return f"{name}: unknown command; {hint(name, known, otherwise)}"
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from .._util.command_lines import command_line
 from .._util.wording import counted, joined
 from ..comparisons.elections import CENSORED, CHANGES, OF_INCIDENTS, applies_to
 from ..comparisons.failovers import Failovers
@@ -57,7 +57,7 @@ class FaultSuiteReport(Report):
                     "status": fault.status,
                     "error": fault.error and str(fault.error),
                     "breaches": breaches,
-                    "command": shlex.join(result.command(name)),
+                    "command": command_line(result.command(name)),
                     "variants": summaries,
                 }
             )

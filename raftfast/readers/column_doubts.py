@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 
+from .._util.command_lines import quoted
 from .._util.units import TIMES_MS
 from .._util.wording import joined
 from .cells import Unit, has_unit, may_be_time
@@ -63,7 +63,7 @@ def _check_choice(table: TextTable, method: Method, wanted: Wanted) -> None:
             remedy = f"restore the column, or name its successor with {option}"
             raise table.file.fail(f"{problem}, and {method.column} is another time; {remedy}")
         if method.is_guessed:
-            remedy = f"confirm it with {option} {shlex.quote(method.column)}"
+            remedy = f"confirm it with {option} {quoted(method.column)}"
             table.doubt(f"{problem}, so {method.column} is read instead; {remedy}")
     if method.passed_over:
         problem = f"read {method.column}, and took {joined(method.passed_over)} for a rate"

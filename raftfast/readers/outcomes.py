@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from statistics import median
 
+from .._util.command_lines import quoted
 from .._util.error_messages import Origin, listed, show
 from .._util.wording import counted
 from .cells import EMPTY, FAILURE, NEVER, is_number, numbers_in, truth_of, words_of
@@ -157,7 +157,7 @@ class Outcomes:
 
     def _doubt(self, name: str, value: str, where: str, is_confirmed: bool = False) -> None:
         problem = f"{show(value, 30) if value else 'an empty cell'} in column {name}"
-        rule = shlex.quote(f"{name}={value}")
+        rule = quoted(f"{name}={value}")
         remedy = f"if so, add --failed-if {rule}; {_OTHERWISE}"
         if self.is_latency:
             remedy = "if so, delete these rows"
@@ -178,7 +178,7 @@ def as_option(names: Sequence[str], *columns: int) -> str:
     for i in columns:
         is_usable = column_named(names[i], names) == i and not re.search(r",|\s\s", names[i])
         words.append(names[i] if is_usable else str(i + 1))
-    return shlex.quote(",".join(words))
+    return quoted(",".join(words))
 
 
 def _topic(heading: str) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import re
-import shlex
 from collections.abc import Sequence
 from itertools import pairwise
 from pathlib import PurePath
@@ -13,6 +12,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from .._util.command_lines import quoted
 from .._util.error_messages import Origin, show
 from .._util.units import TIMES_MS
 from .._util.wording import counted, duration, joined
@@ -166,7 +166,7 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
 def _check_rules(table: TextTable, wanted: Wanted) -> None:
     earlier_rules = {rule for method in wanted.earlier for rule in method.failed_if}
     if earlier := earlier_rules - set(wanted.failed_if):
-        table.doubt(f"is read without --failed-if {shlex.quote(min(earlier))}, unlike the baseline")
+        table.doubt(f"is read without --failed-if {quoted(min(earlier))}, unlike the baseline")
 
 
 def _cells(
@@ -189,7 +189,7 @@ def _cells(
         elif index in failed:
             cells.append((row, "failed"))
         elif cell == "-1" and not wanted.is_latency:
-            rule = shlex.quote(f"{names[column]}=-1")
+            rule = quoted(f"{names[column]}=-1")
             problem = f"-1 is no time; if it means no leader, add --failed-if {rule}"
             raise table.file.fail(problem, row.line)
         elif len(row.cells) <= column:
@@ -258,7 +258,7 @@ def _check_zero(table: TextTable, column: ChosenColumn, values_ms: list[float], 
         )
     # A cluster can have no outage at all, but it cannot elect a leader in no time.
     if not _OF_OUTAGES.search(column.name) and not methods_in(table.comments):
-        rule = shlex.quote(f"{column.name or column.at + 1}=0")
+        rule = quoted(f"{column.name or column.at + 1}=0")
         problem = f"an election cannot take 0 ms; if 0 means no leader, add --failed-if {rule}"
         raise table.file.fail(f"{problem}; {remedy}", row.line)
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-import shlex
 import warnings
 from collections.abc import Sequence
 from contextlib import suppress
 
 from .._util.arguments import for_caller
+from .._util.command_lines import quoted
 from .._util.error_messages import listed
 from ..errors import InputError, Notice
 from .cells import is_plain_rate, may_be_time
@@ -101,7 +101,7 @@ def _separating(table: TextTable) -> str:
         if count > groups:
             keys = tried
             groups = count
-    return shlex.quote(",".join(keys)) if keys else ""
+    return quoted(",".join(keys)) if keys else ""
 
 
 def _within(table: TextTable, wanted: Wanted) -> Wanted | None:
@@ -163,7 +163,7 @@ def _candidates(
         if not is_chosen and _is_range(table, column, timed):
             if _may_be_timeouts(table) and not wanted.column:
                 _warn_of_omission(table, wanted)
-            remedy = f"confirm it with {wanted.option('column')} {shlex.quote(column.name)}"
+            remedy = f"confirm it with {wanted.option('column')} {quoted(column.name)}"
             raise table.file.fail(
                 f"{column.name} seems to be a setting; add the times, or {remedy}"
             )
@@ -240,9 +240,7 @@ def _values(table: TextTable, column: ChosenColumn) -> list[float]:
 
 def _warn_of_omission(table: TextTable, wanted: Wanted) -> None:
     problem = f"left out {table.name}, which looks like a range of timeouts"
-    remedy = for_caller(
-        f"to read it as times, add {wanted.option('column')} {shlex.quote(table.name)}"
-    )
+    remedy = for_caller(f"to read it as times, add {wanted.option('column')} {quoted(table.name)}")
     warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)
 
 

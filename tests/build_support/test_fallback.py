@@ -22,8 +22,8 @@ def clone(tmp_path):
     for name in ("setup.py", "pyproject.toml", "README.md", "LICENSE"):
         shutil.copy(ROOT / name, tmp_path)
     (tmp_path / "Cython/Compiler").mkdir(parents=True)
-    (tmp_path / "Cython/__init__.py").write_text("__version__ = '3.99'")
-    (tmp_path / "Cython/Compiler/Main.py").write_text("raise TypeError('a new rule')")
+    (tmp_path / "Cython/__init__.py").write_text("__version__ = '3.99'", "utf-8")
+    (tmp_path / "Cython/Compiler/Main.py").write_text("raise TypeError('a new rule')", "utf-8")
     return tmp_path
 
 
@@ -71,7 +71,7 @@ def test_the_build_of_a_contributor_fails(clone):
 
 
 def test_an_editable_installation_of_refused_code_fails(clone):
-    (clone / "Cython/Compiler/Main.py").write_text("")
-    (clone / "raftfast/core/world/rng.py").write_text("SIZE = 3")
+    (clone / "Cython/Compiler/Main.py").write_text("", "utf-8")
+    (clone / "raftfast/core/world/rng.py").write_text("SIZE = 3", "utf-8")
     done = install(clone, "editable")
     assert done.returncode != 0 and "rng.py:1: a module has only imports" in done.stderr

@@ -19,7 +19,7 @@ def test_a_small_file_compiles_without_a_warning(tmp_path, monkeypatch, compiler
     if not shutil.which(compiler):
         pytest.skip(f"{compiler} is not installed")
     monkeypatch.setenv("CC", compiler)
-    (tmp_path / "small.c").write_text("int twice(int x) { return 2 * x; }\n")
+    (tmp_path / "small.c").write_text("int twice(int x) { return 2 * x; }\n", "utf-8")
     flags = [*DISTRIBUTIONS[distribution].split(), *options.compiler_flags()]
     command = [compiler, *flags, "-c", "small.c"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)

@@ -32,7 +32,7 @@ def package(tmp_path, monkeypatch):
     monkeypatch.setattr(freshness, "_PACKAGE", str(tmp_path))
     for name, text in {"core/raft.py": SOURCE, "core/rng.py": "", "_compiled/a.h": ""}.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).write_text(text)
+        (tmp_path / name).write_text(text, "utf-8")
     return tmp_path
 
 
@@ -44,7 +44,6 @@ def package(tmp_path, monkeypatch):
         ("A constant.", "The constant.", True),
         ('"""A class."""', "", True),
         ("A method.", "The\nmethod.", True),
-        ("\n", "\r\n", True),
         ("LIMIT = 1", "LIMIT = 1.0", False),
         ("term > LIMIT", "term >= LIMIT", False),
         ('"leader"', '"follower"', False),
@@ -62,6 +61,12 @@ def test_only_the_code_of_a_file_counts(package, old, new, is_fresh):
     assert (freshness.code_digest(later) == freshness.code_digest(stamp)) == is_fresh
 
 
+def test_the_line_endings_of_a_checkout_do_not_count(package):
+    stamp = freshness.current_stamp()
+    (package / "core/raft.py").write_bytes(SOURCE.replace("\n", "\r\n").encode())
+    assert freshness.current_stamp() == stamp
+
+
 @pytest.mark.parametrize(
     ("name", "is_fresh"),
     [
@@ -74,7 +79,7 @@ def test_only_the_code_of_a_file_counts(package, old, new, is_fresh):
 )
 def test_only_the_files_that_are_compiled_count(package, name, is_fresh):
     stamp = freshness.current_stamp()
-    (package / name).write_text("# Python would ignore this line.")
+    (package / name).write_text("# Python would ignore this line.", "utf-8")
     assert freshness.is_fresh(stamp) == is_fresh
 
 
@@ -86,7 +91,7 @@ def test_a_deleted_file_outdates_the_build(package):
 
 def test_only_changed_files_are_parsed(package, monkeypatch):
     stamp, parsed, parse = freshness.current_stamp(), [], ast.parse
-    (package / "core/rng.py").write_text("# A comment.")
+    (package / "core/rng.py").write_text("# A comment.", "utf-8")
     with monkeypatch.context() as patch:
         patch.setattr(ast, "parse", lambda content: parsed.append(content) or parse(content))
         assert freshness.is_fresh(stamp)
@@ -109,7 +114,7 @@ def test_pytest_stops_with_one_line_after_a_change_of_the_code(both, tmp_path, m
         shutil.copy(ROOT / "tests" / name, tmp_path / "tests")
     shutil.copy(ROOT / "pyproject.toml", tmp_path)
     (tmp_path / "build_support").mkdir()
-    with (tmp_path / "raftfast/core/protocol/raft.py").open("a") as file:
+    with (tmp_path / "raftfast/core/protocol/raft.py").open("a", encoding="utf-8") as file:
         file.write("CHANGED = 1\n")
     command = [sys.executable, "-m", "pytest", folder]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)

@@ -48,12 +48,12 @@ def folder(name, content):
 
 def as_release_8(path):
     """Remove from a baseline what raftfast 0.8.0 did not store."""
-    baseline = json.loads(Path(path).read_text())
+    baseline = json.loads(Path(path).read_text("utf-8"))
     baseline["raftfast"]["version"] = "0.8.0"
     for benchmark in baseline["benchmarks"].values():
         for key in "other_columns", "is_column_named", "failed_packages", "fallback_name":
             benchmark["method"].pop(key, None)
-    Path(path).write_text(json.dumps(baseline))
+    Path(path).write_text(json.dumps(baseline), "utf-8")
 
 
 # Names
@@ -170,7 +170,7 @@ def test_a_row_of_google_is_an_aggregate_only_among_its_fellows(rows, names):
     lines = ['"{}",{},5,5,ms,,,'.format(*row.split(":")) for row in rows.split()]
     write_run("a.csv", "\n".join([google_csv({}), *lines]))
     check(measured="a.csv", save="b.json")
-    assert sorted(json.loads(Path("b.json").read_text())["benchmarks"]) == sorted(names)
+    assert sorted(json.loads(Path("b.json").read_text("utf-8"))["benchmarks"]) == sorted(names)
 
 
 # Packages of Go
@@ -358,7 +358,7 @@ def test_the_example_file_leaves_the_gate_of_benchmarks_alone(table):
     folder("old", go({"BenchmarkA": rounds(1)}))
     folder("new", go({"BenchmarkA": rounds(1.02)}))
     check(measured="old", save="b.json")
-    Path("raftfast.toml").write_text(template() + table)
+    Path("raftfast.toml").write_text(template() + table, "utf-8")
     for baseline in "old", "b.json":
         code, text = said(f"check --measured new --against {baseline} --strict")
         assert (code, "'min <= +15%'" in text, "measured.thresholds" in text) == (0, True, False)
@@ -370,7 +370,7 @@ def test_the_example_file_leaves_the_gate_of_benchmarks_alone(table):
 def test_a_limit_from_a_file_that_the_command_did_not_name_names_the_file(form):
     folder("old", go({"BenchmarkA": rounds(1)}))
     folder("new", go({"BenchmarkA": rounds(1.02)}))
-    Path("raftfast.toml").write_text('[measured.thresholds]\nmean = "<= +1%"')
+    Path("raftfast.toml").write_text('[measured.thresholds]\nmean = "<= +1%"', "utf-8")
     code, text = said(f"{GATE} --format={form}")
     assert (code, "of raftfast.toml apply" in re.sub(r"\\", "", text)) == (3, True)
     code, text = said(f"{GATE} --format={form} --threshold mean<=+5%")

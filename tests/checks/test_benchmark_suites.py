@@ -53,7 +53,7 @@ def test_code_is_never_called_an_election_and_has_a_fitting_unit(tool, write, na
         text = said(line)[1]
         assert not re.search("election|leader", text), line
         assert re.search(r"12\d(\.\d+)? ns|in ns old", text), line
-    assert "election" not in Path("out.xml").read_text().replace('name="raftfast', "")
+    assert "election" not in Path("out.xml").read_text("utf-8").replace('name="raftfast', "")
 
 
 @pytest.mark.parametrize("write", [file, folder])

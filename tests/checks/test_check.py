@@ -211,7 +211,9 @@ def test_a_failed_run_names_the_scenario(here: Folder, monkeypatch: pytest.Monke
 
 def test_saving_says_so_and_warns_only_of_what_will_stay_unchecked(here: Folder) -> None:
     limits = '[thresholds]\np50 = "<= +5%"\n"leader_changes.mean" = "<= +10%"\n'
-    (here.path / "raftfast.toml").write_text(f'{limits}[[scenario]]\nname = "a"\npreset = "etcd"')
+    (here.path / "raftfast.toml").write_text(
+        f'{limits}[[scenario]]\nname = "a"\npreset = "etcd"', "utf-8"
+    )
     words = " ".join(here.check("--save", "b.json", "-n", 100).out.split())
     assert "Baseline saved in b.json: 1 scenario; however, 1 threshold will stay unchecked" in words
     assert re.search(r"saved election_ms.p50 <= \+5% 1\d{3} ms \(\d+ to \d+\)", words)
@@ -337,9 +339,9 @@ def test_other_seeds_raise_few_false_alarms() -> None:
 @pytest.mark.slow
 def test_ctrl_c_ends_a_check_and_leaves_the_baseline(tmp_path: Path) -> None:
     (tmp_path / "raftfast.toml").write_text(
-        LAN.replace("2000", "100_000_000") + "cluster.nodes = 101\n"
+        LAN.replace("2000", "100_000_000") + "cluster.nodes = 101\n", "utf-8"
     )
-    (tmp_path / "b.json").write_text("as it was")
+    (tmp_path / "b.json").write_text("as it was", "utf-8")
 
     process = subprocess.Popen(
         [sys.executable, "-c", EAGER, "check", "--save", "b.json", "--progress", "plain"],
@@ -355,7 +357,7 @@ def test_ctrl_c_ends_a_check_and_leaves_the_baseline(tmp_path: Path) -> None:
     assert (process.returncode, out) == (130, "")
     assert err.endswith("raftfast: interrupted\n")
     assert sorted(os.listdir(tmp_path)) == ["b.json", "raftfast.toml"]
-    assert (tmp_path / "b.json").read_text() == "as it was"
+    assert (tmp_path / "b.json").read_text("utf-8") == "as it was"
 
 
 def test_scenarios_missing_in_the_file_are_reported(here: Folder) -> None:

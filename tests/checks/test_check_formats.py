@@ -393,6 +393,7 @@ def test_the_workflow_uses_existing_commands_and_options(here: Folder) -> None:
         ("git+https://example.org/x", "-m pip install git+https://example.org/x"),
     ],
 )
+@pytest.mark.posix("bash")
 def test_the_workflow_installs_from_a_folder_or_a_url(tmp_path, source, said):
     install, *_ = re.findall(r"run: \|\n((?: {10}.+\n)+)", checklist.workflow())
     (tmp_path / "tools").mkdir()
@@ -418,7 +419,7 @@ def test_the_workflow_is_yaml_that_runs_the_check() -> None:
 
 def test_the_json_has_the_share_of_measured_elections_without_a_leader(tmp_path):
     times = [*map(str, range(200, 230)), *["timeout"] * 10]
-    (tmp_path / "t.csv").write_text("\n".join(["election_ms", *times]))
+    (tmp_path / "t.csv").write_text("\n".join(["election_ms", *times]), "utf-8")
     done = run_command("check", "t.csv", "--save", "b.json", "--json", cwd=tmp_path)
     values = {row["name"]: row["value"] for row in json.loads(done.stdout)}
     assert values["measured elections: rate.censored"] == 0.25

@@ -78,7 +78,7 @@ def test_all_files_and_scenarios_are_checked(here: Folder) -> None:
     here.write(LAN)
     both = ("--measured", "before.csv", "--measured", "after.csv")
     assert here.check(*both, "--save", "both.json").code == 0
-    assert len(json.loads(Path("both.json").read_text())["measured_ms"]) == 600
+    assert len(json.loads(Path("both.json").read_text("utf-8"))["measured_ms"]) == 600
     done = here.check("--measured", "before.csv", "--against", "both.json")
     assert done.code == 0
     assert "Nothing changed in 1 scenario, as the digests are equal; " in done.out
@@ -111,7 +111,7 @@ def test_elections_without_a_leader_count_as_the_longest(here: Folder) -> None:
     _write(here, "lost.csv", [*_elections(1, 3)[:200], *["timeout"] * 100])
     assert here.check("--measured", "lost.csv", "--against", "b.json").code == 3
     assert here.check("--measured", "lost.csv", "--save", "lost.json").code == 0
-    assert json.loads(Path("lost.json").read_text())["measured_ms"].count(None) == 100
+    assert json.loads(Path("lost.json").read_text("utf-8"))["measured_ms"].count(None) == 100
     assert here.check("--measured", "before.csv", "--against", "lost.json").code == 0
 
 

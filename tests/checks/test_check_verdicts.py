@@ -48,7 +48,7 @@ def test_elections_without_a_leader_decide_and_come_first(tmp_path):
     assert raftfast.compare(BEFORE, AFTER).pairs[0].rows[0].metric == "rate.censored"
 
     for name, times_ms in (("a.csv", BEFORE), ("b.csv", AFTER)):
-        (tmp_path / name).write_text("\n".join(map(str, times_ms)))
+        (tmp_path / name).write_text("\n".join(map(str, times_ms)), "utf-8")
     shown = command("compare", "a.csv", "b.csv", cwd=tmp_path).stdout
     assert "\nb.csv fails to elect a leader more often than a.csv: 8 of 100 against 0" in shown
 

@@ -27,9 +27,9 @@ def here(tmp_path, monkeypatch, capsys):
 
 
 def saved_by(version):
-    baseline = json.loads(Path("b.json").read_text())
+    baseline = json.loads(Path("b.json").read_text("utf-8"))
     baseline["raftfast"]["version"] = version
-    Path("b.json").write_text(json.dumps(baseline))
+    Path("b.json").write_text(json.dumps(baseline), "utf-8")
 
 
 def test_the_earlier_preset_is_judged_and_the_current_one_is_saved(here):

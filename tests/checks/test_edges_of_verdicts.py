@@ -70,8 +70,10 @@ def test_a_metric_that_is_off_is_not_judged_by_the_limit_on_all_others():
 
 def test_a_baseline_with_foreign_characters_in_its_histograms_is_refused():
     raftfast.check("paper", save="old.json", trials=50)
-    text = Path("old.json").read_text()
+    text = Path("old.json").read_text("utf-8")
     (record,) = json.loads(text)["scenarios"].values()
-    Path("old.json").write_text(text.replace(record["distribution"], "!" + record["distribution"]))
+    Path("old.json").write_text(
+        text.replace(record["distribution"], "!" + record["distribution"]), "utf-8"
+    )
     with pytest.raises(raftfast.RaftfastError, match=r"old\.json"):
         raftfast.check("paper", against="old.json", trials=50, allow_changed=True, latency=9)

@@ -96,7 +96,7 @@ def test_eight_new_failures_are_clearly_more_than_none(failures, thresholds, cod
 )
 def test_five_failed_elections_have_the_interval_of_five_elections(old, reference, ends):
     """The intervals are Newcombe's with a baseline, and otherwise Wilson's."""
-    Path("new.csv").write_text("election_ms\n" + "timeout\n" * 5)
+    Path("new.csv").write_text("election_ms\n" + "timeout\n" * 5, "utf-8")
     options = ["--threshold", "p50 <= 1s"]
     if old:
         check(measured=old, save="b.json")
@@ -235,7 +235,7 @@ def test_every_report_shows_a_breach_of_the_floor(form):
     done = raftfast(*words, cwd=Path.cwd())
     output = json.dumps(json.loads(done.stdout)) if form == "json" else done.stdout
     assert (done.returncode, "<= +100%" in output) == (3, True)
-    assert 'name="election_ms.p50 &lt;= +100%' in Path("j.xml").read_text()
+    assert 'name="election_ms.p50 &lt;= +100%' in Path("j.xml").read_text("utf-8")
 
 
 class RefusesAll(Rules):

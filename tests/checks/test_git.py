@@ -13,6 +13,9 @@ from raftfast.checks.stored_runs import in_numeric_order
 
 from ..support.benchmark_files import TOOLS, write_run
 from ..support.command import raftfast as command
+from ..support.platforms import needs_git
+
+pytestmark = needs_git
 
 TEXT = "".join(f"line {i}\n" for i in range(50))
 
@@ -24,7 +27,7 @@ def run(*words):
 
 def commit(name, text):
     Path(name).parent.mkdir(exist_ok=True)
-    Path(name).write_text(text)
+    Path(name).write_text(text, "utf-8")
     run("add", "-A")
     run("commit", "-m", name)
 
@@ -69,13 +72,13 @@ def test_a_revision_says_which_of_two_files_it_means(monkeypatch):
 
 
 def test_the_first_pull_request_gets_no_error_annotation(tmp_path):
-    (tmp_path / "old/raftfast.toml").write_text('[[scenario]]\nname = "a"\n')
+    (tmp_path / "old/raftfast.toml").write_text('[[scenario]]\nname = "a"\n', "utf-8")
     done = command("check", "--against", "HEAD:baseline.json", "--github", cwd=tmp_path / "old")
     assert (done.returncode, done.stdout[:8]) == (4, "::notice")
     assert "has no baseline yet" in done.stderr
     command("init", "--workflow", cwd=tmp_path / "old")
-    assert (
-        'working-directory: "./old/"' in (tmp_path / ".github/workflows/raftfast.yml").read_text()
+    assert 'working-directory: "./old/"' in (tmp_path / ".github/workflows/raftfast.yml").read_text(
+        "utf-8"
     )
 
 

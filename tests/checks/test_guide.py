@@ -83,19 +83,19 @@ def bash(script, folder, tools):
 def test_one_repository_has_all_gates_of_the_guide(tmp_path, monkeypatch, untimed_checks):
     tools = tmp_path / "bin"
     tools.mkdir()
-    (tools / "cargo").write_text(CARGO)
+    (tools / "cargo").write_text(CARGO, "utf-8")
     (tools / "cargo").chmod(0o755)
     project = tmp_path / "project"
     project.mkdir()
-    (project / "test_speed.py").write_text(PYTEST_SUITE)
-    (project / "product.py").write_text(PRODUCT)
+    (project / "test_speed.py").write_text(PYTEST_SUITE, "utf-8")
+    (project / "product.py").write_text(PRODUCT, "utf-8")
     # Describing the processor would take a second in each run.
     (project / "conftest.py").write_text(
-        "import pytest_benchmark.plugin\npytest_benchmark.plugin.get_cpu_info = dict\n"
+        "import pytest_benchmark.plugin\npytest_benchmark.plugin.get_cpu_info = dict\n", "utf-8"
     )
     for name, step in ("before.csv", 7), ("after.csv", 11):
         times_ms = (str(1000 + i * step % 500) for i in range(200))
-        (project / name).write_text("\n".join(["election_ms", *times_ms]))
+        (project / name).write_text("\n".join(["election_ms", *times_ms]), "utf-8")
     assert bash(PULL_REQUEST, project, tools).returncode == 0
     monkeypatch.chdir(tmp_path / "runner")
 

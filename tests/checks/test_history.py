@@ -24,6 +24,8 @@ timeouts.election_ms = [{0:.1f}, {1:.1f}]
 
 
 def git(folder, *words):
+    if not shutil.which("git"):
+        pytest.skip("needs git")
     identity = ["-c", "user.name=a", "-c", "user.email=a@example.org", "-c", "commit.gpgsign=false"]
     subprocess.run(["git", *identity, *words], cwd=folder, check=True, capture_output=True)
 
@@ -45,7 +47,7 @@ def creeping(tmp_path_factory):
     folder = tmp_path_factory.mktemp("creeping")
     git(folder, "init")
     for i in range(8):
-        (folder / "raftfast.toml").write_text(CHECKS.format(150 * 1.04**i, 300 * 1.04**i))
+        (folder / "raftfast.toml").write_text(CHECKS.format(150 * 1.04**i, 300 * 1.04**i), "utf-8")
         against = ["--against", "baseline.json", "--allow-changed"] * (i > 0)
         assert raftfast("check", *against, "--save", "baseline.json", cwd=folder).returncode == 0
         commit(folder, f"Raise the timeout, {i}")
@@ -65,7 +67,7 @@ def test_a_drift_is_shown_in_every_format(creeping, tmp_path):
     for form in ("table", "md", "csv"):
         done = raftfast("history", "--format", form, *pictures * (form == "md"), cwd=creeping)
         assert trend["steps"][0]["version"] in done.stdout
-    assert "election_ms.p50 of lan rose by 3" in (tmp_path / "a.html").read_text()
+    assert "election_ms.p50 of lan rose by 3" in (tmp_path / "a.html").read_text("utf-8")
 
 
 @pytest.mark.slow
@@ -74,7 +76,7 @@ def test_a_drift_fails_a_check_against_an_early_revision(creeping, tmp_path):
     words = ["check", "--allow-changed", "--against"]
     assert raftfast(*words, "HEAD~1:baseline.json", cwd=creeping).returncode == 0
     assert raftfast(*words, "HEAD~7:baseline.json", *pictures, cwd=creeping).returncode == 3
-    assert "1 threshold is breached" in (tmp_path / "a.html").read_text()
+    assert "1 threshold is breached" in (tmp_path / "a.html").read_text("utf-8")
 
 
 @pytest.mark.slow
@@ -89,13 +91,13 @@ def test_a_baseline_that_git_lacks_is_exit_code_4(creeping, missing):
 def test_history_notes_a_shallow_clone_a_rename_and_a_damaged_version(creeping, tmp_path):
     git(tmp_path, "clone", "--depth=2", creeping.as_uri(), "clone")
     folder = tmp_path / "clone"
-    content = (folder / "baseline.json").read_text()
+    content = (folder / "baseline.json").read_text("utf-8")
     git(folder, "mv", "baseline.json", "a b.json")
     commit(folder, "Rename it")
     for text in (content[:-99], content):
-        (folder / "a b.json").write_text(text)
+        (folder / "a b.json").write_text(text, "utf-8")
         commit(folder, "Edit it")
-    (folder / "a b.json").write_text(f"{content}\n")
+    (folder / "a b.json").write_text(f"{content}\n", "utf-8")
     document = history(folder, "a b.json")
     assert [version["subject"] for version in document["versions"]][1:] == [
         "Raise the timeout, 7",
@@ -116,9 +118,9 @@ def test_history_notes_a_shallow_clone_a_rename_and_a_damaged_version(creeping, 
 def test_history_refuses_an_untracked_baseline(creeping, tmp_path):
     git(tmp_path, "clone", creeping.as_uri(), "clone")
     folder = tmp_path / "clone"
-    content = (folder / "baseline.json").read_text()
+    content = (folder / "baseline.json").read_text("utf-8")
     for place in (folder, tmp_path):
-        (place / "new.json").write_text(content)
+        (place / "new.json").write_text(content, "utf-8")
         done = raftfast("history", "new.json", cwd=place)
         assert done.returncode == 2 and "git does not track this file" in done.stderr
 
@@ -128,7 +130,7 @@ def test_history_reads_the_baselines_of_all_releases(tmp_path):
     for packed in sorted((Path(__file__).parents[1] / "released").glob("*/baseline.json.gz")):
         files.append(tmp_path / f"{packed.parent.name}.json")
         files[-1].write_bytes(gzip.decompress(packed.read_bytes()))
-    assert {json.loads(path.read_text())["format"] for path in files} == {1, 2}
+    assert {json.loads(path.read_text("utf-8"))["format"] for path in files} == {1, 2}
     git(tmp_path, "init")
     for path in files:
         shutil.copy(path, tmp_path / "baseline.json")
@@ -158,7 +160,7 @@ def test_the_metrics_of_a_history_share_the_significance_level(creeping, monkeyp
 def test_a_reverted_regression_is_reported_in_json(tmp_path):
     for i, low_ms in enumerate([900] * 3 + [1500] * 3 + [900] * 3):
         times = (str(low_ms + i + 3 * k) for k in range(60))
-        (tmp_path / f"{i}.csv").write_text("\n".join(["election_ms", *times]))
+        (tmp_path / f"{i}.csv").write_text("\n".join(["election_ms", *times]), "utf-8")
     trend = history(tmp_path, *(f"{i}.csv" for i in range(9)))["trends"][0]
     assert ([step["index"] for step in trend["steps"]], trend["is_drift"]) == ([3, 6], False)
 
@@ -170,5 +172,5 @@ def test_a_baseline_with_a_single_version_has_a_history(tmp_path):
     document = history(tmp_path)
     assert len(document["versions"]) == 1
     assert [trend["change"] for trend in document["trends"]] == [0, 0, 0]
-    (tmp_path / "times.csv").write_text("200\n210\n")
+    (tmp_path / "times.csv").write_text("200\n210\n", "utf-8")
     assert "git does not track" in raftfast("history", "times.csv", cwd=tmp_path).stderr

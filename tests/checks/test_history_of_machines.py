@@ -34,7 +34,7 @@ def go_history(processors, factors, rounds=6, seed=0):
             level_ns = 1000 * SPEEDS[processor] * costs[version] * rng.lognormvariate(0, 0.02)
             times_ns = (level_ns * rng.lognormvariate(0, 0.01) for _ in range(rounds))
             lines += (f"Benchmark{name}-2 \t1000\t{time_ns:.1f} ns/op" for time_ns in times_ns)
-        Path(f"v{version}.txt").write_text("\n".join(lines))
+        Path(f"v{version}.txt").write_text("\n".join(lines), "utf-8")
     return [f"v{version}.txt" for version in range(len(processors))]
 
 

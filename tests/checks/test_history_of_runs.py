@@ -43,7 +43,7 @@ def steps(*paths, **options):
 
 
 def limit(text, name="limits.toml"):
-    Path(name).write_text(f"[measured.thresholds]\n{text}\n")
+    Path(name).write_text(f"[measured.thresholds]\n{text}\n", "utf-8")
     return name
 
 
@@ -70,7 +70,7 @@ def test_the_runs_of_one_commit_are_one_version(commits, levels_ms, expected):
 def test_runs_outside_of_git_share_no_commit():
     paths = runs("aabb", [10, 10, 10, 20])
     for path in map(Path, paths[2:]):
-        path.write_text(path.read_text().replace(40 * "b", "unversioned"))
+        path.write_text(path.read_text("utf-8").replace(40 * "b", "unversioned"), "utf-8")
     assert steps(*paths) == [3]
 
 

@@ -78,8 +78,10 @@ def test_every_format_has_the_values_of_a_trend():
 def test_a_step_of_measured_times_lies_between_the_averages_of_the_files(tmp_path):
     for number, start in zip((8, 9, 10, 11, 12), (200, 201, 205, 400, 404), strict=True):
         rows = (f"7,{(start + i) / 1000}\n" for i in range(41))
-        (tmp_path / f"r{number}.csv").write_text("".join(["failover_ms,served\n", *rows]))
-    (tmp_path / "c.toml").write_text('[measured.thresholds]\n"election_ms.p90" = "<= +5%"\n')
+        (tmp_path / f"r{number}.csv").write_text("".join(["failover_ms,served\n", *rows]), "utf-8")
+    (tmp_path / "c.toml").write_text(
+        '[measured.thresholds]\n"election_ms.p90" = "<= +5%"\n', "utf-8"
+    )
     options = {"column": "served", "unit": "s", "checks": tmp_path / "c.toml"}
     found = raftfast.history(*sorted(tmp_path.glob("r*.csv")), **options)
     assert [x.name for x in found.versions] == [f"r{i}.csv" for i in range(8, 13)]

@@ -363,7 +363,7 @@ def test_a_point_that_never_elects_a_leader_comes_last(rule):
 @pytest.mark.parametrize("leader", [None, "west", "north"])
 def test_renumbering_the_servers_changes_no_loss_of_a_site(tmp_path, leader):
     table = tmp_path / "regions.csv"
-    table.write_text(",east,west,north\neast,1,60,80\nwest,60,1,130\nnorth,80,130,1\n")
+    table.write_text(",east,west,north\neast,1,60,80\nwest,60,1,130\nnorth,80,130,1\n", "utf-8")
     outages = []
     for numbering in "east east west west north", "north west east west east":
         places = numbering.split()

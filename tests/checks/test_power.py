@@ -96,7 +96,7 @@ def test_unchecked_thresholds_do_not_hold(here):
     assert "1 threshold could not be checked" in " ".join(done.out.split())
     done = here.check("--strict", "--github", "--junit", "j.xml")
     assert (done.code, "::error" in done.out) == (4, True)
-    assert "<error" in Path("j.xml").read_text()
+    assert "<error" in Path("j.xml").read_text("utf-8")
 
 
 @pytest.mark.parametrize(("times", "code"), [([900], 4), ([900, 1900], 4), (FIVE, 0), (MANY, 0)])
@@ -140,11 +140,11 @@ def test_a_preset_can_be_checked_without_a_file():
 
 
 def test_a_threshold_option_adds_to_the_thresholds_for_measured_times():
-    Path("a.csv").write_text("\n".join(["election_ms", *map(str, MANY)]))
+    Path("a.csv").write_text("\n".join(["election_ms", *map(str, MANY)]), "utf-8")
     words = ["--measured", "a.csv", "--threshold", "p50 <= 2s"]
     assert (code(*words), code(*words, "--threshold", "max <= 1s")) == (0, 3)
     assert code(*words, "-p", "nodes=3") == 2
-    Path("raftfast.toml").write_text('[measured.thresholds]\nmax = "<= 1s"')
+    Path("raftfast.toml").write_text('[measured.thresholds]\nmax = "<= 1s"', "utf-8")
     assert code(*words) == 3
 
 
@@ -223,5 +223,5 @@ def test_a_single_failure_breaches_a_limit_on_the_maximum():
 
 @pytest.mark.parametrize("text", ['name = "lan"', 'preset = "paper"', "[cluster]\nnodes = 3"])
 def test_every_scenario_file_can_be_checked(here, text):
-    Path("lan.toml").write_text(text)
+    Path("lan.toml").write_text(text, "utf-8")
     assert raftfast.check("lan.toml", trials=20, thresholds="p50<=1").exit_code == 3

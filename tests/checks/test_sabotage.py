@@ -6,6 +6,7 @@ import pytest
 
 from ..support import sabotage
 from ..support.examples import SEED, examples
+from ..support.platforms import needs_git
 
 SIZES = [15, pytest.param(100, marks=pytest.mark.slow)]
 
@@ -20,6 +21,7 @@ def sample(cells, size):
 
 
 @pytest.mark.parametrize("size", SIZES)
+@needs_git
 def test_a_damaged_input_does_not_pass(size):
     cells = sample(sabotage.sabotaged_cells, size)
     assert list(sabotage.sabotage_misses(cells, SEED)) == []

@@ -6,7 +6,6 @@ import csv
 import dataclasses
 import io
 import json
-import resource
 import subprocess
 import sys
 import time
@@ -51,7 +50,10 @@ def test_help_imports_nothing_heavy(arguments: list[str]) -> None:
     assert modules.isdisjoint(HEAVY)
 
 
+@pytest.mark.posix("getrusage")
 def test_help_is_fast() -> None:
+    import resource
+
     def cpu_s(*words: str) -> float:
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
         subprocess.run(words, check=True, stdout=subprocess.DEVNULL, cwd=ROOT)
@@ -160,21 +162,21 @@ def test_an_exception_ends_a_run_with_one_line(
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    def fail(*_: Any) -> None:
+    def fail(*_: Any, **__: Any) -> None:
         raise error
 
     monkeypatch.setattr("raftfast.cli._discard_stdout", lambda: None)
-    monkeypatch.setattr("raftfast.runs.api.run", fail)
+    monkeypatch.setattr("raftfast.runs.api.simulate", fail)
     assert main(["run"]) == code
     out, err = capsys.readouterr()
     assert (out, without_advice(err)) == ("", says)
 
 
 def test_a_defect_is_not_reported_as_invalid_input(monkeypatch: pytest.MonkeyPatch) -> None:
-    def fail(*_: Any) -> None:
+    def fail(*_: Any, **__: Any) -> None:
         raise AssertionError("a defect")
 
-    monkeypatch.setattr("raftfast.runs.api.run", fail)
+    monkeypatch.setattr("raftfast.runs.api.simulate", fail)
     with pytest.raises(AssertionError, match="a defect"):
         main(["run"])
 

@@ -29,10 +29,12 @@ REGIONS = """\
 def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A working directory with scenarios and five regions."""
     monkeypatch.chdir(tmp_path)
-    Path("regions.csv").write_text(REGIONS)
-    Path("lan.toml").write_text("[network]\nlatency_ms = { uniform = [0.2, 1] }\n")
-    Path("before.toml").write_text("trials = 300\nseed = 5\n")
-    Path("after.toml").write_text("trials = 77\n[network]\nlatency_ms = { uniform = [1, 7] }\n")
+    Path("regions.csv").write_text(REGIONS, "utf-8")
+    Path("lan.toml").write_text("[network]\nlatency_ms = { uniform = [0.2, 1] }\n", "utf-8")
+    Path("before.toml").write_text("trials = 300\nseed = 5\n", "utf-8")
+    Path("after.toml").write_text(
+        "trials = 77\n[network]\nlatency_ms = { uniform = [1, 7] }\n", "utf-8"
+    )
     return tmp_path
 
 
@@ -205,7 +207,7 @@ def test_the_report_counts_the_corrected_rows(here, capsys):
 
 
 def test_equal_scenarios_need_no_correction(here, capsys):
-    Path("again.toml").write_text(Path("before.toml").read_text())
+    Path("again.toml").write_text(Path("before.toml").read_text("utf-8"), "utf-8")
     words = ["before.toml", "again.toml"]
     assert document(capsys, *words)["tests"] == 0
     said = " ".join(compare(capsys, *words).split())
@@ -259,7 +261,9 @@ def test_points_of_a_sweep_can_be_compared(here, capsys, results):
 @pytest.fixture
 def failovers(here: Path) -> str:
     times = run(Scenario.preset("etcd-3.5"), trials=200, seed=9).samples["election_ms"] + 60
-    Path("failovers.csv").write_text("failover_ms\n" + "\n".join(f"{x:.3f}" for x in times) + "\n")
+    Path("failovers.csv").write_text(
+        "failover_ms\n" + "\n".join(f"{x:.3f}" for x in times) + "\n", "utf-8"
+    )
     return "failovers.csv"
 
 
@@ -300,7 +304,7 @@ def two_files(here: Path) -> list[str]:
     times = run(Scenario.preset("etcd-3.5"), trials=600, seed=9).samples["election_ms"]
     rows = [f"{i},n1,{x:.3f}" for i, x in enumerate([*times[:300], *(1.08 * times[300:])])]
     for name, part in (("before.csv", rows[:300]), ("after.csv", rows[300:])):
-        Path(name).write_text("run,leader,elapsed (ms)\n" + "\n".join(part) + "\n")
+        Path(name).write_text("run,leader,elapsed (ms)\n" + "\n".join(part) + "\n", "utf-8")
     return ["before.csv", "after.csv"]
 
 
@@ -325,9 +329,9 @@ def test_two_files_of_measured_elections_can_be_compared(two_files, capsys):
 
 
 def test_undecided_results_and_leaderless_elections_are_reported(two_files, capsys):
-    lines = Path("after.csv").read_text().splitlines()
+    lines = Path("after.csv").read_text("utf-8").splitlines()
     lines[3] = "3,,timeout"
-    Path("few.csv").write_text("\n".join(lines[:11]))
+    Path("few.csv").write_text("\n".join(lines[:11]), "utf-8")
     out = " ".join(compare(capsys, "before.csv", "few.csv").split())
     assert "1 of 10 against 0 of 300, which may still be chance" in out
     assert "few.csv: 10 elections, 1 without a leader " in out
@@ -351,7 +355,7 @@ def test_several_files_against_a_scenario_are_all_used(two_files, capsys):
 
 
 def test_elections_without_a_time_are_mentioned_if_a_scenario_is_compared(here, capsys):
-    Path("some.csv").write_text("leader,failover_ms\na,1200\nb,\nc,1300\n")
+    Path("some.csv").write_text("leader,failover_ms\na,1200\nb,\nc,1300\n", "utf-8")
     assert main(["compare", "some.csv", "etcd-3.5", "-n", "9", "--format", "json"]) == 0
     out, err = capsys.readouterr()
     assert json.loads(out)["measured"] == 2
@@ -363,7 +367,7 @@ def test_two_files_have_a_plot(two_files, capsys):
     pytest.importorskip("matplotlib")
     compare(capsys, *two_files, "--plot", "both.svg", "--report", "both.html")
     assert Path("both.svg").stat().st_size > 1000
-    assert "after.csv is " in Path("both.html").read_text()
+    assert "after.csv is " in Path("both.html").read_text("utf-8")
 
 
 # Errors and interrupts.
@@ -413,8 +417,8 @@ BAD = {
 
 @pytest.mark.parametrize(("words", "says"), BAD.values(), ids=BAD)
 def test_bad_input_is_one_line_and_exit_2(here, capsys, words, says):
-    Path("bad.csv").write_text("failover_ms\n120\nsoon\n")
-    Path("good.csv").write_text("120\n130\n")
+    Path("bad.csv").write_text("failover_ms\n120\nsoon\n", "utf-8")
+    Path("good.csv").write_text("120\n130\n", "utf-8")
     assert main(["compare", *words]) == 2
     out, err = capsys.readouterr()
     assert out == ""

@@ -179,7 +179,7 @@ def test_mutated_check_files_are_read_or_refused_cleanly(
     tmp_path: Path, name: str, arguments: tuple[str, ...]
 ) -> None:
     options = ("-n", "20", "-q", "-j", "1")
-    (tmp_path / "raftfast.toml").write_text(CHECKLIST)
+    (tmp_path / "raftfast.toml").write_text(CHECKLIST, "utf-8")
     assert not raftfast("check", "--save", "saved.json", *options, cwd=tmp_path).code
     content = (tmp_path / name).read_bytes()
     fuzz(tmp_path / name, content, "check", *arguments, *options, count=4)
@@ -200,6 +200,6 @@ def test_no_file_is_parsed_for_minutes(
     tmp_path: Path, content: str, arguments: tuple[str, ...]
 ) -> None:
     path = tmp_path / "file"
-    path.write_text(content)
+    path.write_text(content, "utf-8")
     ended = raftfast(*(word.replace("{}", str(path)) for word in arguments))
     assert ended.code == 2 and not ended.problem, ended.problem

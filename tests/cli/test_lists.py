@@ -44,7 +44,7 @@ def test_presets_lists_each_with_its_whole_summary() -> None:
 @pytest.mark.parametrize("name", preset.names())
 def test_a_preset_is_shown_as_a_valid_file(name: str, tmp_path: Path) -> None:
     path = tmp_path / "shown.toml"
-    path.write_text(raftfast("presets", name).stdout)
+    path.write_text(raftfast("presets", name).stdout, "utf-8")
     assert Scenario.load(path) == Scenario.preset(name)
 
 
@@ -130,9 +130,9 @@ def test_a_strategy_is_shown_as_a_valid_file(
     entry: strategy_catalog.CatalogEntry, tmp_path: Path
 ) -> None:
     path = tmp_path / "shown.toml"
-    path.write_text(raftfast("strategies", entry.name).stdout)
+    path.write_text(raftfast("strategies", entry.name).stdout, "utf-8")
     assert Scenario.load(path) == Scenario.from_dict(tomllib.loads(entry.toml))
-    comment = [line[2:] for line in path.read_text().splitlines() if line.startswith("# ")]
+    comment = [line[2:] for line in path.read_text("utf-8").splitlines() if line.startswith("# ")]
     wanted = f"{entry.name}: {entry.what} Who uses it: {entry.who}. When it hurts: {entry.hurts}"
     assert " ".join(comment).startswith(f"{wanted} What it costs: one data centre: 1.2 s, 2")
 

@@ -43,15 +43,15 @@ def test_a_saved_scenario_moves_with_its_folder(tmp_path, rough_rates, writer, k
     (folder / "data").mkdir(parents=True)
     (folder / "saved").mkdir()
     for name, text in FILES.items():
-        (folder / "data" / name).write_text(text)
+        (folder / "data" / name).write_text(text, "utf-8")
     keys = {"cluster.nodes": "3", **keys}
     lines = ['preset = "etcd"', *(f"{key} = {value}" for key, value in keys.items())]
-    (folder / "given.toml").write_text("\n".join(lines))
+    (folder / "given.toml").write_text("\n".join(lines), "utf-8")
     options = [word for key, value in keys.items() for word in ("-p", f"{key}={value}")]
 
     done = raftfast(*WRITERS[writer](options), "saved/new.toml", cwd=folder)
     assert done.returncode == 0, done.stderr
     saved = folder.rename(tmp_path / "after") / "saved" / "new.toml"
-    assert "../data/" in saved.read_text()
-    assert str(tmp_path) not in saved.read_text()
+    assert "../data/" in saved.read_text("utf-8")
+    assert str(tmp_path) not in saved.read_text("utf-8")
     (Checklist if "--check" in writer else Scenario).load(saved)

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from raftfast import Scenario, run
+from raftfast._util.command_lines import quoted
 from raftfast.cli import main
 
 from ..support.checks import LAN
@@ -30,10 +31,12 @@ class ReachedError(Exception):
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
     path = tmp_path_factory.mktemp("options")
-    (path / "raftfast.toml").write_text(LAN)
-    (path / "three.toml").write_text("trials = 7\ncluster.nodes = 3")
+    (path / "raftfast.toml").write_text(LAN, "utf-8")
+    (path / "three.toml").write_text("trials = 7\ncluster.nodes = 3", "utf-8")
     for name in ("a.csv", "b.csv"):
-        (path / name).write_text("# raftfast measure 1\n# servers: 3\n# fault: kill\nms\n9\n7\n8")
+        (path / name).write_text(
+            "# raftfast measure 1\n# servers: 3\n# fault: kill\nms\n9\n7\n8", "utf-8"
+        )
     sweep = "sweep -L cluster.nodes=3,5 -n 2 --executor threads -q -o"
     assert main([*sweep.split(), str(path / "r.db")]) == 0
     return path
@@ -60,6 +63,7 @@ def passed(folder, monkeypatch):
     return arguments_of
 
 
+NINE_TRIALS = Scenario.from_dict({"trials": 9, "seed": 0})
 CALLS = [
     (TUNE, "tune --demo",
      {"demo": True, "goal": "failover", "needless_per_month": pytest.approx(1), "since_days": 90,
@@ -143,7 +147,7 @@ CALLS = [
      {"systems": ("a.toml", "b.toml"), "trials": 9, "servers": 5, "clusters": 2, "fault": "pause",
       "stall_ms": (1000, 2000), "variables": {"x": "a=b"}, "vary": {"y": ["1", "2"]},
       "until": "decided", "max_trials": 70, "band": 0.04, "output": "t.csv", "logs": "kept"}),
-    ("runs.api.run", "run -n 9 -s 0 -j 3", {"trials": 9, "seed": 0, "jobs": 3}),
+    ("runs.api.simulate", "run -n 9 -s 0 -j 3", {"scenario": NINE_TRIALS, "jobs": 3}),
     ("runs.live.cluster.live", "live -p seed=6", {"seed": 6}),
     ("runs.live.cluster.live", "live -p seed=6 -s 0", {"seed": 0}),
 ]  # fmt: skip
@@ -173,20 +177,20 @@ def test_rank_has_an_environment_for_each_value_of_a_list_or_a_range_with_a_step
 def test_the_options_of_a_sweep_apply_to_every_point(passed):
     keys = "--scenario leader-crash --strategy slots -p network.loss=0.1"
     spec = passed(SWEEP, f"sweep paper -L cluster.nodes=3,7 -n 9 -s 4 {keys}")["spec"]
-    alone = passed("runs.api.run", f"run paper -p cluster.nodes=7 {keys}")["scenario"]
+    alone = passed("runs.api.simulate", f"run paper -p cluster.nodes=7 {keys}")["scenario"]
     assert (spec.trials, spec.seed, alone.scenario.kind) == (9, 4, "leader-crash")
     assert run(spec.scenario(1), 9, 4).digest == run(alone, 9, 4).digest
 
 
 def test_a_replayed_point_keeps_its_trial_count_unless_overridden(passed):
     for keys, trials in (("", 2), ("-p trials=5", 5)):
-        scenario = passed("runs.api.run", f"run r.db --point 0 {keys}")["scenario"]
+        scenario = passed("runs.api.simulate", f"run r.db --point 0 {keys}")["scenario"]
         assert (scenario.cluster.nodes, scenario.trials) == (3, trials)
 
 
 def test_a_violation_in_a_scenario_that_is_compared_with_measured_times_exits_1(folder, capsys):
     unsafe = ["-pcluster.nodes=4", "-pcluster.quorum=2", "-pscenario.kind=cold-start"]
-    (folder / "none.csv").write_text("ms\n200\ntimeout\ntimeout")
+    (folder / "none.csv").write_text("ms\n200\ntimeout\ntimeout", "utf-8")
     assert main(["compare", str(folder / "none.csv"), "paper", "-n2", *unsafe]) == 1
     assert "safety violated" in capsys.readouterr().err
 
@@ -251,7 +255,7 @@ def test_options_that_make_no_sense_are_refused(folder, monkeypatch, capsys, lin
         ([], "sweep.toml", "raftfast sweep sweep.toml"),
         (["--measure"], "system.toml", "raftfast measure system.toml -n 3"),
         (["--check"], "raftfast.toml", "raftfast check --against baseline.json"),
-        (["--check", "a b"], "a b", "raftfast check 'a b' --against baseline.json"),
+        (["--check", "a b"], "a b", f"raftfast check {quoted('a b')} --against baseline.json"),
     ],
 )
 def test_init_says_how_to_use_its_file(tmp_path, monkeypatch, capsys, options, name, hint):

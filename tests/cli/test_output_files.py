@@ -26,14 +26,14 @@ def contents(folder):
 def inputs(tmp_path_factory):
     folder = tmp_path_factory.mktemp("inputs")
     for name, low_ms in ("times.csv", 200), ("slow.csv", 400):
-        (folder / name).write_text("\n".join(map(str, range(low_ms, low_ms + 40))))
+        (folder / name).write_text("\n".join(map(str, range(low_ms, low_ms + 40))), "utf-8")
     book = openpyxl.Workbook()
     book.active.append([200])
     book.save(folder / "times.xlsx")
-    (folder / "rtt.csv").write_text("rtt_ms\n2\n3\n")
-    (folder / "lan.toml").write_text('[network]\nlatency_ms = { samples = "rtt.csv" }\n')
-    (folder / "checks.toml").write_text('[[scenario]]\nname = "lan"\nfile = "lan.toml"\n')
-    (folder / "own.py").write_text("class Own:\n    pass\n")
+    (folder / "rtt.csv").write_text("rtt_ms\n2\n3\n", "utf-8")
+    (folder / "lan.toml").write_text('[network]\nlatency_ms = { samples = "rtt.csv" }\n', "utf-8")
+    (folder / "checks.toml").write_text('[[scenario]]\nname = "lan"\nfile = "lan.toml"\n', "utf-8")
+    (folder / "own.py").write_text("class Own:\n    pass\n", "utf-8")
     write_system(folder, command="{python} {here}/own.py", variables={})
     (folder / "logs").mkdir()
     log = Path(__file__).parents[1] / "data" / "etcd-3.5-0.log"
@@ -137,7 +137,7 @@ def test_no_function_writes_over_an_input(folder):
 def test_the_first_row_replaces_earlier_measurements(folder):
     write_system(folder)
     done = command("measure", "fake.toml", "-n", "2", "-o", "times.csv", cwd=folder)
-    lines = (folder / "times.csv").read_text().splitlines()
+    lines = (folder / "times.csv").read_text("utf-8").splitlines()
     assert len([line for line in lines if not line.startswith("#")]) == 3
     assert "-o times.csv" not in done.stdout
 

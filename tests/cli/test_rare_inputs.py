@@ -76,7 +76,7 @@ REFUSALS = {
 def prepared(tmp_path_factory):
     folder = tmp_path_factory.mktemp("rare")
     for name, text in FILES.items():
-        (folder / name).write_text(text)
+        (folder / name).write_text(text, "utf-8")
     for line in (f"{SWEEP} -o s.db", f"{SWEEP} -P latency=1..21:1 -o many.db", "sweep sample.toml"):
         assert raftfast(*line.split(), cwd=folder).returncode == 0
     return folder

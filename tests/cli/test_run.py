@@ -7,7 +7,6 @@ import io
 import json
 import math
 import os
-import pty
 import re
 import shlex
 import signal
@@ -177,7 +176,9 @@ def test_a_healthy_cluster_has_upper_bounds_for_events_that_never_occurred() -> 
 
 def test_the_printed_command_repeats_the_run(tmp_path: Path) -> None:
     path = tmp_path / "two words.toml"
-    path.write_text("name = 'from a file'\nseed = 77\ntrials = 321\n[cluster]\nnodes = 3\n")
+    path.write_text(
+        "name = 'from a file'\nseed = 77\ntrials = 321\n[cluster]\nnodes = 3\n", "utf-8"
+    )
     latency = "network.latency_ms={ lognormal = [2, 0.5] }"
     out = raftfast("run", path.name, "-p", latency, "-p", "network.loss=0.1", cwd=tmp_path).stdout
     command = out.partition("To repeat:\n")[2].replace("\\\n", "")
@@ -207,7 +208,8 @@ def test_percentiles_can_describe_any_distribution(tmp_path: Path) -> None:
             do = "pause"
             who = "leader"
             for_ms = {{ {law}, plus = 200 }}
-            """
+            """,
+            "utf-8",
         )
         path = str(tmp_path / "cluster.toml")
         digests.append(_json("-n", "50", path)["digest"])
@@ -255,7 +257,7 @@ def test_samples_have_every_trial(tmp_path: Path) -> None:
     path = tmp_path / "samples.csv"
     done = raftfast("run", "-n", "40", "--samples", str(path), "-q")
     assert done.returncode == 0
-    rows = list(csv.DictReader(path.open()))
+    rows = list(csv.DictReader(path.open(encoding="utf-8")))
     samples = package.run(Scenario.from_dict({}), trials=40).samples
     assert [float(row["election_ms"]) for row in rows] == samples["election_ms"].tolist()
     assert [entry.name for entry in tmp_path.iterdir()] == ["samples.csv"]
@@ -338,6 +340,7 @@ class _Terminal:
     """A command with stdout or stderr on a pseudo-terminal, the other on a pipe."""
 
     def __init__(self, stream: str, *arguments: str, **changes: str) -> None:
+        pty = pytest.importorskip("pty", reason="needs pseudo-terminals, which Windows lacks")
         self.master, slave = pty.openpty()
         streams: dict[str, int] = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         streams[stream] = slave

@@ -15,7 +15,7 @@ from raftfast.statistics.histograms.rows import RATES
 from raftfast.statistics.metric import full_metric
 from tests.support.command import ROOT, raftfast
 
-PINNED = tomllib.loads((ROOT / "tests/data/short_keys.toml").read_text())
+PINNED = tomllib.loads((ROOT / "tests/data/short_keys.toml").read_text("utf-8"))
 FULL = {
     **PINNED,
     "etcd": "etcd-3.5",
@@ -56,7 +56,7 @@ def outputs(folder, commands, spell):
 
     folder.mkdir()
     for name, text in FILES.items():
-        (folder / name).write_text(spelled(text))
+        (folder / name).write_text(spelled(text), "utf-8")
     for command in commands.split("; "):
         form = "--format=md" if command.startswith("check") else "--json"  # JSON has timings.
         done = raftfast(*shlex.split(spelled(command)), form, cwd=folder)
@@ -130,7 +130,7 @@ def test_unclear_names_are_refused(command, message):
 
 def test_a_file_takes_precedence_over_the_short_name_of_a_preset(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "etcd").write_text('name = "mine"')
+    (tmp_path / "etcd").write_text('name = "mine"', "utf-8")
     assert api.Scenario.of("etcd").name == "mine"
     assert raftfast("run", "etcd", "-n9", cwd=tmp_path).stdout.startswith("mine")
 

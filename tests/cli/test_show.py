@@ -109,6 +109,7 @@ def test_a_command_can_be_pasted(words: list[str]) -> None:
     assert shlex.split("\n".join(lines).replace("\\\n", "")) == words
 
 
+@pytest.mark.posix("a shell that continues lines")
 def test_a_long_command_breaks_between_options() -> None:
     words = ["raftfast", "run", *["-p", "network.loss=0.1234"] * 9, "-n", "10000", "-s", "1"]
     lines = show.shell(words)

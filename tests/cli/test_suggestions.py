@@ -30,7 +30,7 @@ def slow(command):
 def follow(tmp_path, monkeypatch, rough_rates):
     """Return a function that runs commands, and then all that the last command suggests."""
     for suffix, text in FILES.items():
-        (tmp_path / f"{NAME}{suffix}").write_text(text)
+        (tmp_path / f"{NAME}{suffix}").write_text(text, "utf-8")
 
     def run(commands, edit=lambda: None):
         for command in commands.split("; "):

@@ -26,9 +26,9 @@ QUICK = ("-j", "1", "--executor", "threads", "-q")
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
     """A folder with cluster.toml, a scenario, and sweep.toml, a spec."""
-    (tmp_path / "cluster.toml").write_text(CLUSTER)
-    (tmp_path / "one_way.csv").write_text("1.5\n2.5\n30\n")
-    (tmp_path / "sweep.toml").write_text(TOML)
+    (tmp_path / "cluster.toml").write_text(CLUSTER, "utf-8")
+    (tmp_path / "one_way.csv").write_text("1.5\n2.5\n30\n", "utf-8")
+    (tmp_path / "sweep.toml").write_text(TOML, "utf-8")
     return tmp_path
 
 
@@ -56,7 +56,7 @@ def test_each_point_is_a_run_of_the_scenario(
 
 
 def test_the_preset_option_applies_to_a_scenario_without_a_preset(folder: Path) -> None:
-    (folder / "disks.toml").write_text("trials = 100\n[node]\npersist_ms = 4\n")
+    (folder / "disks.toml").write_text("trials = 100\n[node]\npersist_ms = 4\n", "utf-8")
     common = ("disks.toml", "--preset", "consul")
     swept = raftfast(
         "sweep", *common, "-L", "cluster.nodes=3,5", *QUICK, "--format", "csv", cwd=folder

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import resource
 import subprocess
 from pathlib import Path
 
@@ -87,7 +86,10 @@ def test_the_quiet_option_does_not_change_a_listing(capsys: pytest.CaptureFixtur
 
 @pytest.mark.slow
 @pytest.mark.parametrize("unbuffered", ["", "1"])
+@pytest.mark.posix("setrlimit")
 def test_a_full_disk_is_an_error(unbuffered: str, tmp_path: Path) -> None:
+    import resource
+
     # As on a full disk, a write stores what fits, and the next one fails.
     def leave_little_room() -> None:
         resource.setrlimit(resource.RLIMIT_FSIZE, (4096, 4096))
@@ -120,7 +122,7 @@ def test_a_preset_can_be_the_first_argument_and_json_is_a_format():
 
 
 def test_a_file_may_be_named_like_the_label_of_a_preset(tmp_path):
-    (tmp_path / "preset a.toml").write_text("trials = 9")
+    (tmp_path / "preset a.toml").write_text("trials = 9", "utf-8")
     assert command_line("run", "preset a.toml", cwd=tmp_path).returncode == 0
 
 

@@ -155,15 +155,16 @@ PYTEST = json.dumps(
         "| leader | failover_ms |\n| --- | ---: |\n| **a** | 120.5 |\n| b | 130 |\n| c | 99 |\n",
     ],
 )
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
 def test_measured_times_are_read_from_every_file_format(tmp_path, text):
     path = tmp_path / "failovers.csv"
-    path.write_text(text)
+    path.write_text(text, "utf-8")
     assert read_measured(path).tolist() == [120.5, 130.0, 99.0]
 
 
 def test_an_upper_case_unit_disambiguates_the_decimal_separator(tmp_path):
     path = tmp_path / "failovers.csv"
-    path.write_text("1.500 S\n2.250 S\n")
+    path.write_text("1.500 S\n2.250 S\n", "utf-8")
     assert read_measured(path).tolist() == [1500.0, 2250.0]
 
 
@@ -192,7 +193,7 @@ def test_an_upper_case_unit_disambiguates_the_decimal_separator(tmp_path):
 )
 def test_other_files_are_refused_in_one_line(tmp_path, text, problem):
     path = tmp_path / "failovers.csv"
-    path.write_text(text)
+    path.write_text(text, "utf-8")
     with pytest.raises(InputError) as caught:
         read_measured(path)
     said = str(caught.value)
@@ -205,26 +206,26 @@ def test_other_files_are_refused_in_one_line(tmp_path, text, problem):
 def test_an_election_that_elected_nobody_is_infinite(tmp_path, cell):
     path = tmp_path / "failovers.csv"
     for text in (f"{cell}\n120\n99\n", f"failover_ms\n{cell}\n120\n99\n"):
-        path.write_text(text)
+        path.write_text(text, "utf-8")
         assert read_measured(path).tolist() == [math.inf, 120, 99]
-    path.write_text(f"ms,leader\n120,a\n99,b\n{cell},\n")
+    path.write_text(f"ms,leader\n120,a\n99,b\n{cell},\n", "utf-8")
     assert read_measured(path).tolist() == [120, 99, math.inf]
-    path.write_text(GO.replace("PASS", "--- FAIL: BenchmarkElection/n=3-8"))
+    path.write_text(GO.replace("PASS", "--- FAIL: BenchmarkElection/n=3-8"), "utf-8")
     assert read_measured(path).tolist() == [120.5, 130, 99, math.inf]
 
 
 @pytest.mark.parametrize("text", ["120\nnan\n99\n", 'ms\n120\n""\n99\n', "a,ms\nx,120\ny,\nz,99\n"])
 def test_a_missing_time_is_not_dropped(tmp_path, text):
     path = tmp_path / "failovers.csv"
-    path.write_text(text)
+    path.write_text(text, "utf-8")
     np.testing.assert_equal(read_measured(path), [120, math.nan, 99])
 
 
 def test_a_column_can_be_chosen(tmp_path):
     path = tmp_path / "failovers.csv"
-    path.write_text("detected,Elected\n30,120\n31,130\n")
+    path.write_text("detected,Elected\n30,120\n31,130\n", "utf-8")
     assert read_measured(path, column="elected").tolist() == [120, 130]
-    path.write_text(GO + GO.replace("Election", "Read").replace("99", "98"))
+    path.write_text(GO + GO.replace("Election", "Read").replace("99", "98"), "utf-8")
     assert read_measured(path, column="BenchmarkRead").tolist() == [120.5, 130, 98]
 
 

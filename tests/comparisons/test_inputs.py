@@ -26,9 +26,11 @@ def files(tmp_path, monkeypatch):
     monkeypatch.setattr("raftfast.comparisons.best_fit.explain", lambda *_, **__: None)
     for name, ms in (("a.csv", 200), ("b.csv", 400)):
         rows = (f"{3 + i % 2 * 2},{ms + i % 2 * 90 + i},{'xy'[i > 37]}\n" for i in range(40))
-        Path(name).write_text("nodes,took,mark\n" + "".join(rows))
-    Path("m.csv").write_text("# raftfast measure 1\n# servers: 3\n# fault: kill\nms\n190\n170\n280")
-    Path("mine.py").write_text("def late(draw):\n    return draw.uniform_ms + 50")
+        Path(name).write_text("nodes,took,mark\n" + "".join(rows), "utf-8")
+    Path("m.csv").write_text(
+        "# raftfast measure 1\n# servers: 3\n# fault: kill\nms\n190\n170\n280", "utf-8"
+    )
+    Path("mine.py").write_text("def late(draw):\n    return draw.uniform_ms + 50", "utf-8")
 
 
 @pytest.mark.parametrize(
@@ -82,7 +84,7 @@ def test_an_object_with_the_method_of_a_strategy_is_a_strategy():
 
 def test_no_preset_file_or_key_is_taken_for_a_strategy():
     assert all(map(is_strategy, [*named(), "slot", "all", "uniform_ms/2"]))
-    Path("slots").write_text("")
+    Path("slots").write_text("", "utf-8")
     others = ["slots", "etcd", "ectd-3.5", "a+b.txt", "fixed.toml", "nodes=3", "latency_ms=5"]
     assert not any(map(is_strategy, [*preset.names(), *others]))
 
@@ -100,7 +102,7 @@ def test_a_preset_repeats_the_experiment_of_a_measurement():
 
 def test_rows_name_their_benchmark_and_a_column_selects_a_group():
     for path in map(Path, ("a.csv", "b.csv")):
-        path.write_text(path.read_text().replace("took", "failover_ms"))
+        path.write_text(path.read_text("utf-8").replace("took", "failover_ms"), "utf-8")
     rows = compare("a.csv", "b.csv", per="nodes").rows()
     means = {x["benchmark"]: x["value"] for x in rows if x["metric"] == "election_ms.mean"}
     assert means == {"nodes=3": 419, "nodes=5": 510}
@@ -118,7 +120,9 @@ def test_a_file_may_be_named_twice_beside_a_scenario():
 
 @pytest.mark.slow
 def test_measured_times_are_plotted_beside_their_simulations():
-    Path("n.csv").write_text(Path("m.csv").read_text().replace("servers: 3", "servers: 5"))
+    Path("n.csv").write_text(
+        Path("m.csv").read_text("utf-8").replace("servers: 3", "servers: 5"), "utf-8"
+    )
     legend = compare("m.csv", "n.csv", "paper", trials=50).plot().get_legend()
     assert [text.get_text() for text in legend.get_texts()] == [
         "m.csv",
@@ -127,7 +131,7 @@ def test_measured_times_are_plotted_beside_their_simulations():
         "paper (simulated) for n.csv",
     ]
     assert main(["compare", "m.csv", "etcd", "-n50", "--plot=m.svg", "--report=m.html"]) == 0
-    assert all("etcd-3.5 (simulated)" in Path(x).read_text() for x in ("m.svg", "m.html"))
+    assert all("etcd-3.5 (simulated)" in Path(x).read_text("utf-8") for x in ("m.svg", "m.html"))
 
 
 @pytest.mark.slow
@@ -139,7 +143,7 @@ def test_the_search_for_a_misfit_shows_its_own_progress(monkeypatch, capsys):
 
 
 def test_times_from_git_are_named_by_their_revision(capsys):
-    Path("t.csv").write_text("election_ms,errors\n200,0\n210,1\n190,0\n220,0")
+    Path("t.csv").write_text("election_ms,errors\n200,0\n210,1\n190,0\n220,0", "utf-8")
     for line in "init", "add .", "-c user.name=a -c user.email=a@example.org commit -m times":
         subprocess.run(["git", *line.split()], check=True, capture_output=True)
     assert main(["check", "--measured=t.csv", "--against=HEAD:t.csv", "--json"]) == 0
@@ -158,7 +162,7 @@ def test_the_sides_may_be_in_one_list():
 
 
 def test_the_only_group_of_a_file_keeps_the_name_of_the_file():
-    Path("one.csv").write_text("host,ms\nx,200\nx,230\nx,190")
+    Path("one.csv").write_text("host,ms\nx,200\nx,230\nx,190", "utf-8")
     assert compare("one.csv", "paper", per="host", trials=20).fits[0].path == "one.csv"
     with pytest.raises(InputError, match="has only one group"):
         compare("one.csv", per="host")

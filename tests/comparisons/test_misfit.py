@@ -56,7 +56,7 @@ def test_a_misfit_is_explained_correctly_or_not_at_all():
 
 def verdict(folder, times_ms, *words):
     cells = ("timeout" if x == np.inf else f"{x:.2f}" for x in times_ms)
-    (folder / "t.csv").write_text("\n".join(["election_ms", *cells]))
+    (folder / "t.csv").write_text("\n".join(["election_ms", *cells]), "utf-8")
     return json.loads(command("compare", "t.csv", *words, "--json", cwd=folder).stdout)
 
 

@@ -17,13 +17,13 @@ VALUES = {"nodes": [3, 5], "loss": [0, 0.05], "timer": ["redraw", "keep"], "late
 
 
 def write_files(folder):
-    (folder / "small.toml").write_text('preset = "paper"\ncluster.nodes = 3\n')
-    (folder / "own.toml").write_text('preset = "paper"\ntimeouts.strategy = "slots"\n')
-    (folder / "far.toml").write_text('preset = "etcd"\nnetwork.latency_ms = 40\n')
+    (folder / "small.toml").write_text('preset = "paper"\ncluster.nodes = 3\n', "utf-8")
+    (folder / "own.toml").write_text('preset = "paper"\ntimeouts.strategy = "slots"\n', "utf-8")
+    (folder / "far.toml").write_text('preset = "etcd"\nnetwork.latency_ms = 40\n', "utf-8")
     for name in ("a.csv", "b.csv", "c.csv"):
         rng = random.Random(name)
         times = "".join(f"{rng.uniform(150, 400):.1f}\n" for _ in range(30))
-        (folder / name).write_text(f"election_ms\n{times}")
+        (folder / name).write_text(f"election_ms\n{times}", "utf-8")
 
 
 def drawn(rng):
@@ -86,6 +86,6 @@ def test_the_error_for_stall_ms_shows_how_to_write_stalls(function):
 
 
 def test_an_error_quotes_the_text_of_a_file_unchanged(tmp_path):
-    (tmp_path / "a.csv").write_text("bench --seed 1,other\n1,2\n3,4\n")
+    (tmp_path / "a.csv").write_text("bench --seed 1,other\n1,2\n3,4\n", "utf-8")
     with pytest.raises(raftfast.InputError, match="bench --seed 1"):
         raftfast.compare(tmp_path / "a.csv", [1.0, 2.0], column="missing")

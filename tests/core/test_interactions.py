@@ -198,10 +198,10 @@ def replay(script: str, engine: str) -> str:
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
 def test_servers_respond_as_the_script_records(path: Path, engine: str) -> None:
-    script = path.read_text()
+    script = path.read_text("utf-8")
     answered = replay(script, engine)
     if os.environ.get("RAFTFAST_REWRITE") == "1":
-        path.write_text(answered)
+        path.write_text(answered, "utf-8")
     assert answered == script
 
 
@@ -212,6 +212,6 @@ def test_the_table_of_options_names_a_method_and_a_script_for_each() -> None:
     rows = re.findall(r"^ *(\S+) .* (\w+) +(\w+)\.txt$", raft.__doc__, re.MULTILINE)
     of_timers = {"leader-keeps-timer"}  # The state machine has no timers; see test_voting.py.
     assert {*get_args(Quirk)} - of_timers < {option for option, *_ in rows}
-    scripts = {path.stem: path.read_text() for path in SCRIPTS}
+    scripts = {path.stem: path.read_text("utf-8") for path in SCRIPTS}
     for option, method, script in rows:
         assert hasattr(raft.RaftServers, method) and option.removesuffix("_ms") in scripts[script]

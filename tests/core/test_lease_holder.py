@@ -202,12 +202,15 @@ def test_backends_and_shortcuts_agree_and_a_lease_changes_no_digest(both, lease,
 def tuned(tmp_path, preset, lease, stall, *options):
     """What `raftfast tune` prints for a file with one stall a day."""
     path = tmp_path / "cluster.toml"
-    path.write_text(f"""preset = "{preset}"
+    path.write_text(
+        f"""preset = "{preset}"
 clients.lease = "{lease}"
 scenario.kind = "steady"
 scenario.writes_per_s = 10
 scenario.event = [{{ who = "leader", every_ms = "1 day", {stall} }}]
-""")
+""",
+        "utf-8",
+    )
     return " ".join(run_command("tune", str(path), *options).stdout.split())
 
 
@@ -319,7 +322,7 @@ def test_a_check_sees_leases_although_digests_do_not(tmp_path, monkeypatch, caps
 )
 def test_lost_leases_agree_with_a_real_cluster(name, tables):
     """Crashes of etcd 3.5.1, measured by validation/lease_holders.py."""
-    found = compare((DATA / f"etcd-leases-{name}.csv").read_text(), {**CRASH, **tables})
+    found = compare((DATA / f"etcd-leases-{name}.csv").read_text("utf-8"), {**CRASH, **tables})
     assert len(found) == 4
     for what, (measured, low, high) in found.items():
         assert low <= measured <= high, what

@@ -27,8 +27,8 @@ def results_of(scenario):
 @pytest.mark.filterwarnings("ignore::raftfast.Notice")
 def test_pinned_results_are_unchanged(monkeypatch):
     monkeypatch.setenv("RAFTFAST_EVERY_EVENT", "1")  # A shortcut would hide a change of the rules.
-    stored = [json.loads(line) for line in FILE.read_text().splitlines()]
+    stored = [json.loads(line) for line in FILE.read_text("utf-8").splitlines()]
     found = [[results_of(scenario), scenario] for _, scenario in stored]
     if os.environ.get("RAFTFAST_REWRITE") == "1":
-        FILE.write_text("".join(f"{json.dumps(row)}\n" for row in found))
+        FILE.write_text("".join(f"{json.dumps(row)}\n" for row in found), "utf-8")
     assert [now[1] for now, before in zip(found, stored, strict=True) if now != before] == []

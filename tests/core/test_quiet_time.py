@@ -161,7 +161,7 @@ def test_most_events_beside_a_server_in_trouble_are_skipped(name, fault, share):
     ids=str,
 )
 def test_every_kind_of_distribution_allows_skipping(distribution, key, in_tmp_path):
-    Path("samples.txt").write_text("0.1 ms\n0.2 ms\n0.5 ms\n")
+    Path("samples.txt").write_text("0.1 ms\n0.2 ms\n0.5 ms\n", "utf-8")
     keys = {"preset": "etcd-3.5", "scenario.kind": "steady", "stop.duration_ms": 20_000}
     scenario = Scenario.from_dict({**keys, key: distribution})
     worker = Worker(engine_config(scenario), "python")

@@ -62,9 +62,9 @@ def broken_raftfast(tmp_path: Path):
         copy = tmp_path / "raftfast"
         shutil.copytree(source, copy, ignore=shutil.ignore_patterns("*.so"))
         (module,) = copy.glob(f"core/*/{name}.py")
-        text = module.read_text()
+        text = module.read_text("utf-8")
         assert text.count(old) == 1
-        module.write_text(text.replace(old, new))
+        module.write_text(text.replace(old, new), "utf-8")
         return tmp_path
 
     return make
@@ -87,7 +87,9 @@ def command(path: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
 def test_a_violation_is_reported_with_a_command_to_replay_it(mutant, broken_raftfast):
     old, new, invariant = MUTANTS[mutant]
     path = broken_raftfast(old, new)
-    (path / "contested.toml").write_text(CONTESTED + 'on = "followed"' * ("role" in invariant))
+    (path / "contested.toml").write_text(
+        CONTESTED + 'on = "followed"' * ("role" in invariant), "utf-8"
+    )
     run = command(path, "run", "contested.toml", "-n", "50", "-s", "3", "--format", "json")
     assert run.returncode == 1, run.stderr
     report = json.loads(run.stdout)  # The output is complete.
@@ -107,7 +109,7 @@ def test_votes_of_learners_are_no_majority(broken_raftfast):
     path = broken_raftfast(
         "if to == sender or not self.raft.voter[to]:", "if to == sender:", "network"
     )
-    (path / "contested.toml").write_text(CONTESTED)
+    (path / "contested.toml").write_text(CONTESTED, "utf-8")
     learners = ["-p", "cluster.nodes=7", "-p", "cluster.learners=[0,1,2,3]"]
     run = command(path, "run", "contested.toml", "-n", "100", "--format", "json", *learners)
     assert run.returncode == 1, run.stderr
@@ -160,7 +162,7 @@ def test_a_preset_without_durable_state_has_violations():
 
 
 def test_the_unchanged_state_machine_has_no_violation(tmp_path):
-    (tmp_path / "contested.toml").write_text(CONTESTED)
+    (tmp_path / "contested.toml").write_text(CONTESTED, "utf-8")
     result = raftfast.run(Scenario.load(tmp_path / "contested.toml"), 3000)
     assert result.violations == 0
     assert result.first_violation is None

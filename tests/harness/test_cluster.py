@@ -302,6 +302,6 @@ def test_a_fixed_wait_is_widened_to_more_than_a_heartbeat(script):
 def test_each_server_gets_its_own_files(script, tmp_path):
     files = {"etc/conf": "{id}/{servers} {peers} {others} ${id}", "run": "#!/bin/sh"}
     script.prepare(files=files, peer="n{id}", separator=";")()
-    assert (tmp_path / "c/2/etc/conf").read_text() == "2/3 n1;n2;n3 n1;n3 ${id}"
+    assert (tmp_path / "c/2/etc/conf").read_text("utf-8") == "2/3 n1;n2;n3 n1;n3 ${id}"
     modes = [(tmp_path / "c/2" / name).stat().st_mode & 0o777 for name in ("etc/conf", "run")]
     assert modes == [0o600, 0o700]

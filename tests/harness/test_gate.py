@@ -166,7 +166,7 @@ def test_a_check_notices_another_experiment(fact):
 
 def test_a_file_of_times_in_git_serves_as_a_baseline(tmp_path):
     raftfast.check(measured=variant("times"), save="cut.json")
-    (tmp_path / "cut.json").write_text((tmp_path / "cut.json").read_text()[:200])
+    (tmp_path / "cut.json").write_text((tmp_path / "cut.json").read_text("utf-8")[:200], "utf-8")
     (tmp_path / "empty.csv").touch()
     for line in "init", "add .", "-c user.name=a -c user.email=a@example.org commit -m times":
         subprocess.run(["git", *line.split()], check=True, capture_output=True)
@@ -181,9 +181,9 @@ def test_a_file_of_times_in_git_serves_as_a_baseline(tmp_path):
 def test_the_output_of_a_benchmark_tool_serves_as_a_baseline_but_a_damaged_one_does_not(tmp_path):
     times_s = [0.1 + i / 1000 for i in range(20)]
     results = [{"command": "failover", "mean": 0.11, "times": times_s, "exit_codes": [0] * 20}]
-    (tmp_path / "old.json").write_text(json.dumps({"results": results}))
+    (tmp_path / "old.json").write_text(json.dumps({"results": results}), "utf-8")
     assert not raftfast.check(measured=variant("new"), against="old.json", save="new.json")
-    (tmp_path / "new.json").write_text((tmp_path / "new.json").read_text()[:200])
+    (tmp_path / "new.json").write_text((tmp_path / "new.json").read_text("utf-8")[:200], "utf-8")
     with pytest.raises(raftfast.InputError, match="damaged"):
         raftfast.check(measured="new.csv", against="new.json")
 

@@ -48,7 +48,9 @@ def nothing_is_left(tmp_path, monkeypatch):
 
 
 def rows_of(path):
-    return [*csv.DictReader(x for x in path.read_text().splitlines() if not x.startswith("#"))]
+    return [
+        *csv.DictReader(x for x in path.read_text("utf-8").splitlines() if not x.startswith("#"))
+    ]
 
 
 @pytest.mark.sampled
@@ -70,7 +72,7 @@ def test_each_fault_is_timed(tmp_path, fault, habit, keys):
     assert sorted(row.cluster for row in measured.failovers) == [1, 1, 2]
     assert all(row.new_leader not in (None, row.old_leader) for row in measured.failovers)
     assert sorted(float(x["election_ms"]) for x in rows_of(output)) == sorted(measured.election_ms)
-    assert f"# servers: 3\n# fault: {fault}\n" in output.read_text()
+    assert f"# servers: 3\n# fault: {fault}\n" in output.read_text("utf-8")
     assert ("A probe looked" in str(measured)) == ("probe" in keys)
 
 
@@ -127,7 +129,7 @@ def test_a_failover_without_a_leader_is_a_row_and_the_cluster_starts_anew(tmp_pa
     done = command("measure", str(system), "-n2", "-p", "habit=once", "-o", "t.csv", cwd=tmp_path)
     assert "2 of 2 failovers had no leader" in done.stdout
     assert [row["election_ms"] for row in rows_of(tmp_path / "t.csv")] == ["timeout"] * 2
-    assert (tmp_path / "starts").read_text() == "1\n1\n"
+    assert (tmp_path / "starts").read_text("utf-8") == "1\n1\n"
 
 
 @pytest.mark.slow
@@ -143,7 +145,7 @@ def test_variants_are_compared_in_one_run_and_from_their_file(tmp_path):
     assert next(values) == pytest.approx(next(values))
     assert live["variants"][1]["metrics"]["election_ms"]["min"] >= 40
     assert len([*(tmp_path / "logs").iterdir()]) == 12 + 4
-    history = (tmp_path / "logs/variant1-cluster1-history.jsonl").read_text().splitlines()
+    history = (tmp_path / "logs/variant1-cluster1-history.jsonl").read_text("utf-8").splitlines()
     assert [json.loads(line)["kind"] for line in history].count("fault") == 2
     # The counterparts keep in step.
     order = [row["variant"] for row in rows_of(tmp_path / "t.csv") if row["cluster"] == "1"]
@@ -164,9 +166,10 @@ def test_stalls_are_reported_and_compared(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.parametrize("name", ["SIGINT", "SIGTERM", "SIGKILL"])
 @pytest.mark.parametrize("moment", range(examples(1)))
-def test_a_signal_leaves_no_server_and_loses_no_row(tmp_path, number, moment):
+def test_a_signal_leaves_no_server_and_loses_no_row(tmp_path, name, moment):
+    number = signal.Signals[name]
     output = tmp_path / "times.csv"
     words = [str(write_system(tmp_path)), "-n", "1e5", "--clusters", "2", "--fault", "freeze"]
     words += ["-p", "habit=forks", "-o", str(output), "--json", "-q"]
@@ -242,7 +245,7 @@ def test_a_limit_of_the_process_is_named_and_leaves_whole_rows(tmp_path, limit, 
         check=False,
     )
     assert (done.returncode, said in done.stderr) == (1, True), done.stderr
-    assert all(path.read_text().endswith("\n") for path in tmp_path.glob("t.csv"))
+    assert all(path.read_text("utf-8").endswith("\n") for path in tmp_path.glob("t.csv"))
 
 
 def test_two_measurements_never_share_a_port(monkeypatch):

@@ -91,14 +91,14 @@ def test_servers_that_bypass_the_switch_are_refused(tmp_path):
 @pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 def test_refused_namespaces_matter_only_if_an_option_needs_them(tmp_path, monkeypatch):
     for name in ("unshare", "nsenter", "ip"):
-        (tmp_path / name).write_text("#!/bin/sh\necho not permitted >&2; exit 1")
+        (tmp_path / name).write_text("#!/bin/sh\necho not permitted >&2; exit 1", "utf-8")
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     system = write_system(tmp_path)
     for options in ({"loss": 0.01}, {"latency_ms": 1}, {"fault": "cut"}):
         with pytest.raises(raftfast.RunError, match=r"refused \(not permitted\); .*sysctl"):
             raftfast.measure(system, **options)
-    (tmp_path / "unshare").write_text("#!/bin/sh\necho unrecognized option $1 >&2; exit 1")
+    (tmp_path / "unshare").write_text("#!/bin/sh\necho unrecognized option $1 >&2; exit 1", "utf-8")
     with pytest.raises(raftfast.RunError, match=r"need util-linux 2\.35"):
         raftfast.measure(system, fault="cut")
     assert len(raftfast.measure(system, trials=1, who="follower", for_ms=1)) == 1

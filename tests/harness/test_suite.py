@@ -108,8 +108,8 @@ def test_a_breach_ends_the_gate_and_its_command_repeats_the_same_experiment(rows
     assert (code, f"failed under {fault}." in text) == (3, True)
     assert text.count("not run") == [*reversed(suite.FAULTS)].index(fault)
     assert said(f"{text.partition('alone: raftfast')[2]} -o one.csv")[0] == 3
-    in_suite = re.sub("# looks.*\n", "", Path(f"all-{fault}.csv").read_text())
-    assert in_suite == Path("one.csv").read_text()
+    in_suite = re.sub("# looks.*\n", "", Path(f"all-{fault}.csv").read_text("utf-8"))
+    assert in_suite == Path("one.csv").read_text("utf-8")
     assert said(f"compare all-{fault}.csv")[0] == 0
 
 
@@ -198,10 +198,10 @@ def test_the_options_of_a_single_fault_are_refused(rows, option):
 
 @pytest.mark.slow
 def test_the_recipe_of_the_guide_gates_a_pull_request(rows):
-    guide = (ROOT / "docs/guides/checks-in-ci.md").read_text()
+    guide = (ROOT / "docs/guides/checks-in-ci.md").read_text("utf-8")
     recipe = guide.partition("## From a Raft binary to a gate")[2].partition("\n##")[0]
     system, job, test = re.findall(r"```(?:toml|bash|py)\n(.*?)```", recipe, re.S)
-    Path("raft.toml").write_text(system)
+    Path("raft.toml").write_text(system, "utf-8")
     Path("base").mkdir()
     for binary in ("server", "base/server"):
         Path(binary).touch(0o755)

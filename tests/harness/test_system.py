@@ -74,7 +74,7 @@ def test_wrong_options_are_refused(tmp_path, words, said):
 
 def test_one_message_names_every_wrong_key(tmp_path):
     path = tmp_path / "guess.toml"
-    path.write_text('nodes = 3\ncommand = "raft {peers}"\nleader = "won"\nlimit_s = 0')
+    path.write_text('nodes = 3\ncommand = "raft {peers}"\nleader = "won"\nlimit_s = 0', "utf-8")
     said = "follows: missing.* peer: missing.* --servers.* mean leads.* above 0.* init --measure"
     with pytest.raises(raftfast.InputError, match=said) as caught:
         System.load(path, {})
@@ -100,9 +100,11 @@ def test_a_built_in_system_says_how_to_install_it(name, tmp_path, monkeypatch):
 def test_the_template_has_every_key(tmp_path):
     assert command("init", "--measure", cwd=tmp_path).returncode == 0
     path = tmp_path / "system.toml"
-    path.write_text(re.sub(r'(?m)^# (?=[\w"][\w."]* = |\[\w+\])', "", path.read_text()))
+    path.write_text(
+        re.sub(r'(?m)^# (?=[\w"][\w."]* = |\[\w+\])', "", path.read_text("utf-8")), "utf-8"
+    )
     keys = {*System.__dataclass_fields__} - {"source", "here", "write_ms"}
-    assert {*re.findall(r"(?m)^\[?([a-z_]+)", path.read_text())} - {"binary"} == keys
+    assert {*re.findall(r"(?m)^\[?([a-z_]+)", path.read_text("utf-8"))} - {"binary"} == keys
 
 
 def test_windows_is_refused_in_one_line(monkeypatch):

@@ -61,7 +61,7 @@ def test_a_scenario_takes_the_size_and_the_start_from_the_file(tmp_path):
     done = command("compare", "etcd-3.5", "t.csv", "-p", "cluster.nodes=5", cwd=tmp_path)
     assert "5 servers" in done.stdout
     assert "but 3 were measured" in done.stderr
-    assert ",=b" not in (tmp_path / "t.csv").read_text()
+    assert ",=b" not in (tmp_path / "t.csv").read_text("utf-8")
 
 
 @pytest.mark.slow
@@ -154,7 +154,9 @@ def test_repeated_looks_keep_the_rate_of_false_alarms():
 def test_the_reference_is_the_first_variant_even_if_its_rows_come_later(tmp_path):
     method = Method(servers=3, fault="kill")
     comments = "".join(f"# {x}\n" for x in comments_of("s", method, ["old", "new"]))
-    (tmp_path / "t.csv").write_text(comments + "election_ms,variant\n" + "100,new\n200,old\n" * 20)
+    (tmp_path / "t.csv").write_text(
+        comments + "election_ms,variant\n" + "100,new\n200,old\n" * 20, "utf-8"
+    )
     assert "new is 50 % faster than old" in command("compare", "t.csv", cwd=tmp_path).stdout
 
 

@@ -108,6 +108,8 @@ def test_a_slow_write_can_finish_among_hanging_attempts(needed):
 def test_writes_reach_a_real_server_in_its_namespace(tmp_path):
     network_or_skip(2).close()
     write = 'write = "etcdctl --endpoints 127.0.0.1:{port.client} put key value"\n'
-    (system := tmp_path / "etcd.toml").write_text(write + (BUILT_IN / "etcd.toml").read_text())
+    (system := tmp_path / "etcd.toml").write_text(
+        write + (BUILT_IN / "etcd.toml").read_text("utf-8"), "utf-8"
+    )
     (row,) = raftfast.measure(system, trials=1, fault="isolate", latency_ms=50).failovers
     assert row.election_ms < row.committed_ms < math.inf

@@ -132,7 +132,9 @@ def test_no_shift_ends_elections_before_the_crash(tmp_path, size):
     # The times have the shape of the simulated times, but begin at 1 ms.
     simulated_ms = raftfast.run("etcd", size).samples["election_ms"]
     times_ms = simulated_ms - simulated_ms.min() + 1
-    (path := tmp_path / "times.csv").write_text("\n".join(map(str, ["election_ms", *times_ms])))
+    (path := tmp_path / "times.csv").write_text(
+        "\n".join(map(str, ["election_ms", *times_ms])), "utf-8"
+    )
     compared = raftfast.compare("etcd", measured=path, trials=400, jobs=1)
     shift, (_, result, _) = compared.fits[0].explanation, compared.fits[0].fits[0]
     assert shift is None or (size > 3 and result["min"] + shift.value >= 0)

@@ -74,7 +74,7 @@ def test_plot_labels_do_not_overlap(words, grid, tmp_path, monkeypatch):
     monkeypatch.setattr(style, "write", lambda figure, _: figures.append(figure))
     for i, name in enumerate(FILES.split()):
         times = 10.0 ** (i // 3) * np.random.default_rng(i // 2).uniform(100, 101, 30)
-        (tmp_path / name).write_text("election_ms\n" + "\n".join(map(str, times)))
+        (tmp_path / name).write_text("election_ms\n" + "\n".join(map(str, times)), "utf-8")
     shutil.copytree(grid.parent, tmp_path, dirs_exist_ok=True)
     if "b.json" in words:
         raftfast("check", "--measured", FILES.split()[0], "--save", "b.json", cwd=tmp_path)

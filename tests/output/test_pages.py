@@ -61,7 +61,7 @@ def browser() -> Iterator[Browser]:
 
 def report(folder: Path, *arguments: str) -> Path:
     """The page that a command writes."""
-    (folder / FILE).write_text(f"name = '{NAME}'\npreset = 'etcd-3.5'\n")
+    (folder / FILE).write_text(f"name = '{NAME}'\npreset = 'etcd-3.5'\n", "utf-8")
     page = folder / "page.html"
     done = raftfast(*arguments, "--report", str(page), "-q", cwd=folder)
     assert (done.returncode, done.stderr) == (0, "")

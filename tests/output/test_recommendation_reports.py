@@ -132,6 +132,7 @@ def test_every_output_rejects_a_configuration_that_keeps_no_leader(folder, dista
 
 
 @pytest.mark.slow
+@pytest.mark.follows("raftfast top {} --report report.html")
 def test_the_plot_and_the_suggested_command_agree(folder, distant):
     with raftfast.SweepResult.open(folder / "distant.db") as result:
         figure = report(result).figure()
@@ -262,6 +263,7 @@ def test_if_no_setting_qualifies_the_closest_is_named(folder, faults):
 
 
 @pytest.mark.follows("in `raftfast top`.")
+@pytest.mark.follows("--where in `raftfast top`")
 def test_a_single_condition_can_have_a_configuration_of_its_own(folder):
     printed(folder, f"{SWEEP} -L election-timeout=500,2000 -L latency=1,150 -n 200 -o two.db")
     question = "top two.db --where 'mean<2.6s' --where 'mean>1s'"

@@ -73,7 +73,7 @@ def test_a_key_that_decides_which_timeouts_are_allowed_cannot_be_ignored(tmp_pat
 def test_a_range_in_which_most_points_fail_is_not_shown(tmp_path):
     sample = '"election_ms.low" = { log = [100, 2000] }\nlatency_ms = { log = [1, 100] }'
     spec = f'trials = 50\n[base]\npreset = "paper"\n[sample]\npoints = 200\n[sample.keys]\n{sample}'
-    (tmp_path / "s.toml").write_text(spec)
+    (tmp_path / "s.toml").write_text(spec, "utf-8")
     assert command("sweep", "s.toml", "-j1", cwd=tmp_path).returncode == 0
     words = ["top", "s.db", "--per", "latency_ms", "--where", "p90<500", "--format", "json"]
     rows = json.loads(command(*words, cwd=tmp_path).stdout)

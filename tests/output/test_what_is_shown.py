@@ -57,7 +57,7 @@ def test_no_width_hides_a_column_that_sorts_or_filters(more):
 
 def test_a_doubtful_row_of_latencies_can_be_counted(tmp_path):
     path = tmp_path / "latencies.txt"
-    path.write_text("1.25\n2.5\n3.75\n4.5\n5.25\n6.5\n23.75\n")
+    path.write_text("1.25\n2.5\n3.75\n4.5\n5.25\n6.5\n23.75\n", "utf-8")
     with pytest.raises(raftfast.InputError, match='add rows = "all"'):
         raftfast.run({"latency": {"samples": path}})
     result = raftfast.run({"latency": {"samples": path, "rows": "all"}}, 20)

@@ -183,7 +183,7 @@ def test_the_gate_compares_counts_with_the_baseline(saved, counted, capsys):
 def test_a_missing_or_invalid_baseline_is_reported(tmp_path, counted, capsys):
     path = tmp_path / "none.json"
     assert instructions.main(["--against", str(path)]) == 4
-    path.write_text("{}")
+    path.write_text("{}", "utf-8")
     assert instructions.main(["--against", str(path)]) == 4
     err = capsys.readouterr().err
     assert err.count("SKIPPED") == err.count("\n") == 2
@@ -254,17 +254,17 @@ def test_the_commit_that_saved_a_baseline_is_found(tmp_path):
 
     path = tmp_path / "kept.json"
     git("init", "-q")
-    path.write_text("1")
+    path.write_text("1", "utf-8")
     with pytest.raises(BenchError, match="uncommitted"):
         commits.last_commit(path)
     git("add", ".")
     git("commit", "-q", "-m", "one")
     saved = git("rev-parse", "HEAD")
-    (tmp_path / "other").write_text("1")
+    (tmp_path / "other").write_text("1", "utf-8")
     git("add", ".")
     git("commit", "-q", "-m", "two")
     assert commits.last_commit(path) == saved
-    path.write_text("2")
+    path.write_text("2", "utf-8")
     with pytest.raises(BenchError, match="uncommitted"):
         commits.last_commit(path)
 

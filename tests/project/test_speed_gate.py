@@ -46,7 +46,7 @@ def broken(size):
 def test_suspects_get_more_runs_and_errors_affect_only_their_workloads(tmp_path):
     for side in ("old", "new"):
         (tmp_path / side).mkdir()
-        (tmp_path / side / "product.py").write_text(PRODUCT)
+        (tmp_path / side / "product.py").write_text(PRODUCT, "utf-8")
     workloads = {
         name: Workload("trial", 10, (), partial(pkgutil.resolve_name, f"product:{name}"), rounds=2)
         for name in ("added", "broken", "steady", "slower", "unlucky")
@@ -62,7 +62,7 @@ def test_suspects_get_more_runs_and_errors_affect_only_their_workloads(tmp_path)
         ("unlucky", 100, 100, "same", "7"),
     ]
     assert both.old.errors == {"added": "the process ended with 7"}
-    assert (tmp_path / "turns").read_text() == "nono" + "onon" + "nono"
+    assert (tmp_path / "turns").read_text("utf-8") == "nono" + "onon" + "nono"
 
 
 def test_pytest_fails_a_slower_workload_and_names_a_new_one():

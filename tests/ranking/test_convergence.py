@@ -60,7 +60,7 @@ def test_a_finding_shows_in_a_run_of_its_file(tmp_path):
     finding = Judge(paper("timeouts.strategy=slots"))(STARVING)
     assert (finding.outcome, finding.share, finding.unavailable) == (NO_LEADER, 1, 1)
     assert str(finding.fault) == "S0 led; S0 is down, S1-S2 and S1-S3 are cut; nobody writes"
-    (tmp_path / "fault.toml").write_text(finding.scenario.to_short_toml())
+    (tmp_path / "fault.toml").write_text(finding.scenario.to_short_toml(), "utf-8")
     assert raftfast.run(tmp_path / "fault.toml")["rate.availability"] == 0
     assert Judge(paper())(STARVING).outcome != NO_LEADER
 

@@ -63,7 +63,7 @@ def test_a_tie_goes_to_the_strategy_without_a_known_flaw():
 
 def test_a_strategy_must_recover_after_the_whole_network_has_failed(tmp_path):
     method = "def timeout_ms(self, draw): return draw.uniform_ms if draw.lost < 20 else 1e8"
-    (tmp_path / "a.py").write_text(f"class Quitter:\n    {method}")
+    (tmp_path / "a.py").write_text(f"class Quitter:\n    {method}", "utf-8")
     small = {"preset": "paper", "cluster.nodes": 3}
     board, text = ranked(f"{tmp_path}/a.py:Quitter", scenario=small)
     assert "No strategy passes" in text and "the whole network fails for a while" in text

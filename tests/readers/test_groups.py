@@ -14,7 +14,7 @@ PAUSES = Method(servers=101, fault="pause", stall_ms=(0.5, 1234.5678), looks=2)
 
 
 def read(tmp_path, *lines, **options):
-    (path := tmp_path / "t.csv").write_text("\n".join(lines))
+    (path := tmp_path / "t.csv").write_text("\n".join(lines), "utf-8")
     return read_files([str(path)], "key", **options)[str(path)]
 
 

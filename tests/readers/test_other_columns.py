@@ -17,6 +17,7 @@ from raftfast.comparisons.fit import read_measured
 from raftfast.readers.latencies import read_latencies
 
 from ..support.command import raftfast as command
+from ..support.platforms import needs_workbooks
 
 TIMES = [1180, 1392, 1040, 1655, 1211, 1094, 1873, 1320]
 
@@ -63,13 +64,13 @@ def rows(heading, form, times=TIMES):
     ],
 )
 def test_ordinary_files_are_read(tmp_path, text):
-    (tmp_path / "t.csv").write_text(text)
+    (tmp_path / "t.csv").write_text(text, "utf-8")
     assert read_measured(tmp_path / "t.csv").tolist() == pytest.approx(TIMES)
 
 
 @pytest.mark.parametrize("form", ["{i},{ms}", "{ms},{ms}", "{rest}7,{ms}"])
 def test_a_sorted_list_is_read_as_individual_times(tmp_path, form):
-    (tmp_path / "t.csv").write_text(rows("other,failover_ms", form, sorted(TIMES)))
+    (tmp_path / "t.csv").write_text(rows("other,failover_ms", form, sorted(TIMES)), "utf-8")
     assert read_measured(tmp_path / "t.csv").tolist() == sorted(TIMES)
 
 
@@ -96,7 +97,7 @@ def test_a_sorted_list_is_read_as_individual_times(tmp_path, form):
     ],
 )
 def test_ambiguous_files_are_refused(tmp_path, text, said):
-    (tmp_path / "t.csv").write_text(text)
+    (tmp_path / "t.csv").write_text(text, "utf-8")
     with pytest.raises(InputError, match=said):
         read_measured(tmp_path / "t.csv")
 
@@ -126,12 +127,12 @@ def test_ambiguous_files_are_refused(tmp_path, text, said):
     ],
 )
 def test_derived_repeated_and_summary_rows_are_distinguished_from_times(tmp_path, text, times_ms):
-    (tmp_path / "t.csv").write_text(text)
+    (tmp_path / "t.csv").write_text(text, "utf-8")
     assert read_measured(tmp_path / "t.csv").tolist() == pytest.approx(times_ms)
 
 
 def test_one_record_is_one_election(tmp_path):
-    (tmp_path / "t.json").write_text('{"failover_duration_ms": 640, "ops_failed": 7}')
+    (tmp_path / "t.json").write_text('{"failover_duration_ms": 640, "ops_failed": 7}', "utf-8")
     assert read_measured(tmp_path / "t.json").tolist() == [640]
 
 
@@ -146,7 +147,7 @@ def test_one_record_is_one_election(tmp_path):
     ],
 )
 def test_a_list_of_site_pairs_is_read_as_a_latency_matrix(tmp_path, text):
-    (tmp_path / "rtt.csv").write_text(text)
+    (tmp_path / "rtt.csv").write_text(text, "utf-8")
     arguments = ("rtt.csv", Origin("key"), Path(tmp_path))
     if text[0] == "1":
         with pytest.raises(InputError, match=r"the diagonal .* from,to,rtt_ms"):
@@ -169,10 +170,13 @@ def test_a_list_of_site_pairs_is_read_as_a_latency_matrix(tmp_path, text):
     ],
 )
 def test_only_the_unit_of_the_values_is_taken_from_around_a_matrix(tmp_path, above, below, rtt):
-    (tmp_path / "rtt.csv").write_text(f"{above}\nsite,a,b\na,0,{rtt}\nb,{rtt},0\n\n{below}\n")
+    (tmp_path / "rtt.csv").write_text(
+        f"{above}\nsite,a,b\na,0,{rtt}\nb,{rtt},0\n\n{below}\n", "utf-8"
+    )
     assert read_latencies("rtt.csv", Origin("key"), tmp_path, round_trip=True).matrix[0] == (0, 15)
 
 
+@needs_workbooks
 def test_a_workbook_is_read_as_it_is_shown(tmp_path):
     book = openpyxl.Workbook()
     book.active.sheet_state = "hidden"
@@ -197,6 +201,7 @@ def test_a_workbook_is_read_as_it_is_shown(tmp_path):
         read_measured(path)
 
 
+@needs_workbooks
 def test_an_open_document_shows_the_unit_of_a_cell_or_else_of_its_column(tmp_path):
     styles = "".join(
         f'<n:number-style s:name="n{x}"><n:text> {x}</n:text></n:number-style>'
@@ -261,14 +266,16 @@ GOOGLE = """name,iterations,real_time,cpu_time,time_unit,"election_ms"
     ],
 )
 def test_benchmarks_follow_the_grammar_of_their_tool(tmp_path, text, column, expected):
-    (path := tmp_path / "t.txt").write_text(text)
+    (path := tmp_path / "t.txt").write_text(text, "utf-8")
     (series,) = read_files([str(path)], "key", column).values()
     assert {name: [*x.times_ms] for name, x in series.items()} == expected
 
 
 def test_a_column_never_falls_back_to_another_metric(tmp_path):
-    (tmp_path / "a.txt").write_text("BenchmarkElection-8 \t 1\t 9000000 ns/op\t 250 election_ms\n")
-    (tmp_path / "b.txt").write_text("BenchmarkElection-8 \t 1\t 9000000 ns/op\n")
+    (tmp_path / "a.txt").write_text(
+        "BenchmarkElection-8 \t 1\t 9000000 ns/op\t 250 election_ms\n", "utf-8"
+    )
+    (tmp_path / "b.txt").write_text("BenchmarkElection-8 \t 1\t 9000000 ns/op\n", "utf-8")
     done = command("compare", "a.txt", "b.txt", "--column", "election_ms", cwd=tmp_path)
     assert "has no benchmark or metric election_ms" in done.stderr
     command(

@@ -43,7 +43,7 @@ def table(heading, usual, marked, time="{ms}"):
 
 
 def benchmarks(text, **options):
-    Path("t.csv").write_text(text)
+    Path("t.csv").write_text(text, "utf-8")
     return read_files(["t.csv"], "key", **options)["t.csv"]
 
 
@@ -169,8 +169,8 @@ def test_an_invalid_rule_is_refused(rule, said):
 
 
 def test_commands_take_the_rule_and_the_baseline_remembers_it(tmp_path):
-    Path("a.csv").write_text(table("x", "a", "a"))
-    Path("b.csv").write_text(table("x", "b", "a"))
+    Path("a.csv").write_text(table("x", "a", "a"), "utf-8")
+    Path("b.csv").write_text(table("x", "b", "a"), "utf-8")
     for line in (
         "compare a.csv b.csv",
         "history a.csv b.csv",

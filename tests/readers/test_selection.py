@@ -33,7 +33,7 @@ SETTINGS = [
 
 
 def read(tmp_path, text, **options):
-    (path := tmp_path / "times").write_text(text)
+    (path := tmp_path / "times").write_text(text, "utf-8")
     (series,) = read_files([str(path)], "--measured", **options)[str(path)].values()
     return [*series.times_ms]
 
@@ -122,7 +122,7 @@ def test_the_rows_of_other_groups_need_not_be_times(tmp_path, other, is_json):
 def test_a_file_of_samples_needs_no_column(tmp_path, rule, keys):
     result = raftfast.run("default", 60, **{"stop.on": rule}, **keys)
     result.write_samples(tmp_path / "a.csv")
-    times_ms = np.array(read(tmp_path, (tmp_path / "a.csv").read_text()))
+    times_ms = np.array(read(tmp_path, (tmp_path / "a.csv").read_text("utf-8")))
     np.testing.assert_allclose(
         np.where(np.isinf(times_ms), np.nan, times_ms), result["election_ms"]
     )

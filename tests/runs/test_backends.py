@@ -77,6 +77,7 @@ TINY_TICKS = Scenario.from_dict({"timeouts": {"tick_ms": 1e-6}, "node": {"drift_
 
 @settings(max_examples=EXAMPLES)
 @given(scenarios(large=False), st.integers(0, 2**64 - 1))
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
 def test_both_backends_agree_and_safety_holds(both, scenario, seed):
     assert_agreement_and_safety(both, scenario, seed)
 

@@ -86,8 +86,8 @@ def test_the_trace_equals_the_stored_one(name, engine):
     text = "\n".join(transcript.lines()) + "\n"
     path = FOLDER / f"{name.replace(',', '').replace(' ', '-')}.txt"
     if os.environ.get("RAFTFAST_REWRITE") == "1":
-        path.write_text(text)
-    assert text == path.read_text()
+        path.write_text(text, "utf-8")
+    assert text == path.read_text("utf-8")
 
 
 def test_every_golden_file_belongs_to_an_election():

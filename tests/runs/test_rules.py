@@ -27,7 +27,7 @@ FORMULA = "low_ms + step * server + u"
 
 @pytest.fixture
 def veto(in_tmp_path):
-    Path("veto.py").write_text(RULES)
+    Path("veto.py").write_text(RULES, "utf-8")
     return "veto.py:Veto"
 
 
@@ -73,6 +73,7 @@ def test_a_misspelt_method_is_refused(method, says):
 
 
 @pytest.mark.parametrize("helper", ["_on_vote", "my_request", "timeout"])
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
 def test_a_helper_is_no_mistake(helper):
     assert Scenario.of({}, strategy=rules_with(helper, lambda self: None)).strategy == "Mine"
 

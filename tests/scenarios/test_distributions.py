@@ -86,7 +86,7 @@ def test_two_percentiles_define_a_lognormal(text: str, shares: dict[float, float
 
 def test_mixtures_can_be_nested(tmp_path: Path) -> None:
     reply = "64 bytes from 1.1.1.1: seq=%d ttl=55 time=12.345 ms\n"
-    (tmp_path / "ping.txt").write_text(reply % 0 + reply % 2)
+    (tmp_path / "ping.txt").write_text(reply % 0 + reply % 2, "utf-8")
     inner = {"mixture": [[0.5, 1], [0.5, {"normal": [9, 1], "below": "clamp"}]], "plus": 2}
     ping = {"ping": "ping.txt"}
     mixed = parsed({"mixture": [[0.9, inner], [0.1, ping]], "plus": 1}, tmp_path)

@@ -199,7 +199,8 @@ def test_invalid_parameters_are_refused(parameters, message):
 def test_parameters_are_swept_one_by_one_and_stored(tmp_path):
     (tmp_path / "f.toml").write_text(
         '[timeouts]\nformula = "base_ms + step * server + k"\n'
-        'parameters = { base_ms = "0.1s", step = 30, k = 1 }\n'
+        'parameters = { base_ms = "0.1s", step = 30, k = 1 }\n',
+        "utf-8",
     )
     keys = "timeouts.parameters.base_ms", "timeouts.parameters.k"
     options = "-P", f"{keys[0]}=100ms..200ms:100ms", "-L", f"{keys[1]}=1,2.5", "-n5", "-j1"

@@ -111,9 +111,13 @@ def test_a_timer_that_ignores_heartbeats_gets_a_note():
 @pytest.mark.parametrize("strategy", ["slots", "low_ms + max(20*server, 9*u)", "mine.py:Slots"])
 def test_every_command_simulates_a_named_strategy_identically(tmp_path, monkeypatch, strategy):
     (tmp_path / "mine.py").write_text(
-        "class Slots:\n    def timeout_ms(self, draw):\n        return draw.low_ms + 99*draw.server"
+        "class Slots:\n    def timeout_ms(self, draw):\n"
+        "        return draw.low_ms + 99*draw.server",
+        "utf-8",
     )
-    (tmp_path / "raftfast.toml").write_text('[[scenario]]\nname = "a"\npreset = "etcd-3.5"')
+    (tmp_path / "raftfast.toml").write_text(
+        '[[scenario]]\nname = "a"\npreset = "etcd-3.5"', "utf-8"
+    )
     common, here = ("--strategy", strategy, "-n", "30", "-j1"), {"cwd": tmp_path}
     system = "--preset", "etcd-3.5"
     run = json_of("run", *system, *common, **here)
@@ -131,7 +135,8 @@ def test_every_command_simulates_a_named_strategy_identically(tmp_path, monkeypa
     assert slowest["election_ms"] == run["metrics"]["election_ms"]["max"]
     assert command("check", "--save", "b.json", *common, **here).returncode == 0
     assert (
-        json.loads((tmp_path / "b.json").read_text())["scenarios"]["a"]["digest"] == run["digest"]
+        json.loads((tmp_path / "b.json").read_text("utf-8"))["scenarios"]["a"]["digest"]
+        == run["digest"]
     )
     assert "nothing changed" in command("check", "--against", "b.json", *common, **here).stdout
     assert command("check", "--against", "b.json", "-n30", **here).returncode == 4

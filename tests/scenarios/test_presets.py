@@ -223,9 +223,9 @@ def test_a_documented_maximum_limits_advice_but_not_simulation(name):
 )
 def test_an_unsupported_setting_is_refused_with_a_list_of_supported_settings(tmp_path, line):
     keys = 'preset = "mongodb"\nheartbeatTimeoutSecs = 60\n'
-    (tmp_path / "own.toml").write_text(keys)
-    (tmp_path / "spec.toml").write_text(f'[base]\n{keys}[sweep]\n"cluster.nodes" = [3, 5]')
-    (tmp_path / "checks.toml").write_text(f'[[scenario]]\nname = "a"\n{keys}')
+    (tmp_path / "own.toml").write_text(keys, "utf-8")
+    (tmp_path / "spec.toml").write_text(f'[base]\n{keys}[sweep]\n"cluster.nodes" = [3, 5]', "utf-8")
+    (tmp_path / "checks.toml").write_text(f'[[scenario]]\nname = "a"\n{keys}', "utf-8")
     done = command(*line.split(), cwd=tmp_path)
     assert done.returncode == 2
     assert "heartbeatIntervalMillis" in done.stderr and "electionTimeoutMillis" in done.stderr

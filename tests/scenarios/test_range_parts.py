@@ -63,7 +63,7 @@ def test_range_parts_combine_across_layers():
 def test_a_scenario_with_parts_is_written_and_read_again(tmp_path):
     scenario = Scenario.preset("etcd-3.5", ["election-timeout=500", f"{KEY}.ratio=3"])
     for text in (scenario.to_toml(), scenario.to_short_toml()):
-        (tmp_path / "again.toml").write_text(text)
+        (tmp_path / "again.toml").write_text(text, "utf-8")
         assert Scenario.load(tmp_path / "again.toml") == scenario
 
 

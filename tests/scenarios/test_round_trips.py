@@ -75,7 +75,9 @@ def test_only_the_older_openraft_counts_a_write_as_a_part_of_the_round_trip(name
 @pytest.mark.parametrize(("far", "warns"), [([3, 4], False), ([2, 3, 4], True)])
 def test_only_the_nearest_majority_of_a_possible_leader_counts(tmp_path, far, warns):
     rows = [[400 if {a, b} & {*far} and a != b else 1 for b in range(5)] for a in range(5)]
-    (tmp_path / "ms.csv").write_text("".join(",".join(map(str, row)) + "\n" for row in rows))
+    (tmp_path / "ms.csv").write_text(
+        "".join(",".join(map(str, row)) + "\n" for row in rows), "utf-8"
+    )
     scenario = Scenario.preset("nomad").replace(
         nodes=5, matrix_ms=str(tmp_path / "ms.csv"), cluster={"witnesses": [3, 4]}
     )
@@ -104,7 +106,7 @@ def test_python_warns_once_and_the_result_stays():
     ],
 )
 def test_each_command_warns_once(rough_rates, tmp_path, command):
-    (tmp_path / "far.toml").write_text('preset = "openraft"\nnetwork.latency_ms = 100\n')
+    (tmp_path / "far.toml").write_text('preset = "openraft"\nnetwork.latency_ms = 100\n', "utf-8")
     answer = run_command(*command.split(), cwd=tmp_path)
     assert answer.returncode == 0
     assert answer.stderr.count(TOO_LONG) == 1

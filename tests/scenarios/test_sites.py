@@ -19,7 +19,7 @@ PLACES = ["west", "east", "west", "north", "west"]
 def keys(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     table = ",east,west,north\neast,1,60,80\nwest,60,1,130\nnorth,80,130,1\n"
-    (tmp_path / "regions.csv").write_text(table)
+    (tmp_path / "regions.csv").write_text(table, "utf-8")
     return {"matrix_rtt_ms": "regions.csv", "places": PLACES}
 
 

@@ -159,7 +159,7 @@ def test_a_slower_engine_would_disagree() -> None:
 @pytest.mark.parametrize("key", ["matrix_ms", "matrix_rtt_ms"])
 def test_both_simulators_read_a_matrix_the_same_way(key: str, tmp_path: Path) -> None:
     path = tmp_path / "regions.csv"
-    path.write_text(MATRIX)
+    path.write_text(MATRIX, "utf-8")
     tables = {
         "cluster": {"nodes": 3},
         "timeouts": {"election_ms": [60, 90], "heartbeat_ms": 20},
@@ -180,7 +180,7 @@ def test_both_simulators_read_a_matrix_the_same_way(key: str, tmp_path: Path) ->
 @pytest.mark.parametrize("name", DETERMINISTIC)
 def test_both_simulators_agree_to_the_nanosecond(name: str, tmp_path: Path) -> None:
     path = tmp_path / "regions.csv"
-    path.write_text(MATRIX)
+    path.write_text(MATRIX, "utf-8")
     case = DETERMINISTIC[name]
     tables = {
         **case,

@@ -211,7 +211,7 @@ def test_an_effect_is_the_mean_over_pairs_of_points():
 
 
 def test_an_effect_in_a_grid_with_gaps_is_a_least_squares_estimate(tmp_path):
-    (tmp_path / "gaps.toml").write_text(SPECS["gaps.toml"])
+    (tmp_path / "gaps.toml").write_text(SPECS["gaps.toml"], "utf-8")
     with raftfast.sweep(tmp_path / "gaps.toml", jobs=1) as points:
         rows = list(points.rows())[:-1]
     lines = sorted({(row["cluster.nodes"], row["network.loss"]) for row in rows})

@@ -20,6 +20,7 @@ WEIGHTED = {
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("seed", seeds(6))
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
 def test_metrics_equal_those_of_numpy(seed):
     rng = np.random.default_rng(seed)
     base = {"preset": str(rng.choice(["paper", "etcd-3.5", "consul"])), "network.loss": 0.1}
@@ -63,7 +64,7 @@ def test_a_trial_without_a_leader_is_beyond_a_deadline_only_if_its_limit_is():
 
 def test_every_command_knows_the_metrics(tmp_path):
     names = ["election_ms.over_0.3s", "election_ms.p97.5", "rate.won_by_1", "election_ms.max"]
-    (tmp_path / "s.toml").write_text(raftfast.Scenario.from_dict(WEIGHTED).to_toml())
+    (tmp_path / "s.toml").write_text(raftfast.Scenario.from_dict(WEIGHTED).to_toml(), "utf-8")
     result, listed = raftfast.run(WEIGHTED, 400), ",".join(names)
     expected = pytest.approx([result[x] for x in names], rel=6e-3)
 
@@ -89,7 +90,7 @@ def test_every_command_knows_the_metrics(tmp_path):
         assert [row[x] for x in names] == expected
     for name, limit, code in ("rate.won_by_2", "5%", 3), ("election_ms.over_3s", "1%", 0):
         limits = f'[[scenario]]\nname = "s"\nfile = "s.toml"\nthresholds."{name}" = "<= {limit}"'
-        (tmp_path / "raftfast.toml").write_text(limits)
+        (tmp_path / "raftfast.toml").write_text(limits, "utf-8")
         assert (done := command("check", cwd=tmp_path)).returncode == code, done
     everything = output("compare s.toml -L network.loss=0,0.1 -n 40 --metrics all")["comparisons"]
     assert {x["metric"] for x in everything}.isdisjoint(names)

@@ -129,7 +129,7 @@ def write_stalls(name, seed, timeout_ms):
     pairs = zip(lengths_ms, timeouts_ms, strict=True)
     rows = "".join(f"{length:.1f},{int(length > timeout)}\n" for length, timeout in pairs)
     facts = "# fault: pause\n# stall_ms: 100..400\n"
-    Path(name).write_text(f"{MEASURE_HEADER}{facts}stall_ms,leader_changed\n{rows}")
+    Path(name).write_text(f"{MEASURE_HEADER}{facts}stall_ms,leader_changed\n{rows}", "utf-8")
 
 
 def write_failovers(name, seed, later_ms, burst):
@@ -137,11 +137,11 @@ def write_failovers(name, seed, later_ms, burst):
     lines = ["election_ms,failover_ms,followed_ms,unplanned"]
     for row, time_ms in enumerate(plain_ms(60, seed)):
         lines.append(f"{time_ms},{time_ms},{time_ms + later_ms:.1f},{int(row % 20 < burst)}")
-    Path(name).write_text(f"{MEASURE_HEADER}# fault: kill\n" + "\n".join(lines))
+    Path(name).write_text(f"{MEASURE_HEADER}# fault: kill\n" + "\n".join(lines), "utf-8")
 
 
 def write_text(name, text):
-    Path(name).write_text(text)
+    Path(name).write_text(text, "utf-8")
 
 
 SWEEP = 'trials = 60\n[base]\npreset = "paper"\n'
@@ -215,7 +215,7 @@ def prepared(words):
                 expanded.append(f"{series}/{version}.txt")
                 write_times(expanded[-1], times_ms)
             continue
-        name = str(Path(word).parent) if word.endswith(".out") else word
+        name = Path(word).parent.as_posix() if word.endswith(".out") else word
         if name in WRITERS:
             WRITERS[name](name)
         expanded.append(word)

@@ -56,4 +56,4 @@ TOOLS = [pytest_json, autosave, go, hyperfine, google, jmh, criterion]
 def write_run(path, content):
     """Write what one of TOOLS has returned."""
     Path(path).parent.mkdir(parents=True, exist_ok=True)
-    Path(path).write_text(content if isinstance(content, str) else json.dumps(content))
+    Path(path).write_text(content if isinstance(content, str) else json.dumps(content), "utf-8")

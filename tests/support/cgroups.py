@@ -12,7 +12,7 @@ def use_cgroups(
 ) -> None:
     for name, text in {"cgroup": groups, **files}.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(text)
+        (folder / name).write_text(text, "utf-8")
     patch.setattr(cgroups, "PROCESS", folder)
     patch.setattr(cgroups, "_ROOT", folder)
 

@@ -59,8 +59,12 @@ def raftfast(
     It runs in this process, which saves 0.5 s of imports, unless `env` changes the environment. On
     stderr, the advice to install the compiled backend is left out unless `env` asks for the other.
     """
+    if sys.platform == "win32" and arguments[:1] == ("measure",) and "--help" not in arguments:
+        import pytest
+
+        pytest.skip("measure needs Linux or macOS")
     if env is None:
-        out, err = (io.TextIOWrapper(io.BytesIO(), encoding="utf-8") for _ in range(2))
+        out, err = (io.TextIOWrapper(io.BytesIO(), encoding="utf-8", newline="") for _ in range(2))
         with contextlib.chdir(cwd), redirect_stdout(out), redirect_stderr(err):
             code = main(arguments)
         texts = []

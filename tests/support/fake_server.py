@@ -18,14 +18,14 @@ number, delay_s, habit = sys.argv[1], float(sys.argv[2]) / 1000, [*sys.argv, ""]
 
 def is_running(pid):
     try:
-        with open(f"/proc/{pid}/stat") as file:
+        with open(f"/proc/{pid}/stat", encoding="utf-8") as file:
             return file.read().rpartition(") ")[2][0] not in "TZX"
     except OSError:
         return False
 
 
 def say(text):
-    with open("role", "w") as file:
+    with open("role", "w", encoding="utf-8") as file:
         file.write(text)
     print(f"{time.time():.6f} \x1b[32m{text}\x1b[0m")  # Nothing flushes this line.
 

@@ -22,7 +22,7 @@ def write_system(folder, name="fake.toml", **keys):
         **keys,
     }
     path = Path(folder) / name
-    path.write_text("\n".join(pairs(table)) + "\n")
+    path.write_text("\n".join(pairs(table)) + "\n", "utf-8")
     return path
 
 

@@ -18,7 +18,6 @@ import os
 import pkgutil
 import random
 import re
-import resource
 import signal
 import subprocess
 import sys
@@ -87,6 +86,10 @@ class Ended:
 
 def raftfast(*arguments: str | Path, cwd: Path = ROOT) -> Ended:
     """Run `raftfast ARGUMENTS` within SECONDS and MEMORY. Standard input is empty."""
+    if not hasattr(os, "fork"):
+        import pytest
+
+        pytest.skip("needs fork and limits on resources, which Windows lacks")
     server = _server()
     assert server.stdin is not None and server.stdout is not None
     server.stdin.write(json.dumps([str(cwd), *map(str, arguments)]) + "\n")
@@ -251,9 +254,11 @@ def _forked(cwd: str, arguments: list[str]) -> Ended:
 
 
 def _limit() -> None:
+    import resource
+
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     if sys.platform == "linux":  # Elsewhere only the peak is checked, at the end.
-        used = int(Path("/proc/self/statm").read_text().split()[0]) * resource.getpagesize()
+        used = int(Path("/proc/self/statm").read_text("utf-8").split()[0]) * resource.getpagesize()
         resource.setrlimit(resource.RLIMIT_AS, (used + MEMORY, used + MEMORY))
     # The limit is on CPU time, which does not grow when the machine is busy.
     resource.setrlimit(resource.RLIMIT_CPU, (SECONDS, SECONDS + 1))

@@ -115,7 +115,7 @@ def stalls(count):
     for name, changes in ("old.csv", 30), ("new.csv", count):
         rows = "".join(f"500,{changed:d}\n" for changed in _spread_evenly(changes).tolist())
         facts = "# fault: pause\n# stall_ms: 500..500\n"
-        Path(name).write_text(f"{MEASURE_HEADER}{facts}stall_ms,leader_changed\n{rows}")
+        Path(name).write_text(f"{MEASURE_HEADER}{facts}stall_ms,leader_changed\n{rows}", "utf-8")
     return "--measured old.csv", "--measured new.csv"
 
 
@@ -123,7 +123,9 @@ def unplanned(count):
     """In the baseline, 30 of 100 faults are followed by a burst of unplanned elections."""
     for name, incidents in ("old.csv", 30), ("new.csv", count):
         rows = "".join(f"1200,{int(row % 50 < incidents / 2)}\n" for row in range(100))
-        Path(name).write_text(f"{MEASURE_HEADER}# fault: kill\nelection_ms,unplanned\n{rows}")
+        Path(name).write_text(
+            f"{MEASURE_HEADER}# fault: kill\nelection_ms,unplanned\n{rows}", "utf-8"
+        )
     return "--measured old.csv", "--measured new.csv"
 
 

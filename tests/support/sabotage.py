@@ -273,7 +273,7 @@ def check_measured(cell, old_runs, new_runs):
     new = write_side(cell, "new", new_runs)
     reading = ["--per", "case"] if cell.family == "tables" and cell.has_many else []
     if cell.limits == "example file":
-        Path("raftfast.toml").write_text(example_file())
+        Path("raftfast.toml").write_text(example_file(), "utf-8")
 
     against = []
     if has_baseline(cell) and len(old) == 1 and "saved" not in cell.layout:
@@ -389,14 +389,14 @@ def run_simulated(cell, rng):
     against = []
     if has_baseline(cell):
         names = ["Append", VICTIM] if cell.sabotage == "gone" else ["Append"]
-        Path("old.toml").write_text(check_file(cell.source, names))
+        Path("old.toml").write_text(check_file(cell.source, names), "utf-8")
         saved = raftfast("check", "old.toml", *common, "--seed", old_seed, "--save", "base.json")
         if saved.code != PASSED:
             return saved
         against = ["--against", "base.json", "--allow-changed"]
     if cell.sabotage == "gone":
         new_seed = old_seed
-    Path("new.toml").write_text(check_file(cell.source, ["Append"]))
+    Path("new.toml").write_text(check_file(cell.source, ["Append"]), "utf-8")
     options = [*against, *SIMULATED_LIMITS[cell.limits], *cell.flag.split()]
     changes = SIMULATED_SABOTAGES.get(cell.sabotage, [])
     return raftfast("check", "new.toml", *common, "--seed", new_seed, *options, *changes)

@@ -59,7 +59,7 @@ def contents(path: str | os.PathLike[str]) -> dict[int, tuple[Any, ...]]:
 
 def sweep_of_rules(folder: Path, name: str, **options: Any) -> dict[int, tuple[Any, ...]]:
     """Sweep a parameter of RULES into a results file, and return its `contents`."""
-    (folder / "veto.py").write_text(RULES)
+    (folder / "veto.py").write_text(RULES, "utf-8")
     spec = {"trials": 100, "sweep": {"timeouts.parameters.patience_ms": [0, 300, 600, 1200]}}
     raftfast.sweep(spec, folder / name, strategy=f"{folder / 'veto.py'}:Veto", **options).close()
     return contents(folder / name)

@@ -40,7 +40,7 @@ class Server:
 
     def enter(self, term, role):
         self.term, self.role = term, role
-        with open(STORED_TERM, "a") as file:
+        with open(STORED_TERM, "a", encoding="utf-8") as file:
             file.truncate(term)
         self.restart_timer()
 

@@ -101,8 +101,8 @@ EDITS = {
 
 @pytest.fixture
 def here(in_tmp_path, monkeypatch):
-    Path("helpers.py").write_text(HELPERS)
-    Path("later.py").write_text("delay_ms = 1\n")
+    Path("helpers.py").write_text(HELPERS, "utf-8")
+    Path("later.py").write_text("delay_ms = 1\n", "utf-8")
     monkeypatch.syspath_prepend(Path.cwd())
     yield
     for name in ("helpers", "later"):
@@ -110,7 +110,7 @@ def here(in_tmp_path, monkeypatch):
 
 
 def defined(source, file):
-    Path(file).write_text(source)
+    Path(file).write_text(source, "utf-8")
     namespace = {"__name__": "__main__"}
     exec(compile(source, str(Path(file).resolve()), "exec"), namespace)
     return namespace
@@ -155,12 +155,12 @@ def test_a_value_that_changes_after_the_code_was_loaded_stops_it(here):
 @pytest.mark.slow
 @pytest.mark.parametrize("strategy", ["Mine", "Mine()", "'mine.py:Mine'"])
 def test_a_new_process_resumes_unless_a_value_has_changed(here, strategy):
-    Path("mine.py").write_text(SOURCE.replace("STEP = 3", "STEP = open('step').read()"))
+    Path("mine.py").write_text(SOURCE.replace("STEP = 3", "STEP = open('step').read()"), "utf-8")
     script = "import sys, raftfast; from mine import Mine; raftfast.sweep('paper', 'r.db', "
     script += f"vary={{'nodes': [3]}}, jobs=1, strategy={strategy}, trials=int(sys.argv[1]))"
 
     def exit_code(trials, step):
-        Path("step").write_text(step)
+        Path("step").write_text(step, "utf-8")
         variables = environment({"PYTHONHASHSEED": trials})
         command = [sys.executable, "-c", script, trials]
         return subprocess.run(command, env=variables, check=False).returncode

@@ -170,7 +170,7 @@ def reports_lost_workers_and_a_lost_scheduler(address, last_worker, scheduler, t
 def test_a_local_cluster_is_interrupted_quietly(tmp_path):
     """As a terminal does it, which sends Ctrl-C to the workers, too."""
     spec, out = tmp_path / "small.toml", tmp_path / "out.db"
-    spec.write_text(TOML)
+    spec.write_text(TOML, "utf-8")
     command = sweep_command(spec, out, "-n", "1e9", "-j", "2", "--executor", "dask")
     # A library in this process may have ignored or blocked SIGINT, which a child would inherit.
     signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -79,8 +79,8 @@ _TABLES = ("meta", "distribution", "part", "failure", "sample", "session", "resu
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A spec, and its results: points that are finished, begun, and failed."""
     folder = tmp_path_factory.mktemp("fuzz")
-    (folder / "latency.csv").write_text("one_way_ms\n1.5\n2.5\n4\n")
-    (folder / "spec.toml").write_text(SPEC)
+    (folder / "latency.csv").write_text("one_way_ms\n1.5\n2.5\n4\n", "utf-8")
+    (folder / "spec.toml").write_text(SPEC, "utf-8")
     file = folder / "good.db"
     sweep(folder / "spec.toml", file, jobs=1, executor="threads", samples=True).close()
     with closing(sqlite3.connect(file)) as db, db:

@@ -36,7 +36,7 @@ points = 600
 
 @pytest.mark.slow
 def test_sampled_keys_are_put_into_bins(tmp_path):
-    (tmp_path / "s.toml").write_text(SAMPLED)
+    (tmp_path / "s.toml").write_text(SAMPLED, "utf-8")
     report = command("sweep", "s.toml", "-j", "1", cwd=tmp_path).stdout
     assert "the best range of election_ms.low for each" in report and " 150 to 200 " in report
     words = ["top", "s.db", "--per", "network.latency_ms", "--where", "election_ms.over_1s<1%"]

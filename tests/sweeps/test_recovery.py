@@ -44,7 +44,7 @@ stop.on = "duration"
 def spec(tmp_path_factory):
     path = tmp_path_factory.mktemp("spec") / "small.toml"
     # Four times as many points.
-    path.write_text(TOML + '"network.duplicate" = [0.0, 0.01, 0.02, 0.03]\n')
+    path.write_text(TOML + '"network.duplicate" = [0.0, 0.01, 0.02, 0.03]\n', "utf-8")
     return path
 
 
@@ -59,7 +59,7 @@ def undisturbed(spec, tmp_path_factory):
 def endless(tmp_path, monkeypatch):
     monkeypatch.setenv("RAFTFAST_EVERY_EVENT", "1")  # A shortcut would end the long trials at once.
     path = tmp_path / "endless.toml"
-    path.write_text(ENDLESS)
+    path.write_text(ENDLESS, "utf-8")
     return path
 
 
@@ -85,7 +85,7 @@ def workers_of(process: subprocess.Popen, after_s: float = 0.2) -> list[int]:
 def is_running(process: int) -> bool:
     """Whether a process is running; a zombie is not."""
     try:
-        return Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+        return Path(f"/proc/{process}/stat").read_text("utf-8").rpartition(")")[2].split()[0] != "Z"
     except (FileNotFoundError, ProcessLookupError):
         return False
 
@@ -157,8 +157,10 @@ def test_an_interrupt_does_not_wait_for_the_end_of_a_trial(endless, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
-def test_a_dead_worker_loses_no_results(spec, undisturbed, tmp_path, monkeypatch, how):
+@pytest.mark.posix("signals")
+@pytest.mark.parametrize("name", ["SIGKILL", "SIGTERM"])
+def test_a_dead_worker_loses_no_results(spec, undisturbed, tmp_path, monkeypatch, name):
+    how = signal.Signals[name]
     monkeypatch.setattr("raftfast.sweeps.plan.PIECES_MAX", 2)  # Most tasks come after the signal.
     others = {*multiprocessing.active_children()}
     done_at_signal = []

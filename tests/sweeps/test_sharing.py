@@ -12,7 +12,7 @@ import pytest
 from raftfast import RunError
 from raftfast.sweeps.results import SweepResult
 from raftfast.sweeps.runner import sweep
-from raftfast.sweeps.storage.opening import Lock
+from raftfast.sweeps.storage.lock import Lock
 
 from ..support.sweeps import SPEC, contents
 
@@ -33,7 +33,7 @@ def small(monkeypatch):
 
 
 def test_two_sweeps_do_not_make_or_write_one_file(tmp_path, small, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.storage.opening._TIMEOUT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.storage.lock._TIMEOUT_S", 0)
     path = tmp_path / "new.db"
     lock = Lock(path)
     with pytest.raises(RunError, match=r"new\.db: another sweep is writing to it"):
@@ -45,7 +45,7 @@ def test_two_sweeps_do_not_make_or_write_one_file(tmp_path, small, monkeypatch):
 
 
 def test_locking_works_after_a_stale_or_deleted_lock_file(tmp_path, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.storage.opening._TIMEOUT_S", 0)
+    monkeypatch.setattr("raftfast.sweeps.storage.lock._TIMEOUT_S", 0)
     path, beside = tmp_path / "x.db", tmp_path / "x.db.lock"
     beside.touch()  # by a sweep that was killed
     lock = Lock(path)
@@ -53,7 +53,11 @@ def test_locking_works_after_a_stale_or_deleted_lock_file(tmp_path, monkeypatch)
         Lock(path)
     lock.release()
     assert not beside.exists()
-    # A forked worker releases its lock without deleting the file.
+
+
+@pytest.mark.posix("fork")
+def test_a_forked_worker_releases_its_lock_without_deleting_the_file(tmp_path, monkeypatch):
+    path, beside = tmp_path / "x.db", tmp_path / "x.db.lock"
     lock = Lock(path)
     monkeypatch.setattr(lock, "_owner", os.getpid() + 1)
     lock.release()
@@ -131,7 +135,8 @@ def test_a_copy_without_the_write_ahead_log_has_the_checkpointed_points(
     def look(progress):
         if progress.done >= 4 and not found:
             # In another process: closing the file in this one would end the sweep's locks.
-            subprocess.run(["cp", str(path), str(copy)], check=True)
+            code = "import shutil, sys; shutil.copyfile(*sys.argv[1:])"
+            subprocess.run([sys.executable, "-c", code, str(path), str(copy)], check=True)
             found.append(len(contents(copy)))
 
     assert len(small(path, look)) == 12

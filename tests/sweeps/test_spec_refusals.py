@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +25,7 @@ def refusal(folder: Path, text: str, **options: Any) -> str:
     assert caught.value.exit_code == 2
     message = str(caught.value)
     assert "\n" not in message
-    return message.replace(f"{folder}/", "")
+    return message.replace(f"{folder}{os.sep}", "")
 
 
 BAD_SPECS = {
@@ -211,7 +212,7 @@ def test_invalid_options_are_refused(tmp_path: Path, options: dict[str, Any], me
 
 
 def test_a_preset_replaces_the_preset_that_a_file_names(tmp_path: Path) -> None:
-    (tmp_path / "base.toml").write_text("preset = 'etcd'\nnodes = 3")
+    (tmp_path / "base.toml").write_text("preset = 'etcd'\nnodes = 3", "utf-8")
     tables = {"base": {"file": "base.toml"}, "sweep": {"preset": ["paper"]}}
     assert Spec.from_dict(tables, folder=tmp_path).scenario(0) == Scenario.of("paper", nodes=3)
 

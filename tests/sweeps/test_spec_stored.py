@@ -75,7 +75,7 @@ def folder(tmp_path: Path) -> Path:
     folder = tmp_path / "spec"
     folder.mkdir()
     for name, text in FILES.items():
-        (folder / name).write_text(text)
+        (folder / name).write_text(text, "utf-8")
     return folder
 
 
@@ -130,7 +130,7 @@ def test_a_stored_point_runs_as_before(folder: Path, engine: str) -> None:
 
 
 def test_the_template_can_be_stored_with_options(tmp_path: Path) -> None:
-    (tmp_path / "sweep.toml").write_text(template())
+    (tmp_path / "sweep.toml").write_text(template(), "utf-8")
     axes = [parse_list("network.loss=0,0.05"), parse_list("network.duplicate=0,0.1")]
     spec = Spec.load(tmp_path / "sweep.toml", ["cluster.log=distinct"], axes)
     again = Spec.from_resolved(stored(spec))
@@ -210,9 +210,9 @@ def test_irrelevant_changes_keep_the_fingerprint(
     folder: Path, name: str, old: str, new: str
 ) -> None:
     before = load(folder)
-    text = (folder / name).read_text()
+    text = (folder / name).read_text("utf-8")
     assert old in text
-    (folder / name).write_text(text.replace(old, new, 1))
+    (folder / name).write_text(text.replace(old, new, 1), "utf-8")
     assert load(folder).differences(before) == []
     assert load(folder).fingerprint() == before.fingerprint()
 
@@ -223,9 +223,9 @@ def test_relevant_changes_alter_the_fingerprint(
     folder: Path, name: str, old: str, new: str, line: str
 ) -> None:
     before = load(folder)
-    text = (folder / name).read_text()
+    text = (folder / name).read_text("utf-8")
     assert old in text
-    (folder / name).write_text(text.replace(old, new, 1))
+    (folder / name).write_text(text.replace(old, new, 1), "utf-8")
     after = load(folder)
     assert after.fingerprint() != before.fingerprint()
     lines = after.differences(before)
@@ -245,15 +245,15 @@ def test_the_fingerprint_is_the_same_in_every_version() -> None:
 
 
 def test_moving_files_and_keys_keeps_the_fingerprint(folder: Path, tmp_path: Path) -> None:
-    (folder / "wan.toml").write_text(PLAIN)
+    (folder / "wan.toml").write_text(PLAIN, "utf-8")
     before = load(folder)
     other = tmp_path / "elsewhere"
     shutil.copytree(folder, other)
-    (other / "base.toml").write_text("preset = 'paper'\n")
+    (other / "base.toml").write_text("preset = 'paper'\n", "utf-8")
     text = PLAIN.replace("[base]", "[base]\nnode.persist_ms = { samples = 'moved.csv' }")
-    (other / "wan.toml").write_text(text)
+    (other / "wan.toml").write_text(text, "utf-8")
     (other / "costs.csv").rename(other / "moved.csv")
-    (other / "wan.toml").write_text(text.replace("costs.csv", "moved.csv"))
+    (other / "wan.toml").write_text(text.replace("costs.csv", "moved.csv"), "utf-8")
     assert load(other).differences(before) == []
 
 
@@ -297,7 +297,7 @@ SLOW = {"node": {"persist_ms": 30}}
 def test_the_layer_of_a_key_matters_if_points_have_layers_in_between(
     folder: Path, one: dict[str, Any], other: dict[str, Any]
 ) -> None:
-    (folder / "slow.toml").write_text("node.persist_ms = 30\n")
+    (folder / "slow.toml").write_text("node.persist_ms = 30\n", "utf-8")
     specs = [Spec.from_dict(tables, folder=folder) for tables in (one, other)]
     assert scenarios(specs[0]) != scenarios(specs[1])
     assert specs[0].fingerprint() != specs[1].fingerprint()
@@ -344,7 +344,7 @@ def test_equivalent_specs_have_the_same_fingerprint(
     folder: Path, one: dict[str, Any], other: dict[str, Any], common: bool
 ) -> None:
     """And the same seeds, also without common random numbers."""
-    (folder / "again.csv").write_text(FILES["slow.csv"])
+    (folder / "again.csv").write_text(FILES["slow.csv"], "utf-8")
     specs = [
         Spec.from_dict({"common_random_numbers": common, **tables}, folder=folder)
         for tables in (one, other)
@@ -375,14 +375,16 @@ def test_a_loss_replaced_by_a_ping_file_changes_the_fingerprint(folder: Path) ->
     """It would take effect in a point with another latency."""
     (folder / "wan.toml").write_text(
         "[base]\nfile = 'base.toml'\nnetwork.latency_ms = { ping = 'ping.txt' }\n"
-        "[sweep]\ncluster.nodes = [3]"
+        "[sweep]\ncluster.nodes = [3]",
+        "utf-8",
     )
-    (folder / "base.toml").write_text("network.loss = 0.1")
+    (folder / "base.toml").write_text("network.loss = 0.1", "utf-8")
     below = load(folder)
-    (folder / "base.toml").write_text("")
+    (folder / "base.toml").write_text("", "utf-8")
     (folder / "wan.toml").write_text(
         "[base]\nnetwork = { loss = 0.1, latency_ms = { ping = 'ping.txt' } }\n"
-        "[sweep]\ncluster.nodes = [3]"
+        "[sweep]\ncluster.nodes = [3]",
+        "utf-8",
     )
     beside = load(folder)
     assert below.scenario(0).network.loss == 0.5

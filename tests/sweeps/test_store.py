@@ -21,6 +21,7 @@ from raftfast.sweeps.specs.spec import Spec
 from raftfast.sweeps.storage.opening import open_for
 
 from ..support.command import raftfast as run
+from ..support.platforms import needs_links
 from ..support.sweeps import COMMAND, SPEC, contents
 
 TINY = {**SPEC, "trials": 5, "sweep": {"cluster.nodes": [3, 5]}}
@@ -35,7 +36,7 @@ def file(tmp_path):
 
 def test_a_foreign_file_is_refused(tmp_path):
     text = tmp_path / "notes.db"
-    text.write_text("all work and no play makes a dull database")
+    text.write_text("all work and no play makes a dull database", "utf-8")
     other = tmp_path / "other.db"
     with sqlite3.connect(other) as db:
         db.execute("CREATE TABLE t (x)")
@@ -52,7 +53,10 @@ def test_a_foreign_file_is_refused(tmp_path):
     (tmp_path / "empty.db").touch()
     with pytest.raises(InputError, match=r"empty\.db: is empty: no sweep has written"):
         SweepResult.open(tmp_path / "empty.db")
-    with pytest.raises(InputError, match=r"gone\.db: cannot be read: No such file"):
+    with pytest.raises(
+        InputError,
+        match=r"gone\.db: cannot be read: (No such file|File not found|The system cannot)",
+    ):
         SweepResult.open(tmp_path / "gone.db")
 
 
@@ -151,6 +155,7 @@ def test_damage_in_a_large_file_is_found_when_a_point_is_read(file, monkeypatch)
             result.whole(1)
 
 
+@needs_links
 def test_results_are_written_to_the_target_of_a_symlink(tmp_path):
     (tmp_path / "data").mkdir()
     link = tmp_path / "latest.db"
@@ -161,6 +166,7 @@ def test_results_are_written_to_the_target_of_a_symlink(tmp_path):
     assert sorted(contents(link)) == [0, 1]
 
 
+@pytest.mark.posix("named pipes")
 def test_results_do_not_replace_a_pipe(tmp_path):
     pipe = tmp_path / "pipe.db"
     os.mkfifo(pipe)

@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from raftfast import InputError, Spec, SweepResult
+from raftfast._util import memory
 from raftfast.statistics.histograms.histograms import Histograms
 from raftfast.statistics.histograms.packing import unpack_samples
 from raftfast.sweeps.runner import sweep
@@ -30,7 +31,7 @@ ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n) SELEC
 @pytest.fixture(scope="module")
 def good(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("good")
-    (folder / "latency.csv").write_text("1.5\n2.5\n")
+    (folder / "latency.csv").write_text("1.5\n2.5\n", "utf-8")
     tables = {
         "trials": 10,
         "base": {"network": {"latency_ms": {"samples": "latency.csv"}}},
@@ -100,7 +101,7 @@ def test_a_small_distribution_cannot_fill_the_memory() -> None:
 def test_samples_that_memory_cannot_hold_are_refused(
     good: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(os, "sysconf", lambda name: 32)  # 1 KiB; ten trials take more
+    monkeypatch.setattr(memory, "physical_bytes", lambda: 1024)  # Ten trials take more.
     with SweepResult.open(good) as result, pytest.raises(InputError, match=r"^trials: value 10: "):
         result.samples(0)
 
@@ -155,6 +156,7 @@ def test_a_table_with_duplicate_page_references_is_reported_as_damaged(
     ],
     ids=["samples", "ping", "matrix", "file", "preset", "contents", "kind"],
 )
+@pytest.mark.posix("named pipes")
 def test_a_stored_spec_cannot_read_other_files(file: Path, edit: Callable[[Any], object]) -> None:
     secret = file.with_name("secret")
     os.mkfifo(secret)  # Opening it would block, or fail with another message.

@@ -109,11 +109,11 @@ FORMS = {
     ("name", "form"), [(name, form) for form in FORMS for name in some(MIXED, 2, form)]
 )
 def test_other_forms_of_the_logs_give_no_wrong_answer(tmp_path, name, form):
-    texts = [path.read_text() for path in logs(tmp_path / "plain", name)]
+    texts = [path.read_text("utf-8") for path in logs(tmp_path / "plain", name)]
     files = []
     for number, text in enumerate(FORMS[form](texts)):
         files.append(tmp_path / f"{number}.log")
-        files[-1].write_text(text)
+        files[-1].write_text(text, "utf-8")
     found = verdicts(name, files)
     assert found.keys() <= {"right", "unknown"} and found["right"] > found["unknown"]
 
@@ -121,8 +121,8 @@ def test_other_forms_of_the_logs_give_no_wrong_answer(tmp_path, name, form):
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", ["consul-pauses-1", "nomad-mixed-1"])
 def test_interleaved_logs_without_host_names_give_no_wrong_answer(tmp_path, name):
-    (text,) = in_one_file([path.read_text() for path in logs(tmp_path, name)])
-    (tmp_path / "all").write_text(re.sub(r"(?m)^m\d  \| ", "", text))
+    (text,) = in_one_file([path.read_text("utf-8") for path in logs(tmp_path, name)])
+    (tmp_path / "all").write_text(re.sub(r"(?m)^m\d  \| ", "", text), "utf-8")
     assert verdicts(name, [tmp_path / "all"]).keys() <= {"right", "unknown"}
 
 
@@ -140,7 +140,7 @@ def test_only_the_crash_of_a_new_vault_is_an_unplanned_change(tmp_path, has_stan
     files = logs(tmp_path, "vault-seals-5")
     if not has_standard_output:  # The option log_file leaves out these lines.
         for file in files:
-            file.write_text(re.sub(r"(?m)^==> .*\n", "", file.read_text()))
+            file.write_text(re.sub(r"(?m)^==> .*\n", "", file.read_text("utf-8")), "utf-8")
     data = read_cluster(files)
     assert [x.cause for x in data.elections] == ["first", *["transfer"] * 4, "restart"]
     assert data.leader_errors == data.outages == data.shutdowns == ()
@@ -185,7 +185,9 @@ def test_the_report_names_the_member_whose_log_is_missing(tmp_path, name, winner
 @pytest.mark.parametrize("name", MIXED)
 def test_a_log_without_raft_lines_is_refused_only_if_it_is_alone(tmp_path, name):
     files, quiet = logs(tmp_path, name, "excerpt-1"), tmp_path / "quiet.log"
-    quiet.write_text("2026-03-01T10:00:00.000Z [INFO]  agent: Synced service: service=redis\n")
+    quiet.write_text(
+        "2026-03-01T10:00:00.000Z [INFO]  agent: Synced service: service=redis\n", "utf-8"
+    )
     data = read_cluster([quiet, *files])
     assert data.elections == read_cluster(files).elections
     assert f"{quiet} has no Raft lines" in data.notes[0]

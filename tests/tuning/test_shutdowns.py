@@ -75,7 +75,7 @@ def test_a_quoted_error_stays_text(tmp_path):
     page = tmp_path / "a.html"
     shown = text(*cluster.files(members=[0]), "--report", page)
     assert "<i>$^$</i> \\x07 https://host" in shown and "x" * 200 not in shown.replace(" ", "")
-    assert "<i>$" not in page.read_text() and "members stopped" in page.read_text()
+    assert "<i>$" not in page.read_text("utf-8") and "members stopped" in page.read_text("utf-8")
 
 
 @pytest.mark.sampled

@@ -116,7 +116,7 @@ def test_a_file_may_be_as_large_as_the_limit_but_not_larger(tmp_path):
 
 def test_a_program_with_many_open_files_can_read_another(tmp_path):
     resource = pytest.importorskip("resource")
-    (path := tmp_path / "a").write_text("text")
+    (path := tmp_path / "a").write_text("text", "utf-8")
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     if 0 <= limits[1] < 2048:
         pytest.skip("needs 2048 descriptors")
@@ -124,7 +124,7 @@ def test_a_program_with_many_open_files_can_read_another(tmp_path):
         stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
         resource.setrlimit(resource.RLIMIT_NOFILE, (2048, limits[1]))
         for _ in range(1024):
-            stack.enter_context(path.open())
+            stack.enter_context(path.open(encoding="utf-8"))
         assert read_text(path, "a table", most_mib=1) == "text"
 
 

@@ -207,7 +207,7 @@ needs_dask = pytest.mark.skipif(not importlib.util.find_spec("distributed"), rea
 def test_any_program_can_use_workers(tmp_path, start, method, is_guarded, calls, expected):
     guard = '__name__ == "__main__"' if is_guarded else "True"
     program = PROGRAM.format(guard=guard, method=method, calls=", ".join(calls))
-    (tmp_path / "script.py").write_text(program)
+    (tmp_path / "script.py").write_text(program, "utf-8")
     done = subprocess.run(
         [sys.executable, start, program],
         input=program,
@@ -237,7 +237,7 @@ def test_any_program_can_use_workers(tmp_path, start, method, is_guarded, calls,
 )
 def test_every_command_can_spawn_its_workers(spawned, rough_rates, monkeypatch, tmp_path, line):
     source = "class Mine:\n    def timeout_ms(self, draw):\n        return draw.uniform_ms\n"
-    (tmp_path / "mine.py").write_text(source)
+    (tmp_path / "mine.py").write_text(source, "utf-8")
     monkeypatch.setattr(processes.NoProcessesError, "__init__", lambda _: pytest.fail("fell back"))
     before = os.times().children_user
     done = command(*line.split(), "-j", "2", cwd=tmp_path)

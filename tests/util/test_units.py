@@ -50,7 +50,7 @@ def test_event_times_can_have_units(tmp_path: Path) -> None:
     at_ms = "30s"
     for_ms = { uniform = ["200ms", "1.5s"] }
     """
-    (tmp_path / "a.toml").write_text(text)
+    (tmp_path / "a.toml").write_text(text, "utf-8")
     scenario = Scenario.load(tmp_path / "a.toml")
     assert (scenario.name, scenario.stop.duration_ms) == ("5%", 120_000)
     (event,) = scenario.value("scenario.event")
@@ -116,7 +116,7 @@ def test_invalid_quantities_are_refused_with_the_reason(arguments: list[str], pr
 
 
 def test_a_curly_quote_is_reported_with_its_position(tmp_path: Path) -> None:
-    (tmp_path / "a.toml").write_text("preset = \u201cetcd-3.5\u201d")
+    (tmp_path / "a.toml").write_text("preset = \u201cetcd-3.5\u201d", "utf-8")
     with pytest.raises(InputError, match="line 1, column 10: has a curly quote"):
         Scenario.load(tmp_path / "a.toml")
 

@@ -23,7 +23,7 @@ def test_a_crash_costs_the_leadership(tmp_path: Path):
     command = [sys.executable, "validation/real_etcd.py", "--hazards=kill", "--seconds=0"]
     command += ["--clusters=1", "--election-ms=2000", f"--csv={found}"]
     subprocess.run(command, cwd=ROOT, env=environment(), check=True, stdout=subprocess.DEVNULL)
-    with found.open() as file:
+    with found.open(encoding="utf-8") as file:
         (trial,) = csv.DictReader(file)
     assert trial["changed"] == "1"
     # The timers began at the last heartbeat, which can be well before the kill on a busy machine.

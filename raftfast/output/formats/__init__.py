@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
+import io
 import os
+import sys
 from collections.abc import Sequence
 from importlib import import_module
 from typing import TYPE_CHECKING
@@ -32,9 +34,17 @@ def text(report: Report, form: str) -> str:
 def write(report: Report, form: str) -> None:
     written = text(report, form)
     prints.restore()
+    if _ALIASES.get(form, form) != "table":
+        use_utf8()
     # Leave data formats unchanged, unless GitHub could read a line as a workflow command.
     is_shown = _ALIASES.get(form, form) in ("table", "md") or _is_for_github()
     click.echo(without_commands(written) if is_shown else written, nl=False)
+
+
+def use_utf8() -> None:
+    """Encode a redirected stdout as other programs expect it, and not as the system's locale."""
+    if isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.isatty():
+        sys.stdout.reconfigure(encoding="utf-8", errors=sys.stdout.errors)
 
 
 def _is_for_github() -> bool:

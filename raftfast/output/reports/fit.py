@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING, Any
 
+from ..._util.command_lines import quoted
 from ..._util.wording import between, counted, decimals, joined, number, numbers
 from ...comparisons.verdicts import SIGNIFICANT, excludes_zero
 from ...readers.reading import readings
@@ -261,7 +261,7 @@ def _explained(change: Explanation) -> str:
         "delay": f"every election ends a constant {abs(change.value):g} ms {way}",
         "disk": f"a disk write takes about {change.value:g} ms",
     }[change.kind]
-    option = f"-p {shlex.quote(change.override)}"
+    option = f"-p {quoted(change.override)}"
     return (
         f"the scenario fits if {condition} (distance {change.statistic:.2f}, and other causes "
         f"may fit as well); to see that, add {option}"

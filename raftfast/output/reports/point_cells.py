@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
 
+from ..._util.command_lines import quoted
 from ..._util.wording import joined, number, typed
 from ...comparisons.metrics import is_rate
 from ...scenarios.named_strategies import without_hash
@@ -72,7 +72,7 @@ def key_names(keys: Iterable[str]) -> str:
 
 def as_option(keys: Iterable[str]) -> str:
     """Return keys as the value of an option such as --per, quoted for a shell."""
-    return shlex.quote(",".join(dict.fromkeys(map(short_name, keys))))
+    return quoted(",".join(dict.fromkeys(map(short_name, keys))))
 
 
 def key_values(values: Mapping[str, Any]) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -10,6 +9,7 @@ from functools import cached_property
 from itertools import chain
 from typing import TYPE_CHECKING
 
+from ..._util.command_lines import quoted
 from ..._util.printable import as_argument
 from ..._util.wording import amount
 from ...errors import InputError
@@ -169,7 +169,7 @@ class SweepReport(BestPointsReport):
         """Return suggestions for the commands to run next."""
         if self.path is None:
             return ["The results were not saved. To keep them, add -o results.db."]
-        path = shlex.quote(as_argument(self.path))
+        path = quoted(as_argument(self.path))
         lines = self._next_after_choice(path) if self._has_choice else self._next_for_points(path)
         lines = lines[: max(0, self._room_for_hints)]
         return ["Next:", Lines(lines)] if lines else []

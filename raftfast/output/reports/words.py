@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ..._util.command_lines import command_lines
 from ..._util.toml import inline
 from ..._util.wording import counted, duration, joined, plural
 from ...scenarios import builtin
@@ -33,26 +33,8 @@ _UNTIL = {
 
 
 def shell(words: Sequence[str]) -> list[str]:
-    """Return a command that can be pasted into a shell, on several lines if it is long.
-
-    An option and its value always stay on the same line.
-    """
-    parts: list[str] = []
-    previous = ""
-    for word in words:
-        if previous.startswith("-"):
-            parts[-1] += f" {shlex.quote(word)}"
-            previous = ""
-        else:
-            parts.append(shlex.quote(word))
-            previous = word
-    lines = [parts[0]]
-    for part in parts[1:]:
-        if len(lines[-1]) + len(part) > WIDTH - 5:
-            lines[-1] += " \\"
-            lines.append("   ")
-        lines[-1] += f" {part}"
-    return lines
+    """Return a command that can be pasted into a shell, on several lines if it is long."""
+    return command_lines(words, WIDTH)
 
 
 def describe(scenario: Scenario) -> list[str]:

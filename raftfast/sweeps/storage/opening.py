@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import time
 import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -12,20 +11,17 @@ from dataclasses import replace
 
 from ..._util import moved
 from ..._util.arguments import for_caller
-from ...errors import InputError, Notice, RunError
+from ...errors import InputError, Notice
 from ...statistics.histograms import rows
 from ...version import VERSION
 from ..specs.identity import differences, has_site_loss_with_places
 from ..specs.spec import Spec
 from ..specs.time_unit import with_common_unit
 from .database import MEMORY, refuse_special
+from .lock import Lock
 from .store import Store
 
 __getattr__ = moved.names(__name__, "sweeps.storage.merging", "merge")
-
-# How long to wait for the lock. When a sweep ends, its workers may hold the lock a little longer.
-_TIMEOUT_S = 3.0
-_POLL_S = 0.1
 
 
 @contextmanager
@@ -131,70 +127,3 @@ def _warn_of_earlier_rules(spec: Spec, path: str) -> None:
         problem = f"this sweep continues as an earlier release began it, so {' and '.join(flaws)}"
         remedy = "to correct that, repeat the sweep with a new file"
         warnings.warn(f"{path}: {problem}; {remedy}", Notice, stacklevel=2)
-
-
-class Lock:
-    """Prevents other sweeps from creating or writing a results file.
-
-    The lock lasts until `release` is called or the process ends. It is held on a separate file next
-    to the results, for two reasons. Closing any descriptor of the results file would release
-    SQLite's locks on it. Also, on macOS and NFS our lock would block SQLite itself.
-    """
-
-    def __init__(self, path: str | os.PathLike[str]) -> None:
-        """Acquire the lock.
-
-        Raises RunError if another sweep holds the lock, and InputError if the folder is missing or
-        read-only.
-        """
-        self._shown = os.fspath(path)
-        self._path = f"{os.path.realpath(path)}.lock"
-        self._owner = os.getpid()
-        self._file: int | None = None
-        try:
-            import fcntl  # noqa: F401
-        except ImportError:  # Windows has no flock, but SQLite's own locks keep the file intact.
-            return
-        folder = os.path.dirname(self._shown) or "."
-        if not os.path.isdir(folder):
-            raise InputError(f"folder {folder!r} does not exist", source=self._shown)
-        until = time.monotonic() + _TIMEOUT_S
-        while (file := self._take()) is None:
-            if time.monotonic() > until:
-                raise RunError(f"{self._shown}: another sweep is writing to it")
-            time.sleep(_POLL_S)
-        self._file = file
-
-    def _take(self) -> int | None:
-        """Lock the file and return its descriptor, or None if another sweep holds the lock."""
-        import fcntl
-
-        try:
-            # NFS only locks files that are open for writing.
-            file = os.open(self._path, os.O_RDWR | os.O_CREAT, 0o666)
-        except OSError as error:
-            raise InputError(f"cannot be written: {error.strerror}", source=self._shown) from None
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            # The previous owner may have deleted the file after we opened it.
-            if os.path.samestat(os.fstat(file), os.stat(self._path)):
-                return file
-        except (BlockingIOError, FileNotFoundError):
-            pass
-        except OSError as error:
-            os.close(file)
-            raise InputError(f"cannot be locked: {error.strerror}", source=self._shown) from None
-        os.close(file)
-        return None
-
-    def release(self) -> None:
-        """Release the lock. A forked worker only closes its copy, so the parent keeps the lock."""
-        if self._file is None:
-            return
-        if self._owner == os.getpid():
-            with suppress(OSError):
-                # If the folder was replaced, the file may be the lock of another sweep.
-                if os.path.samestat(os.fstat(self._file), os.stat(self._path)):
-                    os.unlink(self._path)
-        os.close(self._file)
-        self._file = None

@@ -240,7 +240,8 @@ def vault(folder, *logs, **options):
                 f"{datetime.fromtimestamp(1.7e9 + at_s, UTC).isoformat()} "
                 f"[INFO] storage.raft: {x}\n"
                 for at_s, x in lines
-            )
+            ),
+            "utf-8",
         )
     return read_cluster([folder], **options)
 
@@ -486,7 +487,7 @@ def test_an_unexplained_change_of_consul_may_be_a_transfer(tmp_path, preset):
 def test_the_build_date_in_a_banner_does_not_lengthen_the_logs(tmp_path, banner):
     vault(tmp_path, [*boots(0, "a"), (43_200, "snapshot")])
     log = tmp_path / "0"
-    log.write_text(f"{banner}\n{log.read_text()}")
+    log.write_text(f"{banner}\n{log.read_text('utf-8')}", "utf-8")
     assert read_cluster([tmp_path]).days == 0.5
 
 

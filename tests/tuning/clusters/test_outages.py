@@ -111,7 +111,7 @@ def test_warnings_show_a_member_that_reaches_no_majority(tmp_path, warning):
         line = '{{"level":"warn","ts":"{}","caller":"rafthttp/a.go:1","msg":"{}"}}\n'.format
         times = (datetime.fromtimestamp(START_S + s, UTC).isoformat() for s in times_s)
         lines = (line(at, warning.format(peer)) for at in times for peer in peers)
-        (tmp_path / "a.log").write_text("".join(lines))
+        (tmp_path / "a.log").write_text("".join(lines), "utf-8")
         return outages([tmp_path / "a.log"])
 
     assert found(range(0, 301, 5), IDS[1:]) == [(300, ("a.log",), True)]
@@ -128,14 +128,16 @@ def test_logs_that_were_filtered_for_a_word_show_an_outage(tmp_path, word):
     history.elect(DAY_S + 900, 0)
     files = [*map(Path, history.write_logs(tmp_path, 9))]
     for file in files:
-        file.write_text("".join(x for x in file.read_text().splitlines(True) if word in x))
+        file.write_text(
+            "".join(x for x in file.read_text("utf-8").splitlines(True) if word in x), "utf-8"
+        )
     assert outages(files) == [(900, (), False)]
 
 
 def edited(history, folder, edit):
     """Write a history of metrics without has_leader, with each value edited or, if None, lost."""
     path = Path(*history.write_prometheus(folder, 3))
-    answer = json.loads(path.read_text())
+    answer = json.loads(path.read_text("utf-8"))
     for series in answer["data"]["result"]:
         name, member = series["metric"]["__name__"], series["metric"]["instance"]
         values = (
@@ -144,7 +146,7 @@ def edited(history, folder, edit):
         )
         series["values"] = [(s, x) for s, x in values if x is not None]
         series["metric"]["__name__"] = name.replace("has_leader", "other")
-    path.write_text(json.dumps(answer))
+    path.write_text(json.dumps(answer), "utf-8")
     return [path]
 
 
@@ -168,7 +170,9 @@ def test_there_is_no_leader_if_all_members_deny_leading(tmp_path):
     assert outages(files) == [] and "can hide time without" in str(read_cluster(files).notes)
     pages = [*map(Path, running().write_pages(tmp_path, 1))]
     for page in pages:
-        page.write_text(page.read_text().replace("has_l", "x").replace("leader 1", "leader 0"))
+        page.write_text(
+            page.read_text("utf-8").replace("has_l", "x").replace("leader 1", "leader 0"), "utf-8"
+        )
     assert (outages(pages), outages(pages[1:])) == ([(0, (), True)], [])
 
 
@@ -187,7 +191,7 @@ def hashicorp(folder, system, **logs):
         dated = (
             (datetime.fromtimestamp(START_S + s, UTC).isoformat(), x) for s, x in sorted(lines)
         )
-        (folder / name).write_text("".join(LINES[system](*line) + "\n" for line in dated))
+        (folder / name).write_text("".join(LINES[system](*line) + "\n" for line in dated), "utf-8")
     return [folder / name for name in logs]
 
 

@@ -98,8 +98,8 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     if not shutil.which("prometheus"):
         pytest.skip("needs Prometheus: apt-get install prometheus")
     folder = tmp_path_factory.mktemp("prometheus")
-    (folder / "metrics.txt").write_text(text(("prod", ""), ("test", "9")))
-    (folder / "empty.yml").write_text("{}\n")  # It scrapes nothing.
+    (folder / "metrics.txt").write_text(text(("prod", ""), ("test", "9")), "utf-8")
+    (folder / "empty.yml").write_text("{}\n", "utf-8")  # It scrapes nothing.
     blocks = [
         "tsdb",
         "create-blocks-from",
@@ -204,7 +204,7 @@ def test_saved_responses_of_prometheus_are_read(prometheus: str, tmp_path: Path)
 
 @pytest.mark.slow
 def test_a_dump_of_the_prometheus_database_is_read(tmp_path: Path) -> None:
-    (tmp_path / "dump").write_text(text(("prod", "")))
+    (tmp_path / "dump").write_text(text(("prod", "")), "utf-8")
     assert_history(read_cluster([tmp_path / "dump"]))
 
 

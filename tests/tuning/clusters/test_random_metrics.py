@@ -80,7 +80,7 @@ def answer(rng, size, without=()):
 def test_rates_from_random_metrics_match_the_true_rates(tmp_path, seed):
     rng = random.Random(seed)
     size = rng.choice([3, 3, 5])
-    (tmp_path / "answer.json").write_text(answer(rng, size))
+    (tmp_path / "answer.json").write_text(answer(rng, size), "utf-8")
     data = read_cluster([tmp_path / "answer.json"])
     assert len(data.members) == size
     assert len(data.stalls) / data.leader_days == pytest.approx(STALLS_A_DAY, rel=0.1)
@@ -91,6 +91,6 @@ def test_rates_from_random_metrics_match_the_true_rates(tmp_path, seed):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [MEMBER, LATE, STARTED, f"{FSYNC}_bucket"])
 def test_a_missing_series_is_named(tmp_path, name):
-    (tmp_path / "answer.json").write_text(answer(random.Random(1), 3, without=[name]))
+    (tmp_path / "answer.json").write_text(answer(random.Random(1), 3, without=[name]), "utf-8")
     with pytest.raises(InputError, match=name):
         of_data(read_cluster([tmp_path / "answer.json"]), (), None, None)

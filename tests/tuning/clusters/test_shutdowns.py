@@ -107,7 +107,7 @@ class Cluster:
             if member in members:
                 texts.setdefault(self.folder / name(at_s, member), []).append(wrap(line))
         for path, lines in texts.items():
-            path.write_text("".join(lines))
+            path.write_text("".join(lines), "utf-8")
         return [*texts]
 
     def read(self, **options):

@@ -80,3 +80,22 @@ jobs:
           python-version: ${{ matrix.python }}
       - run: pip install .
       - run: python .ci/test_commands.py
+
+  quick-tests:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    env:
+      RAFTFAST_REQUIRE_COMPILED: "1"
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.12"
+      - run: pip install -e ".[test]"
+      - run: >
+          pytest tests/runs/test_golden.py tests/core/test_pinned_results.py
+          tests/sweeps tests/checks tests/readers tests/cli

@@ -33,6 +33,7 @@ def built_in(name: str, nodes: int) -> list[Scenario]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "nodes"), [*zip(preset.names(), cycle((3, 5)), strict=False)])
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
 def test_built_in_scenarios(name, nodes):
     scenarios = built_in(name, nodes) or built_in(name, Scenario.preset(name).cluster.nodes)
     assert scenarios

@@ -73,8 +73,8 @@ def test_the_best_settings_are_a_table_and_the_title_says_what_is_shown(tmp_path
     text = command("sweep", "etcd", *axes, "-oetcd.db", "--report=a.html", cwd=tmp_path).stdout
     lines = text.splitlines()
     assert len(lines) <= 40 and "network" not in text
-    answer = "Among 4 settings, the best compromise is election-timeout = 500."
-    assert lines[2].startswith(answer) and "Election time (p99) in ms, by latency_ms:" in lines
+    answer = "Use election-timeout = 1000, the fastest stable configuration."
+    assert lines[2].startswith(answer) and "p99 election time in ms, by latency_ms:" in lines
     page = (tmp_path / "a.html").read_text(encoding="utf-8")
     assert f"<h1>{answer}</h1>" in page
     command("sweep", "etcd.db", "--metrics=messages", "--report=a.html", cwd=tmp_path)

@@ -114,6 +114,7 @@ def test_a_limit_of_the_user_is_not_raised():
 
 @pytest.mark.sampled
 @each_preset
+@pytest.mark.filterwarnings("ignore::raftfast.Notice")
 def test_extreme_settings_run_or_are_refused_with_the_true_reason(name):
     declared, defaults = settings.declared(name), Scenario.preset(name).settings
     reasons = ("no leader lasts", "simulates times of up to", "must be at", "must be above")

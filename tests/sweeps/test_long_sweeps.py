@@ -38,10 +38,11 @@ points = 600
 def test_sampled_keys_are_put_into_bins(tmp_path):
     (tmp_path / "s.toml").write_text(SAMPLED, "utf-8")
     report = command("sweep", "s.toml", "-j", "1", cwd=tmp_path).stdout
-    assert "the best range of election_ms.low for each" in report and " 150 to 200 " in report
+    assert "smallest election_ms.p99 for each latency_ms" in report and " 2 to 5 " in report
     words = ["top", "s.db", "--per", "network.latency_ms", "--where", "election_ms.over_1s<1%"]
     text = command(*words, cwd=tmp_path).stdout
     assert len(text.splitlines()) < 25 and "needs at least 368 trials" in text
+    assert "the best range of election_ms.low" in text
     rows = json.loads(command(*words, "--format", "json", cwd=tmp_path).stdout)
     assert [row["network.latency_ms.bin"][1] for row in rows] == [1, 2, 5, 10, 20, 30]
     for row in rows:

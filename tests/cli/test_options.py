@@ -127,7 +127,7 @@ CALLS = [
     (TOP, "top r.db --by a -n 4 --smallest -c 'b, c' --where d --per 'e, f' --frontier g",
      {"by": "a", "count": 4, "largest": False, "more": ["b", "c"], "where": ("d",),
       "per": ["e", "f"], "frontier": "g"}),
-    ("sweeps.analysis.recommendation.recommend", "top r.db --over a,b --by c --where d --largest",
+    ("sweeps.analysis.recommender.recommend", "top r.db --over a,b --by c --where d --largest",
      {"over": ["a", "b"], "by": "c", "where": ("d",), "largest": True}),
     ("cli.results.write_rows", "export r.db -o x.JSONL -c 'trials, digest,trials' --where a",
      {"form": "jsonl", "columns": ["trials", "digest"], "where": ("a",)}),

@@ -38,7 +38,7 @@ ANSWERS = {
     f"{SWEEP} --stalls 1/day --stall-ms 9 --metrics failover_ms --format csv": "nodes,failover_ms",
     f"{SWEEP} --shard 3/3 --dry-run": "no points",
     "sweep many.db -j 1": "The 3 of 42 single points",
-    "top s.db --by over_200ms --format md": "share of elections over 200 ms",
+    "top s.db --by over_200ms --format md": "fraction of elections over 200 ms",
     "top s.db --frontier followed_ms.mean": "No point has values of both",
     "top sample.db --importance --by mean": "you can ignore duplicate",
     "trace --trial 0 --scenario partition-heal --format csv": ",partition,",

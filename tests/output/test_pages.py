@@ -152,7 +152,7 @@ def test_an_html_report_of_many_points_lists_the_best_points(
     monkeypatch.setattr("raftfast.output.reports.sweep._ON_PAGE", 2)
     text = report(tmp_path, *PAGES["sweep"]).read_text(encoding="utf-8")
     first, effects, points, *_ = text.split("<h2>")
-    assert "<h1>The election time (p99) ranges from " in first and "<svg" in first
+    assert "<h1>The p99 election time ranges from " in first and "<svg" in first
     assert effects.startswith("Effects of the keys")
     assert "The 2 of 6 single points with the smallest election_ms.p99" in points
     assert points.count("<tr>") == 3

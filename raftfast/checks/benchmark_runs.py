@@ -29,7 +29,7 @@ from ..statistics.benchmark_runs import SINGLE_VALUE_TOLERANCE, TOLERANCE, Judge
 from ..statistics.breaches import Limit
 from ..statistics.metric import Metric
 from .evaluate_measured import evaluate_measured
-from .result import RUNS, CheckResult
+from .result import RUNS, CheckResult, Reason
 from .significance import limits_of
 from .thresholds import (
     BREACHED,
@@ -115,7 +115,7 @@ def _of_runs(name: str, limit: Threshold, sides: Sequence[Elections]) -> CheckRe
     old, new = sides[0], sides[-1]
     result = CheckResult(name, limit.metric, limit, UNCHECKED, trials=len(new.runs), counted=RUNS)
     if limit.is_relative and len(sides) < 2:
-        return replace(result, words=NO_BASELINE)
+        return replace(result, words=NO_BASELINE, reason=Reason.NO_BASELINE)
     if limit.metric == CENSORED:
         return _of_failures(result, limit, old, new)
     compared = sides if limit.is_relative else [new]
@@ -140,7 +140,7 @@ def _of_times(result: CheckResult, limit: Threshold, bounds: Sequence[Judgement]
     if any(bound.is_breached for bound in bounds):
         return replace(result, status=BREACHED)
     if any(bound.depends_on_timer for bound in bounds):
-        return replace(result, status=UNDECIDED, words=CALIBRATION)
+        return replace(result, status=UNDECIDED, words=CALIBRATION, reason=Reason.TIMER_OVERHEAD)
     if any(bound.may_be_breached for bound in bounds):
         return replace(result, status=UNDECIDED)
     return replace(result, status=OK)

@@ -17,10 +17,9 @@ from ..scenarios.corrections import corrected_rules
 from ..statistics import benchmark_runs
 from . import power
 from .baseline import Baseline, save
-from .benchmark_runs import CALIBRATION, NO_BASELINE
 from .checklist import Checklist
 from .parts import CheckedElections, CheckedPackage, CheckedScenario, time_scenarios
-from .result import RUNS, CheckResult
+from .result import RUNS, CheckResult, Reason
 from .thresholds import BREACHED, DEFAULTS, UNCHECKED
 
 
@@ -198,7 +197,7 @@ class CheckRun:
             # A pull request may add a benchmark.
             for part in self.measured:
                 if part.are_runs and not part.before:
-                    excused += sum(result.words == NO_BASELINE for result in part.results)
+                    excused += sum(result.reason is Reason.NO_BASELINE for result in part.results)
         return sum(result.status == UNCHECKED for result in self.results) - excused
 
     @property
@@ -207,7 +206,7 @@ class CheckRun:
         return [
             part.benchmark
             for part in self.measured
-            if any(result.words == CALIBRATION for result in part.results)
+            if any(result.reason is Reason.TIMER_OVERHEAD for result in part.results)
         ]
 
     @property

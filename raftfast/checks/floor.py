@@ -94,6 +94,7 @@ def _of_failures(
         strictest or values.added_result(own_limit),
         status=BREACHED,
         words=words,
+        reason=None,
         value=new.failure_rate,
         reference=None,
         more_trials=None,
@@ -123,7 +124,7 @@ def _of_absolute_limit(result: CheckResult, values: PlainValues) -> CheckResult 
     if times is None or times.most <= limit.high:
         return None
     words = "all or nearly all times exceed the limit"
-    return replace(result, status=BREACHED, words=words, more_trials=None)
+    return replace(result, status=BREACHED, words=words, reason=None, more_trials=None)
 
 
 def _of_doubling(
@@ -163,11 +164,11 @@ def _of_doubled_mean(
         return None
     if not (values.old and values.old.mean and values.new.mean):
         return None
+    if not all(times and times.are_enough for times in values.times(column)):
+        return None
     new, old = values.new.mean(column), values.old.mean(column)
     (new_low_ms, _), (_, old_high_ms) = new.ends, old.ends
     if new_low_ms is None or old_high_ms is None or old.value is None:
-        return None
-    if not all(times and times.are_enough for times in values.times(column)):
         return None
     doubled_ms = max(2 * values.growth * old_high_ms, values.timeout_ms)
     allowed_ms = _as_limits_allow(doubled_ms, column, old_high_ms, results)

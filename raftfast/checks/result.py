@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, replace
+from enum import Enum
 
 from .._util.pickles import with_defaults
 from .._util.wording import at_least, decimals, fitting_unit, number, number_text, signed
@@ -39,6 +40,13 @@ _TRIALS_MAX = 10**10
 """The largest number of additional trials that a result may suggest."""
 
 
+class Reason(Enum):
+    """Why a threshold is unchecked or undecided, for the cases that can affect the exit code."""
+
+    NO_BASELINE = "no_baseline"
+    TIMER_OVERHEAD = "timer_overhead"
+
+
 @with_defaults
 @dataclass(frozen=True, slots=True)
 class CheckResult:
@@ -68,7 +76,9 @@ class CheckResult:
         at_least: The lower bounds of `reference` and `value`, where censored trials leave them
             unknown. For a mean, these two fields and `ends` then describe the restricted mean.
         is_stand_in: Whether the check added this limit, because the user's limits show too little.
-        benchmark: The name of the benchmark if a benchmark tool has measured it, or else None.
+        benchmark: The name of the benchmark if a benchmark tool has measured it, otherwise None.
+        reason: The machine-readable form of `words` if the threshold lacks a baseline or the
+            verdict depends on timer overhead, otherwise None.
     """
 
     scenario: str
@@ -90,6 +100,7 @@ class CheckResult:
     at_least: Ends = UNKNOWN
     is_stand_in: bool = False
     benchmark: str | None = None
+    reason: Reason | None = None
 
     def settled(self, factor: float, level: float = 0.0) -> CheckResult:
         """Return the result with its status, given the `interval_factor` and the `rank_level`."""
@@ -144,6 +155,7 @@ class CheckResult:
         low, high = evidence.ends
         if self.reference is None or estimate is None or self.metric in AGAINST:
             return ""
+        has_upper_bound = evidence.high is not None
         if evidence.high is not None:
             way = "rise"
             bound = evidence.high
@@ -159,7 +171,7 @@ class CheckResult:
         if Metric.of(self.metric).quantile:  # Its interval varies too much to predict from it.
             return ""
         if is_rate(self.metric):
-            room = 1 - self.reference if way == "rise" else self.reference
+            room = 1 - self.reference if has_upper_bound else self.reference
             if bound + least > room:
                 return too_few
             size = f"{number(100 * (bound + least), 2)} points"

@@ -26,7 +26,7 @@ from ..runs.engine_config import engine_config
 from ..runs.worker import Worker
 from ..scenarios.scenario import Scenario
 from ..statistics.intervals import quantile_ranks
-from .result import ADVICE, CheckResult
+from .result import ADVICE, CheckResult, Reason
 from .thresholds import THROUGHPUT, UNCHECKED, Threshold, ThresholdEvidence
 
 ROUNDS = 11
@@ -149,7 +149,8 @@ def throughput_result(
         estimated = now.value
         ends = now.low, now.high
     elif before is None:
-        return CheckResult(scenario, THROUGHPUT, threshold, UNCHECKED, words="there is no baseline")
+        unchecked = CheckResult(scenario, THROUGHPUT, threshold, UNCHECKED)
+        return replace(unchecked, words="there is no baseline", reason=Reason.NO_BASELINE)
     else:
         reference = before.value
         estimated = now.value - before.value

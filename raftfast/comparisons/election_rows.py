@@ -95,9 +95,10 @@ def compare_benchmarks(
 
 
 def _check_comparable(pair: _Pair, reference: str) -> None:
-    conflict = pair.before.method.conflict(pair.after.method)
-    if conflict and conflict[0] == "the metric":
-        problem = f"{reference} has {conflict[1]}, but {pair.name} has {conflict[2]}"
+    before, after = pair.before.method, pair.after.method
+    is_same_tool = before.tool and before.tool == after.tool
+    if is_same_tool and before.column and after.column and before.column != after.column:
+        problem = f"{reference} has {before.column}, but {pair.name} has {after.column}"
         raise InputError(f"{problem}; choose a metric of both with --column", key="compare")
     if pair.before.are_stalls != pair.after.are_stalls:
         problem = f"only one of {reference} and {pair.name} has stalls; measure both alike"

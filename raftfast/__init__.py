@@ -21,7 +21,7 @@ SUPPORTED = (
     "RaftfastError", "InputError", "RunError", "BaselineError", "Interrupted", "Notice",
 )  # fmt: skip
 """The supported API: the functions, and their inputs, results and errors. Only these names are in
-the reference. The other public names are their parts, and keep working."""
+the reference. The other public names are components of these, and will keep working."""
 
 with open(os.path.join(os.path.dirname(__file__), "__init__.pyi"), encoding="utf-8") as _stub:
     _MODULES = {

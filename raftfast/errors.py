@@ -69,10 +69,16 @@ class InputError(RaftfastError):
         self.problem = problem
         self.key = key
         self.source = source
-        # Shorten the key, because a key from a file can be arbitrarily long.
-        short = key if key is None or len(key) <= _KEY_MAX else f"{key[:_KEY_MAX]}..."
-        parts = (source, short, problem)
-        super().__init__(" ".join(": ".join(part for part in parts if part).split()))
+        super().__init__(error_line(source, key, problem))
+
+
+def error_line(source: str | None, key: str | None, problem: str) -> str:
+    """Return the message of an InputError."""
+    # Shorten the key, because a key from a file can be arbitrarily long.
+    if key is not None and len(key) > _KEY_MAX:
+        key = f"{key[:_KEY_MAX]}..."
+    message = ": ".join(part for part in (source, key, problem) if part)
+    return " ".join(message.split())
 
 
 class UnknownKeyError(InputError):

@@ -2,7 +2,7 @@
 
 The build stores a *stamp* in the simulator. The stamp has a line for each source file, with a hash
 of the file's bytes, a hash of its code, and its name. Comments and docstrings are not code, and
-line ends do not count.
+line endings are ignored.
 """
 
 from __future__ import annotations
@@ -59,7 +59,8 @@ def check() -> None:
 def _sources() -> dict[str, bytes]:
     """Return the contents of the files that the build compiles, by their paths in the package."""
     sources = {}
-    # Every start in a clone does this, and `os` is several times as fast as `Path.rglob`.
+    # Use `os.walk`, which is several times as fast as `Path.rglob`, because this runs at every
+    # start in a clone.
     for top, suffixes in _SUFFIXES.items():
         for folder, _, names in sorted(os.walk(os.path.join(_PACKAGE, top))):
             for name in sorted(names):

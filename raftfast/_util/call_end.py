@@ -1,4 +1,4 @@
-"""Lets low layers act when the supported function that the user's program called returns."""
+"""Lets lower layers run callbacks when the outermost API call or command ends."""
 
 from __future__ import annotations
 

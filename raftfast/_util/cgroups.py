@@ -17,9 +17,9 @@ def folders(controller: str) -> Iterator[Path]:
         _, controllers, path = line.split(":", 2)
         if controllers and controller not in controllers.split(","):
             continue
-        mount, own = _locate(PurePosixPath(path), controller if controllers else "")
+        mount, process_group = _locate(PurePosixPath(path), controller if controllers else "")
         # The limits of all parents apply as well.
-        yield from (mount / group for group in (own, *own.parents))
+        yield from (mount / group for group in (process_group, *process_group.parents))
 
 
 def _locate(group: PurePosixPath, controller: str) -> tuple[Path, PurePosixPath]:
@@ -27,7 +27,7 @@ def _locate(group: PurePosixPath, controller: str) -> tuple[Path, PurePosixPath]
     mounts = [(root, folder) for root, folder in _mounts(controller) if group.is_relative_to(root)]
     if not mounts:  # Assume the usual layout, in which a container's own group is the root.
         return _ROOT / controller, PurePosixPath(*group.parts[1:])
-    # The mount with the highest root shows the most parents.
+    # Choose the mount whose root is closest to the top, because it exposes the most parents.
     root, folder = min(mounts, key=lambda mount: len(mount[0].parts))
     return folder, group.relative_to(root)
 

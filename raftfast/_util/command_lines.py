@@ -9,13 +9,13 @@ from collections.abc import Iterable
 
 IS_WINDOWS = sys.platform == "win32"
 
-# PowerShell splits a word that begins with a hyphen at a full stop or a colon.
+# PowerShell splits a word that begins with a hyphen at a period or a colon.
 _PLAIN_ON_WINDOWS = re.compile(r"[\w./\\][\w./\\:+=-]*|-[\w=-]*")
 _BEFORE_QUOTE = re.compile(r'(\\+)(?="|\Z)')
 
 
 def quoted(word: str) -> str:
-    """Return a word as a POSIX shell reads it or, on Windows, as cmd.exe and PowerShell do."""
+    """Quote a word for a POSIX shell or, on Windows, for both cmd.exe and PowerShell."""
     if not IS_WINDOWS:
         return shlex.quote(word)
     if _PLAIN_ON_WINDOWS.fullmatch(word):
@@ -31,7 +31,7 @@ def command_line(words: Iterable[str]) -> str:
 
 def command_lines(words: Iterable[str], width: int) -> list[str]:
     """Return a long command on several lines, with each option and its value on the same line."""
-    if IS_WINDOWS:  # Its two shells continue a line in different ways.
+    if IS_WINDOWS:  # cmd.exe and PowerShell have different continuation characters.
         return [command_line(words)]
     parts: list[str] = []
     previous = ""

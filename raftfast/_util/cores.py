@@ -25,7 +25,7 @@ def usable() -> int:
     """Return the number of cores that this process may run on.
 
     `taskset`, a cpuset or a batch system such as Slurm can restrict a process to some of the
-    machine's cores. A container's CPU quota counts as the number of cores that can use it up.
+    machine's cores. A container's CPU quota is rounded up to a whole number of cores.
     """
     allowed = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
     if not allowed or allowed == 1:

@@ -31,7 +31,7 @@ class Displayed:
     """
 
     _ATTRIBUTES: ClassVar[str] = "rows()"
-    """What the error for an unknown attribute suggests."""
+    """The attributes to suggest in the error for an unknown attribute."""
     _REPORT: ClassVar[str] = ""
     """The class of the report as "module:name", if that class is outside `output`."""
 
@@ -125,7 +125,7 @@ class Displayed:
         for name, column in list(frame.items()):
             if column.dtype == object and column.notna().any():
                 frame[name] = column.map(_hashable)
-        if "under" in frame:  # Users call the key of a built-in fault "scenario".
+        if "under" in frame:  # Users call the key of a built-in scenario "scenario".
             frame["scenario"] = frame["under"]
         if drop_constant and len(frame) > 1:
             frame = frame.loc[:, frame.nunique(dropna=False) > 1]

@@ -46,10 +46,9 @@ class Origin(NamedTuple):
             raise type(error)(error.problem, key=self.key, source=self.source) from None
 
     def table(self, value: object, header: str = "", keys: Sequence[str] = ()) -> Mapping[str, Any]:
-        """Return `value` if it is a TOML table with only the given `keys`, or with any if there are
-        none.
+        """Return `value` if it is a TOML table. If `keys` is not empty, no other key is allowed.
 
-        `header` is how a file would begin the table, such as "[base]".
+        `header` is the table's header line in a file, such as "[base]".
         """
         if not isinstance(value, Mapping):
             raise self.mismatch(value, f"a table, {header}" if header else "a table")
@@ -67,7 +66,7 @@ def refuse_given(problem: str, **arguments: object) -> None:
 
 
 def missing_item(name: object, remedy: str) -> KeyError:
-    """Return a KeyError whose traceback also shows what would be right."""
+    """Return a KeyError whose traceback also shows the remedy."""
     error = KeyError(name)
     error.add_note(remedy)
     return error
@@ -77,7 +76,7 @@ def show(value: object, width: int = 60) -> str:
     """Format a value as one-line JSON for an error message, truncated to `width` characters."""
     try:
         text = json.dumps(value, ensure_ascii=False, default=str)
-    except (TypeError, ValueError):  # Python refuses to print integers of over 4300 digits.
+    except (TypeError, ValueError):  # Python does not print integers of over 4300 digits.
         text = "of thousands of digits" if isinstance(value, int) else f"({kind_of(value)})"
     return text if len(text) <= width else text[: width - 3] + "..."
 
@@ -85,8 +84,8 @@ def show(value: object, width: int = 60) -> str:
 def listed(names: Iterable[str], separator: str = ", ") -> str:
     """Join names that the user may have to type. A long list ends with a count of the rest."""
     names = [shorten(name, NAMES_WIDTH) for name in names]
-    ends = accumulate(len(name) + len(separator) for name in names)
-    count = sum(end <= NAMES_WIDTH + len(separator) for end in ends)
+    widths = accumulate(len(name) + len(separator) for name in names)
+    count = sum(width <= NAMES_WIDTH + len(separator) for width in widths)
     more = f" and {len(names) - count:,} more" if names[count:] else ""
     return separator.join(names[:count]) + more
 
@@ -97,55 +96,55 @@ def kind_of(value: object) -> str:
         return "null"
     if isinstance(value, bool):
         return "true or false"
-    words = {int: "number", float: "number", str: "string", list: "list", tuple: "list"}
+    type_names = {int: "number", float: "number", str: "string", list: "list", tuple: "list"}
     if isinstance(value, Mapping):
         return "table"
-    return words.get(type(value), "date or time" if hasattr(value, "isoformat") else "object")
+    return type_names.get(type(value), "date or time" if hasattr(value, "isoformat") else "object")
 
 
-def suggestion(word: object, known: Iterable[str], cutoff: float = 0.6) -> str:
+def suggestion(word: object, valid_names: Iterable[str], cutoff: float = 0.6) -> str:
     """Return the known name closest to a mistyped one, or "" if none is close."""
     from difflib import get_close_matches
 
-    near = get_close_matches(str(word), list(known), n=1, cutoff=cutoff)
+    near = get_close_matches(str(word), list(valid_names), n=1, cutoff=cutoff)
     return near[0] if near else ""
 
 
-def close_name(word: str, known: Sequence[str]) -> str:
-    """Like `suggestion`, but only for a typo or a part of a name, not for another word."""
-    longer = (name for name in known if len(word) > 2 and word in name)
-    return suggestion(word, known, 0.72) or next(longer, "")
+def close_name(word: str, valid_names: Sequence[str]) -> str:
+    """Like `suggestion`, but stricter: match only a typo or a substring of a name."""
+    longer = (name for name in valid_names if len(word) > 2 and word in name)
+    return suggestion(word, valid_names, 0.72) or next(longer, "")
 
 
-def hint(word: object, known: Iterable[str], otherwise: str = "") -> str:
+def hint(word: object, valid_names: Iterable[str], otherwise: str = "") -> str:
     """Return "did you mean NAME?" for a mistyped name, or `otherwise` if no name is similar."""
-    near = suggestion(word, known)
+    near = suggestion(word, valid_names)
     return f"did you mean {near}?" if near else otherwise
 
 
-def unknown_key(name: object, known: Collection[str], where: str) -> str:
+def unknown_key(name: object, valid_names: Collection[str], where: str) -> str:
     """Return the error text for an unknown key.
 
-    The text suggests a similar key if there is one, and otherwise lists the keys in `known`.
+    The text suggests a similar key if there is one, and otherwise lists the keys in `valid_names`.
     `where` names the table that they belong to.
     """
-    return "unknown key; " + hint(name, known, f"{where} has {', '.join(known)}")
+    return "unknown key; " + hint(name, valid_names, f"{where} has {', '.join(valid_names)}")
 
 
-def suggestions(word: str, known: Sequence[str]) -> list[str]:
+def suggestions(word: str, valid_names: Sequence[str]) -> list[str]:
     """Return the known names that begin with `word`, followed by similar names, closest first."""
     from difflib import get_close_matches
 
-    starting = [name for name in known if word and name.startswith(word)]
-    return list(dict.fromkeys([*starting, *get_close_matches(word, known)]))
+    starting = [name for name in valid_names if word and name.startswith(word)]
+    return list(dict.fromkeys([*starting, *get_close_matches(word, valid_names)]))
 
 
 def mismatch(value: object, expected: str, choices: Sequence[str] = ()) -> str:
     """Return the error text for an invalid value, suggesting a similar choice if there is one."""
-    got = kind_of(value)
-    article = {"null": "", "true or false": "", "object": "an "}.get(got, "a ")
-    understood = got in expected or (got == "string" and '"' in expected)
-    wrong = "" if understood else f", not {article}{got}"
+    actual_type = kind_of(value)
+    article = {"null": "", "true or false": "", "object": "an "}.get(actual_type, "a ")
+    has_expected_type = actual_type in expected or (actual_type == "string" and '"' in expected)
+    type_note = "" if has_expected_type else f", not {article}{actual_type}"
     near = suggestion(value, choices) if isinstance(value, str) else ""
-    meant = f'; did you mean "{near}"?' if near and near != value else ""
-    return f"value {show(value)}: must be {expected}{wrong}{meant}"
+    hint_text = f'; did you mean "{near}"?' if near and near != value else ""
+    return f"value {show(value)}: must be {expected}{type_note}{hint_text}"

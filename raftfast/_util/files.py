@@ -34,31 +34,31 @@ def read_text(
 
     `what` describes the expected file in errors, such as "a baseline". With `any_encoding`, invalid
     UTF-8 is read as Windows-1252, which at worst garbles names in other alphabets. The file must
-    not be an output of the command, except of the option `renewed_by`.
+    not be an output of the command, unless the option `renewed_by` writes it.
     """
     check_input(path, renewed_by)
-    refused = partial(InputError, source=os.fspath(path))
+    error_for = partial(InputError, source=os.fspath(path))
     try:
         # Without O_NONBLOCK, opening a named pipe blocks until someone writes to it.
         with open(path, "rb", 0, opener=lambda name, mode: os.open(name, mode | _NONBLOCK)) as file:
             if not pipes and not stat.S_ISREG(os.fstat(file.fileno()).st_mode):
-                raise refused(f"is not a regular file; must be {what}")
+                raise error_for(f"is not a regular file; must be {what}")
             content = _read(file, most_mib * 2**20)
     except TimeoutError:
-        raise refused(f"nothing was written to this pipe for {_PIPE_TIMEOUT_S} s") from None
+        raise error_for(f"nothing was written to this pipe for {_PIPE_TIMEOUT_S} s") from None
     except (OSError, ValueError) as error:
         if os.path.isdir(path):  # Windows reports a denied permission.
-            raise refused(f"is a directory; must be {what}") from None
-        raise refused(unreadable(error)) from None
+            raise error_for(f"is a directory; must be {what}") from None
+        raise error_for(unreadable(error)) from None
     if len(content) > most_mib * 2**20:
-        raise refused(f"is over {most_mib} MiB; must be {what}")
-    wide = content.startswith((b"\xff\xfe", b"\xfe\xff"))
+        raise error_for(f"is over {most_mib} MiB; must be {what}")
+    is_utf16 = content.startswith((b"\xff\xfe", b"\xfe\xff"))
     try:
-        text = content.decode("utf-16" if wide else "utf-8-sig")
+        text = content.decode("utf-16" if is_utf16 else "utf-8-sig")
     except UnicodeDecodeError:
-        text = content.decode("cp1252", "replace") if any_encoding and not wide else "\0"
+        text = content.decode("cp1252", "replace") if any_encoding and not is_utf16 else "\0"
     if "\0" in text:
-        raise refused(f"is not a text file in UTF-8; must be {what}")
+        raise error_for(f"is not a text file in UTF-8; must be {what}")
     return text
 
 
@@ -69,10 +69,10 @@ def unreadable(error: OSError | ValueError) -> str:
     return f"cannot be read: {getattr(error, 'strerror', None) or error}"
 
 
-def _read(file: FileIO, most: int) -> bytes:
-    """Return the contents of a file, but stop reading once more than `most` bytes have arrived."""
+def _read(file: FileIO, max_bytes: int) -> bytes:
+    """Return the contents of a file, but stop reading once they exceed `max_bytes`."""
     content = bytearray()
-    while len(content) <= most:
+    while len(content) <= max_bytes:
         # Skip the wait on Windows, which has neither `poll` nor FIFOs.
         if _NONBLOCK and not _becomes_readable(file):
             raise TimeoutError

@@ -81,7 +81,7 @@ def in_threads(
             thread.start()
         for thread in threads:
             while not thread.ended.is_set() and not any(other.error for other in threads):
-                # Avoid `join`: after Ctrl-C in it, Python 3.11 takes a running thread for ended.
+                # Avoid `join`: after Ctrl-C in it, Python 3.11 marks a live thread as ended.
                 thread.ended.wait(POLL_S)
                 poll()
         poll()  # The last thread may have ended just after the previous call.
@@ -95,7 +95,7 @@ def in_threads(
 
 @contextmanager
 def recorded_interrupts(*, defer: bool = False) -> Iterator[list[KeyboardInterrupt]]:
-    """Yield a list of the interrupts in this block, so that a loop notices any that got lost.
+    """Yield a list of the interrupts in this block, so that a loop can detect swallowed ones.
 
     A KeyboardInterrupt can arise anywhere, including in library code that ignores all exceptions.
     With `defer`, the block runs to its end before the first interrupt is raised.

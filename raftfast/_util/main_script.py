@@ -20,7 +20,8 @@ _scripts: list[ModuleType] = []
 def hidden() -> Iterator[None]:
     """Within this block, `multiprocessing` starts processes that do not import the main script.
 
-    It has no option for that, but it imports no main module that lacks a file, as in a notebook.
+    `multiprocessing` has no option for this, but it skips a main module that has no file, as in a
+    notebook.
     """
     with _lock:
         _scripts.append(_scripts[0] if _scripts else sys.modules["__main__"])

@@ -11,15 +11,15 @@ from pathlib import Path
 from .cgroups import PROCESS, folders, kernel_text
 
 _CGROUP_NAMES = (("memory.max", "anon"), ("memory.limit_in_bytes", "total_rss"))
-"""For the controllers of cgroup versions 2 and 1: the file with the limit, and the entry of
-memory.stat with the memory that the system cannot release."""
+"""For cgroup versions 2 and 1: the limit file, and the memory.stat entry for unreclaimable
+memory."""
 _STACK_BYTES = 8 << 20
 _THREAD_BYTES = _STACK_BYTES + (64 << 20)
 """The address space that glibc reserves for the stack and the heap of a thread."""
 
 
 def usable_bytes(threads: int = 1) -> float:
-    """Return the machine's memory, or less if a container or `ulimit` leaves less.
+    """Return the machine's memory, capped by what a container or `ulimit` leaves available.
 
     `threads` is the number of threads that will be started. The result is infinite if nothing is
     known.

@@ -1,7 +1,8 @@
-"""Keeps a command from writing over a file that it reads.
+"""Prevents a command from overwriting a file that it reads.
 
-A command declares its outputs first, and whatever opens a user's file calls `check_input`. This
-also protects the inputs that only another file names, and it fails before the work starts.
+A command declares its outputs first, and any code that opens a user's file calls `check_input`.
+This also protects inputs that are named only inside another file, and reports a conflict before the
+work starts.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ _outputs: ContextVar[tuple[tuple[str, FilePath], ...]] = ContextVar("outputs", d
 @contextmanager
 def declared_output(option: str, path: FilePath | None) -> Iterator[None]:
     """Declare that `option` writes to `path`. Raises InputError if another option does too."""
-    if path and (other := _option_for(path, but=option)):
+    if path and (other := _option_writing(path, excluding=option)):
         problem = f"is the file given to {other}; must be another file"
         raise InputError(problem, source=os.fspath(path), key=option)
     token = _outputs.set((*_outputs.get(), (option, path)) if path else _outputs.get())
@@ -31,8 +32,8 @@ def declared_output(option: str, path: FilePath | None) -> Iterator[None]:
 
 
 def check_input(path: FilePath, renewed_by: str | None = None) -> None:
-    """Raise InputError if `path` is a declared output, except of the option `renewed_by`."""
-    if option := _option_for(path, but=renewed_by):
+    """Raise InputError if `path` is the output of any option other than `renewed_by`."""
+    if option := _option_writing(path, excluding=renewed_by):
         problem = f"{option} would overwrite this input; give {option} another file"
         raise InputError(problem, source=os.fspath(path))
 
@@ -47,5 +48,8 @@ def is_same_file(first: FilePath, second: FilePath) -> bool:
         return False
 
 
-def _option_for(path: FilePath, but: str | None) -> str | None:
-    return next((x for x, own in _outputs.get() if x != but and is_same_file(path, own)), None)
+def _option_writing(path: FilePath, excluding: str | None) -> str | None:
+    for option, output in _outputs.get():
+        if option != excluding and is_same_file(path, output):
+            return option
+    return None

@@ -1,4 +1,4 @@
-"""Converts the values that Python users pass into those that a TOML file could hold."""
+"""Converts the values that Python users pass to the types that a TOML file can hold."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keeps what a user's strategy prints out of the JSON or CSV that a command writes to stdout."""
+"""Prevents a strategy's print calls from corrupting the JSON or CSV on a command's stdout."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def divert() -> None:
 
 
 def follow_parent() -> None:
-    """Divert stdout if this is a worker that was started, not forked, by a diverting process."""
+    """Divert stdout if this is a worker that was spawned while its parent's stdout was diverted."""
     if os.environ.get(_VARIABLE):
         divert()
 

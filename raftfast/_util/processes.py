@@ -1,4 +1,4 @@
-"""Starts all of raftfast's worker processes. Work that no process can take runs in this one.
+"""Starts all of raftfast's worker processes. If none can be used, the work runs in this process.
 
 A forked worker inherits its work, and a spawned worker receives a pickle. An object that must be
 sent in a special way, or not at all, has a method `reduce_for_worker` that acts as `__reduce__`.
@@ -50,7 +50,7 @@ def forks() -> bool:
     """Return whether workers are forked. Otherwise they are spawned.
 
     Forking is not safe on macOS, nor in a program that has chosen another start method. A fork
-    server is never used, because its workers would get the environment of the time when it started.
+    server is never used, because its workers would inherit a stale environment.
     """
     chosen = multiprocessing.get_start_method(allow_none=True)
     if chosen is not None:
@@ -96,7 +96,7 @@ class Pool(Generic[Task, Returned]):
     def _watch(self) -> None:
         """Break the pool if a worker has died and the pool has not reacted.
 
-        After half a result, the pool waits for the rest until nobody can write to its pipe.
+        After a partial result, the pool waits for the rest until all writers have closed its pipe.
         """
         while not self._closed.wait(_WATCH_S):
             if connection.wait([process.sentinel for process in self._processes()], 0):
@@ -106,7 +106,7 @@ class Pool(Generic[Task, Returned]):
                 return
 
     def _close_writer(self) -> None:
-        """Close our end, or the pool would wait for ever for the rest of a result."""
+        """Close our end, or the pool would wait forever for the rest of a result."""
         with self._writer_lock:
             self._results._writer.close()  # type: ignore[attr-defined]
 
@@ -142,7 +142,7 @@ class Pool(Generic[Task, Returned]):
         self._pool.shutdown()
 
     def stop(self) -> None:
-        """Ask the workers to return what they have. They exit a second later."""
+        """Ask the workers to return their partial results. They exit a second later."""
         for _ in self._processes():
             self._stops.release()
 
@@ -169,9 +169,9 @@ class Pool(Generic[Task, Returned]):
 def submitter(
     work: Callable[[Task], Returned], workers: int
 ) -> Iterator[tuple[Callable[[Task], Future[Returned]], int]]:
-    """Yield a function that starts `work(task)`, and the number of tasks to keep under way.
+    """Yield a function that starts `work(task)`, and the number of tasks to keep in flight.
 
-    With one worker, or if processes cannot take the work, the function runs its task at once.
+    With one worker, or if worker processes are unavailable, the function runs its task immediately.
     Raises RunError if a worker dies.
     """
     pool = None
@@ -196,7 +196,7 @@ def each_result(
     *,
     in_order: bool = False,
 ) -> Generator[tuple[Task, Returned], None, None]:
-    """Yield each task with its result, as soon as it is finished or else `in_order`.
+    """Yield each task with its result, in order of completion unless `in_order` is true.
 
     Tasks are read only as they are needed. Closing the generator ends the processes.
     """
@@ -250,7 +250,7 @@ _work: Any = None
 def _open(sent: object, shared: tuple[object, ...], stops: Semaphore) -> None:
     global _work  # noqa: PLW0603 - one kind of work for each process
     gc.freeze()  # Keep the garbage collector from scanning the inherited objects.
-    with suppress(Exception):  # The parent asks `_has_work`.
+    with suppress(Exception):  # The parent detects a failure by calling `_has_work`.
         _work = pickle.loads(sent) if isinstance(sent, bytes) else sent
     started = threading.Event()
 
@@ -260,7 +260,7 @@ def _open(sent: object, shared: tuple[object, ...], stops: Semaphore) -> None:
 
     def await_stop() -> None:
         stops.acquire()
-        # Raise the signal here, because on Windows a SIGTERM from outside kills at once.
+        # Raise the signal here, because on Windows an external SIGTERM kills immediately.
         signal.raise_signal(signal.SIGTERM)
 
     end_with_parent(stop)

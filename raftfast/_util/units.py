@@ -74,8 +74,10 @@ def readings(number: str) -> tuple[str, str] | None:
 
 def ambiguous(text: str) -> str | None:
     """Return the error text for an ambiguous number such as "1.000", or else None."""
-    both = readings(text.strip())
-    return None if both is None else f"could be {both[0]} or {both[1]}; write one of these"
+    meanings = readings(text.strip())
+    return (
+        None if meanings is None else f"could be {meanings[0]} or {meanings[1]}; write one of these"
+    )
 
 
 def decimal_mark(number: str) -> str | None:
@@ -107,15 +109,15 @@ def compound_ms(text: str) -> float | None:
     """
     total_ms = 0.0
     longer_ms = float("inf")
-    at = 0
-    while match := _PART.match(text, at):
+    position = 0
+    while match := _PART.match(text, position):
         unit_ms = TIMES_MS.get(match[2].lower(), longer_ms)
         if unit_ms >= longer_ms:
             return None
         total_ms += float(match[1]) * unit_ms
         longer_ms = unit_ms
-        at = match.end()
-    return total_ms if at and not text[at:].strip() else None
+        position = match.end()
+    return total_ms if position and not text[position:].strip() else None
 
 
 def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> float | None:
@@ -130,8 +132,8 @@ def parse(text: str, units: Mapping[str, float], bare: float | None = 1.0) -> fl
     factor = units.get(unit, units.get(unit.lower())) if unit else bare
     if factor is None:
         return None
-    if "," in number and (both := readings(number)):
-        low, high = (f"{reading} {unit}".strip() for reading in both)
+    if "," in number and (meanings := readings(number)):
+        low, high = (f"{reading} {unit}".strip() for reading in meanings)
         raise InputError(f'"{text.strip()}" could be {low} or {high}; write one of these')
     if unit == "M" and units is TIMES_MS:
         notice = f'{number}M is read as {number} minutes; for months, write "{number} months"'
@@ -173,7 +175,7 @@ def time_symbol(unit_ms: float) -> str:
 
 
 def unit_length_ms(unit: str | None) -> float | None:
-    """Return the length of the unit of time in the argument `unit`. Raises InputError."""
+    """Return the length of a time unit in ms. Raises InputError if the unit is unknown."""
     if unit is not None and unit not in TIMES_MS:
         raise InputError(f"{unit}: must be a unit of time, such as ns, us, ms or s", key="unit")
     return TIMES_MS.get(unit or "")

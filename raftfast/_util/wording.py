@@ -32,19 +32,19 @@ def typed(value: Any) -> Any:
 
 _NUMBER = re.compile(r"\d+(?:[.,]\d+)*(?:e[-+]?\d+)?")
 _NUMBER_MAX = 20
-"""A longer run of digits is an identifier, of which a part is better than nothing."""
+"""A longer run of digits is treated as an identifier, which may be truncated."""
 
 
-def shorten(text: str, most: int) -> str:
-    """Return a string as one line of at most `most` characters, without its middle if necessary.
+def shorten(text: str, max_length: int) -> str:
+    """Fit a string on one line of `max_length` characters, dropping its middle if necessary.
 
     A number is kept or left out as a whole, because a part of it would read as another number.
     """
     text = in_line(text)
-    if len(text) <= most:
+    if len(text) <= max_length:
         return text
-    head_end = most - most // 2 - 1
-    tail_start = len(text) - most // 2
+    head_end = max_length - max_length // 2 - 1
+    tail_start = len(text) - max_length // 2
     for digits in _NUMBER.finditer(text):
         start, end = digits.span()
         if end - start > _NUMBER_MAX:
@@ -56,28 +56,31 @@ def shorten(text: str, most: int) -> str:
     return f"{text[:head_end]}\N{HORIZONTAL ELLIPSIS}{text[tail_start:]}"
 
 
-def shorten_all(names: Sequence[str], most: int) -> list[str]:
-    """Shorten names by the words that they share first. Different names stay different, even if
-    they then exceed `most` characters."""
+def shorten_all(names: Sequence[str], max_length: int) -> list[str]:
+    """Shorten names, starting with their common prefix and suffix.
+
+    Distinct names stay distinct, even if they then exceed `max_length` characters.
+    """
     names = [in_line(name) for name in names]
-    long = {name: re.findall(r"[\w.]+|.", name) for name in names if len(name) > most}
-    cores = {}
-    if len(long) > 1:
-        head = _shared(words[:-1] for words in long.values())
-        tail = _shared(words[:head:-1] for words in long.values())
+    long_names = {name: re.findall(r"[\w.]+|.", name) for name in names if len(name) > max_length}
+    distinct_parts = {}
+    if len(long_names) > 1:
+        head = _common_prefix_length(words[:-1] for words in long_names.values())
+        tail = _common_prefix_length(words[:head:-1] for words in long_names.values())
         before, after = ("\N{HORIZONTAL ELLIPSIS}" if count else "" for count in (head, tail))
-        cores = {
-            x: before + "".join(words[head : -tail or None]) + after for x, words in long.items()
+        distinct_parts = {
+            name: before + "".join(words[head : -tail or None]) + after
+            for name, words in long_names.items()
         }
-    for size in range(most, max(map(len, long), default=0)):
-        short = [shorten(cores.get(name, name), size) for name in names]
+    for size in range(max_length, max(map(len, long_names), default=0)):
+        short = [shorten(distinct_parts.get(name, name), size) for name in names]
         if len(set(short)) == len(set(names)):
             return short
     return names
 
 
-def _shared(lists: Iterable[Sequence[str]]) -> int:
-    """Return the number of words with which all lists begin."""
+def _common_prefix_length(lists: Iterable[Sequence[str]]) -> int:
+    """Return the number of leading words that all lists have in common."""
     count = 0
     for words in zip(*lists, strict=False):
         if len(set(words)) > 1:
@@ -142,10 +145,10 @@ def percent(rate: dict[str, Any], least: int = 2) -> tuple[str, str]:
     """Format a rate and its interval as percentages, to a precision that suits the interval."""
     if rate["ci95"] is None:
         return "-", ""
-    ends = [100 * end for end in rate["ci95"]]
-    most = 10 if ends[1] < 1e-5 else 6  # Billions of trials must not give "0 to 0".
-    places = max(least, decimals([ends], least=least, most=most))
-    interval = between(ends, places, " %")
+    bounds = [100 * end for end in rate["ci95"]]
+    max_places = 10 if bounds[1] < 1e-5 else 6  # Billions of trials must not give "0 to 0".
+    places = max(least, decimals([bounds], least=least, most=max_places))
+    interval = between(bounds, places, " %")
     if rate["value"] is None:
         return at_least(f"{100 * rate['at_least']:.{places}f} %", is_time=False), interval
     return f"{100 * rate['value']:.{places}f} %", interval
@@ -159,11 +162,16 @@ def amount(value: float) -> str:
 
 def duration(seconds: float) -> str:
     """Format a duration, such as 12 ms, 1.2 s, 60 s, 2 min 5 s, 3 h 12 min or 4 days 7 h."""
+    return " ".join(f"{count} {unit}" for count, unit in _duration_parts(seconds))
+
+
+def _duration_parts(seconds: float) -> list[tuple[str, str]]:
+    """Return a duration as one or two pairs of a formatted number and its unit."""
     if round(seconds, 3) < 1:
-        return f"{1000 * seconds:.3g} ms"
+        return [(f"{1000 * seconds:.3g}", "ms")]
     whole = round(seconds)
     if whole < 120:
-        return f"{seconds:.2g} s" if seconds < 9.95 else f"{whole} s"
+        return [(f"{seconds:.2g}" if seconds < 9.95 else f"{whole}", "s")]
     large, small = divmod(whole, 60)
     units = ("min", "s")
     if large >= 60:
@@ -172,10 +180,10 @@ def duration(seconds: float) -> str:
         if large >= 72:
             large, small = divmod(large, 24)
             units = ("days", "h")
-    text = f"{large:,} {units[0]}"
+    parts = [(f"{large:,}", units[0])]
     if small:
-        text += f" {small} {units[1]}"
-    return text
+        parts.append((f"{small}", units[1]))
+    return parts
 
 
 def time(ms: float) -> str:
@@ -204,9 +212,13 @@ def time_text(time_ms: float | None) -> str:
 
 def time_range(low_ms: float, high_ms: float) -> str:
     """Format a range of times, with a shared unit if possible, such as "2.5 to 3.1 s"."""
-    low, high = time(low_ms), time(high_ms)
-    unit = f" {high.rpartition(' ')[2]}"
-    return high if low == high else f"{low.removesuffix(unit)} to {high}"
+    low, high = _duration_parts(low_ms / 1000), _duration_parts(high_ms / 1000)
+    if low == high:
+        return time(high_ms)
+    match low, high:
+        case [(low_count, low_unit)], [(_, high_unit)] if low_unit == high_unit:
+            return f"{low_count} to {time(high_ms)}"
+    return f"{time(low_ms)} to {time(high_ms)}"
 
 
 def number_text(value: float | None) -> str:

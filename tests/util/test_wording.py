@@ -63,3 +63,17 @@ def test_toml_quotes_only_the_keys_that_need_it():
 def test_arrays_and_ranges_become_lists_at_any_depth():
     given = {"a": [range(3, 8, 2), (np.int64(4), {"b": np.array([0.5])})]}
     assert repr(plain_data(given)) == "{'a': [[3, 5, 7], (4, {'b': [0.5]})]}"
+
+
+@pytest.mark.parametrize(
+    ("low_ms", "high_ms", "text"),
+    [
+        (2500, 3100, "2.5 to 3.1 s"),
+        (2500, 2500, "2.5 s"),
+        (200, 3100, "200 ms to 3.1 s"),
+        (30_000, 125_000, "30 s to 2 min 5 s"),
+        (125_000, 190_000, "2 min 5 s to 3 min 10 s"),
+    ],
+)
+def test_a_range_of_times_shares_only_a_single_unit(low_ms, high_ms, text):
+    assert wording.time_range(low_ms, high_ms) == text

@@ -13,7 +13,7 @@ from typing import Any
 
 import click
 
-from .._util.arguments import naming
+from .._util.arguments import running_command
 from .._util.printable import in_line, without_commands
 from ..errors import InputError, Notice, RaftfastError
 from ..readers.reading import collecting
@@ -28,7 +28,7 @@ _GROUPS = {
     "Sweep parameters": ("run", "sweep", "status", "top", "export", "merge"),
     "Compare timeout strategies": ("compare", "rank", "strategies"),
     "Track regressions in CI": ("check", "history", "measure"),
-    "Look inside": ("init", "presets", "trace", "live", "info"),
+    "Set up and inspect": ("init", "presets", "trace", "live", "info"),
     "Tune a real cluster": ("tune",),
 }
 """The subcommands, as --help lists them. Most have a module of the same name, and the rest are in
@@ -126,7 +126,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command line and return its exit code, which is 141 if stdout has been closed."""
     _configure_streams()
     try:
-        with _shown_notices(), collecting(), naming({}):
+        with _shown_notices(), collecting(), running_command():
             code = raftfast.main(arguments, prog_name="raftfast", standalone_mode=False)
         with _exit_codes():
             if sys.stdout is not None:
@@ -134,8 +134,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except click.UsageError as error:
         words = sys.argv[1:] if arguments is None else arguments
         code = _write_error(usage.line(error, words), error.exit_code)
-    except click.exceptions.Exit as ended:
-        code = ended.exit_code
+    except click.exceptions.Exit as exit_request:
+        code = exit_request.exit_code
     except (click.Abort, KeyboardInterrupt):
         code = _fail("interrupted", _INTERRUPTED)
     return code if isinstance(code, int) else 0
@@ -180,8 +180,7 @@ def _shown_notices() -> Iterator[None]:
 
 @contextmanager
 def _exit_codes() -> Iterator[None]:
-    """Report an exception in one line on stderr, and end the command with the matching exit
-    code."""
+    """Report an exception in one line on stderr, and exit with the matching code."""
     try:
         yield
         return

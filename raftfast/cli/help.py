@@ -20,7 +20,7 @@ STATISTICS = "Statistics"
 TRIALS = "Trials"
 OUTPUT_SECTION = "Output"
 _SHARED = (SCENARIO, STALLS, FILES, STATISTICS, TRIALS, OUTPUT_SECTION)
-"""These sections follow those that only one command has, in this order."""
+"""The shared sections, in order. They follow the sections that are specific to a command."""
 _EXAMPLES_MAX = 3
 _NAMES_WIDTH = 22
 
@@ -61,8 +61,8 @@ def _declared(command: Any) -> list[click.Parameter]:
 class LongCommand(click.Command):
     """A command whose help exceeds a screen. `brief` names the options that most people need."""
 
-    def __init__(self, *args: Any, brief: Sequence[str], **settings: Any) -> None:
-        super().__init__(*args, **settings)
+    def __init__(self, *args: Any, brief: Sequence[str], **attrs: Any) -> None:
+        super().__init__(*args, **attrs)
         self.brief = brief
 
     def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -76,12 +76,12 @@ class LongCommand(click.Command):
         sections: dict[str, list[tuple[str, str]]] = {}
         for parameter in self.get_params(ctx):
             if isinstance(parameter, click.Argument):
-                continue  # The usage line has it, although click gives it a row since 8.5.1.
+                continue  # Skip the row that click adds since 8.5.1; the usage line is enough.
             if record := parameter.get_help_record(ctx):
                 name = _headings.get(parameter, OUTPUT_SECTION)
                 sections.setdefault(name, []).append(record)
-        own = [name for name in sections if name not in _SHARED]
-        for name in [*own, *_SHARED]:
+        specific = [name for name in sections if name not in _SHARED]
+        for name in [*specific, *_SHARED]:
             if name in sections:
                 with formatter.section(name):
                     formatter.write_dl(sections[name])

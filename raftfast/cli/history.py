@@ -7,7 +7,7 @@ import click
 from ..output import formats
 from .help import LongCommand, heading
 from .options import column_arguments, column_options, examples, format_option
-from .output import picture_options, show
+from .output import plot_options, show
 
 _CHECKS = "raftfast.toml"
 
@@ -36,8 +36,8 @@ _CHECKS = "raftfast.toml"
     "--checks",
     metavar="FILE",
     help=(
-        "Show the metrics that have a threshold in this check file. A step of a benchmark of code "
-        f"must breach that threshold.  [default: {_CHECKS}]"
+        "Show the metrics that have a threshold in this check file. For a code benchmark, a step "
+        "change counts only if it breaches that threshold.  [default: {_CHECKS}]"
     ),
 )
 @click.option(
@@ -46,7 +46,7 @@ _CHECKS = "raftfast.toml"
     help="Show these metrics instead, such as election_ms.p99.",
 )
 @column_options
-@picture_options
+@plot_options
 @format_option(*formats.FORMATS)
 def command(paths: tuple[str, ...], checks: str | None, metrics: str | None) -> None:
     """Show how each metric with a threshold changed over time, and where step changes occurred.

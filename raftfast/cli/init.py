@@ -25,7 +25,7 @@ _CHECK = "raftfast.toml"
 _WORKFLOW = ".github/workflows/raftfast.yml"
 _SYSTEM = "system.toml"
 _CLUSTER = "cluster.toml"
-_USUAL_KEYS = (
+_COMMON_KEYS = (
     "cluster.nodes",
     "network.latency_ms",
     "network.loss",
@@ -37,7 +37,7 @@ _USUAL_KEYS = (
 _THRESHOLDS = """\
 # `raftfast init --check example.toml` writes a longer example, which explains all thresholds.
 
-[thresholds]                # relative to the baseline; "<= 5s" would be an absolute limit
+[thresholds]                # relative to the baseline; "<= 5s" would be an absolute threshold
 mean = "<= +5%"
 p99 = "<= +10%"\
 """
@@ -77,12 +77,12 @@ def command(
     from ..checks import checklist, git
     from ..sweeps.specs import spec
 
-    _refuse_conflicts(check, workflow, measure, has_keys=bool(overrides))
-    start = ScenarioSource(overrides=overrides) if overrides else None
+    _reject_conflicts(check, workflow, measure, has_keys=bool(overrides))
+    base = ScenarioSource(overrides=overrides) if overrides else None
     takes_scenario = not (workflow or measure)
     has_options = bool(out or overrides)
-    if takes_scenario and _is_start(path, has_options, is_check=check and not force):
-        start = ScenarioSource(path, overrides=overrides)
+    if takes_scenario and _is_base_scenario(path, has_options, is_check=check and not force):
+        base = ScenarioSource(path, overrides=overrides)
         path = None
     path = _file_name(path, out, is_check=check)
     folder = git.subfolder() if workflow else ""
@@ -91,10 +91,10 @@ def command(
         path = "../" * folder.count("/") + _WORKFLOW
         os.makedirs(os.path.dirname(path), exist_ok=True)
     elif path is None:
-        path = _default_name(check, measure, start)
+        path = _default_name(check, measure, base)
     if os.path.exists(path) and not force:
         remedy = "use --force to overwrite it with the example, or give a new name"
-        if start:  # With --force alone, `init --check FILE` would overwrite the scenario file.
+        if base:  # With --force alone, `init --check FILE` would overwrite the scenario file.
             remedy = f"choose another name with -o, or add -o {quoted(path)} --force"
         raise InputError(f"already exists; {remedy}", source=path)
     argument = quoted(as_argument(path))
@@ -109,7 +109,7 @@ def command(
             "  raftfast check --save baseline.json",
         ]
     elif check:
-        text = _check_file(start, path) if start else checklist.template()
+        text = _check_file(base, path) if base else checklist.template()
         named = "" if path == _CHECK else f" {argument}"
         for option in ("--save", "--against"):
             lines.append(f"  raftfast check{named} {option} baseline.json")
@@ -118,8 +118,8 @@ def command(
 
         text = system.template()
         lines.append(f"  raftfast measure {argument} -n 3")
-    elif start:
-        text = _scenario_file(start, path)
+    elif base:
+        text = _scenario_file(base, path)
         lines.append(f"  raftfast run {argument}")
     else:
         text = spec.template()
@@ -129,7 +129,7 @@ def command(
     formats.say([Lines(lines, indent=0)])
 
 
-def _refuse_conflicts(check: bool, workflow: bool, measure: bool, *, has_keys: bool) -> None:
+def _reject_conflicts(check: bool, workflow: bool, measure: bool, *, has_keys: bool) -> None:
     kinds = {"--check": check, "--workflow": workflow, "--measure": measure}
     chosen = [option for option, is_chosen in kinds.items() if is_chosen]
     if len(chosen) > 1:
@@ -138,15 +138,15 @@ def _refuse_conflicts(check: bool, workflow: bool, measure: bool, *, has_keys: b
         raise InputError("applies only to a scenario file or a check file", key="-p")
 
 
-def _default_name(check: bool, measure: bool, start: ScenarioSource | None) -> str:
+def _default_name(check: bool, measure: bool, base: ScenarioSource | None) -> str:
     if check:
         return _CHECK
     if measure:
         return _SYSTEM
-    return _CLUSTER if start else _SWEEP
+    return _CLUSTER if base else _SWEEP
 
 
-def _is_start(word: str | None, has_options: bool, is_check: bool) -> bool:
+def _is_base_scenario(word: str | None, has_options: bool, is_check: bool) -> bool:
     """Return whether the argument is a scenario to start from, rather than the file to write."""
     if word is None:
         return False
@@ -168,36 +168,36 @@ def _file_name(word: str | None, out: str | None, *, is_check: bool) -> str | No
     return word if out is None else out
 
 
-def _scenario_file(start: ScenarioSource, path: str) -> str:
-    """Return a scenario file, with the values of the usual keys as comments."""
-    scenario = start.load()
-    if start.path is not None and not is_preset_name(start.path):
+def _scenario_file(base: ScenarioSource, path: str) -> str:
+    """Return a scenario file, with the values of the most common keys as comments."""
+    scenario = base.load()
+    if base.path is not None and not is_preset_name(base.path):
         return scenario._short_toml(path)
-    values = {key: scenario.value(key) for key in _USUAL_KEYS if not scenario.is_given(key)}
+    values = {key: scenario.value(key) for key in _COMMON_KEYS if not scenario.is_given(key)}
     lines = [f"# {key} = {inline(value)}" for key, value in values.items() if value is not None]
     advice = "# Uncomment a key to change it. `raftfast presets default` lists all keys."
-    return file_text([_keys(start, path), [advice, *lines]])
+    return file_text([_scenario_lines(base, path), [advice, *lines]])
 
 
-def _check_file(start: ScenarioSource, path: str) -> str:
-    start.load()
-    name = preset.label(start.path or "default")
-    scenario_table = ["[[scenario]]", *pairs({"name": name}), *_keys(start, path)]
+def _check_file(base: ScenarioSource, path: str) -> str:
+    base.load()
+    name = preset.label(base.path or "default")
+    scenario_table = ["[[scenario]]", *pairs({"name": name}), *_scenario_lines(base, path)]
     return file_text([[_THRESHOLDS], scenario_table])
 
 
-def _keys(start: ScenarioSource, path: str) -> list[str]:
+def _scenario_lines(base: ScenarioSource, path: str) -> list[str]:
     """Return the lines that describe a scenario in the file `path`."""
     from ..scenarios.layers import from_overrides
     from ..scenarios.rules import with_absolute_paths, with_relative_paths
 
     keys: dict[str, object] = {}
-    if is_preset_name(start.path):
-        keys["preset"] = preset.full_name(str(start.path))
-    elif start.path is not None:
+    if is_preset_name(base.path):
+        keys["preset"] = preset.full_name(str(base.path))
+    elif base.path is not None:
         folder = os.path.dirname(os.path.abspath(path))
-        keys["file"] = os.path.relpath(start.path, folder)
-    for layer in from_overrides(start.overrides):
+        keys["file"] = os.path.relpath(base.path, folder)
+    for layer in from_overrides(base.overrides):
         for key, value in layer.values.items():
             keys[key] = with_absolute_paths(key, value, layer.folder)
     keys = with_relative_paths(keys, os.path.dirname(path))

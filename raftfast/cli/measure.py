@@ -15,7 +15,7 @@ from .invocation import is_given
 from .messages import advise, tell
 from .option_types import OUTPUT, lengths_ms, quantity, whole
 from .options import band_option, examples, format_option, progress_option, quiet_option
-from .output import picture_options, show
+from .output import plot_options, show
 from .usage import MEASURE_THEN_CHECK
 
 if TYPE_CHECKING:
@@ -51,10 +51,10 @@ def _latency_ms(text: str) -> float | tuple[float, float]:
 
 
 def _loss(text: str) -> float:
-    share = quantity(text, SHARES)
-    if share is None:
-        raise click.BadParameter(f"{text!r} must be a share, such as 0.01 or 1%")
-    return share
+    fraction = quantity(text, SHARES)
+    if fraction is None:
+        raise click.BadParameter(f"{text!r} must be a fraction, such as 0.01 or 1%")
+    return fraction
 
 
 @click.command(
@@ -117,7 +117,7 @@ def _loss(text: str) -> float:
     "for_ms",
     type=_duration_ms,
     metavar="TIME",
-    help="Length of the fault, or a range LOW..HIGH. A leader stays away at least until it is "
+    help="Length of the fault, or a range LOW..HIGH. A leader stays down at least until it is "
     "replaced.  [default: 0 for overlap and restart-all, and 10s for the other faults]",
 )
 @click.option(
@@ -131,14 +131,14 @@ def _loss(text: str) -> float:
     "--loss",
     type=_loss,
     default="0",
-    metavar="SHARE",
-    help="Share of the packets between the servers to drop, such as 1%.",
+    metavar="FRACTION",
+    help="Fraction of the packets between the servers to drop, such as 1%.",
 )
 @click.option(
     "--stall-ms",
     type=lengths_ms,
     metavar="LOW..HIGH",
-    help="Pause the leader for this long, and report which pauses cost it the leadership.",
+    help="Pause the leader for this long, and report which pauses cause a leader change.",
 )
 @click.option(
     "-p",
@@ -168,17 +168,17 @@ def _loss(text: str) -> float:
     help="Maximum number of failovers of each variant with --until.  [default: 1000]",
 )
 @band_option
-@heading("Limits")
+@heading("Thresholds")
 @click.option(
     "--check",
     "is_gate",
     is_flag=True,
-    help="Exit with 3 if a later variant is clearly worse than the first, as `check` decides. A "
-    "certain breach ends the measurement.",
+    help="Exit with 3 if a later variant is clearly worse than the first, as `check` decides. The "
+    "measurement stops early once a breach is certain.",
 )
 @click.option(
     "--threshold",
-    "limits",
+    "thresholds",
     metavar="'METRIC LIMIT'",
     multiple=True,
     help="A threshold for --check, such as 'rate.censored <= 0'. Repeatable.",
@@ -186,7 +186,8 @@ def _loss(text: str) -> float:
 @click.option(
     "--strict",
     is_flag=True,
-    help="Exit with 4 if a threshold is unchecked, or if a sample could not have shown a doubling.",
+    help="Exit with 4 if a threshold is unchecked, or if a sample is too small to detect a "
+    "doubling.",
 )
 @heading(OUTPUT_SECTION)
 @click.option(
@@ -204,7 +205,7 @@ def _loss(text: str) -> float:
     metavar="FOLDER",
     help="Keep the servers' logs, and the history of each cluster.",
 )
-@picture_options
+@plot_options
 @format_option(*FORMATS)
 @quiet_option
 @progress_option
@@ -215,25 +216,25 @@ def command(
     vary: tuple[str, ...],
     band: float,
     is_gate: bool,
-    limits: tuple[str, ...],
+    thresholds: tuple[str, ...],
     strict: bool,
     **options: Any,
 ) -> None:
     """Start a real cluster on loopback, remove its leader repeatedly, and time the failovers.
 
     SYSTEM is etcd, nats, pysyncobj or a system file, which `raftfast init --measure` writes. The
-    commands in a system file run with your rights, so use only files that you trust.
+    commands in a system file run with your privileges, so use only files that you trust.
 
-    Several systems, or the values of -L, are measured at the same time in clusters of their own,
-    and are compared with the first. No server is left running, even if raftfast is killed.
+    Several systems, or the values of -L, are measured at the same time in separate clusters, and
+    are compared with the first. No server is left running, even if raftfast is killed.
 
     \b
     kill         kill the leader, and restart it later
-    freeze       stop the leader, and restart it later
-    pause        stop the leader, and resume it later
+    freeze       suspend the leader, and restart it later
+    pause        suspend the leader, and resume it later
     start        start all servers with empty folders
     restart      restart a follower; only its links get the latency
-    overlap      kill the next leader before the last one is back
+    overlap      kill the next leader before the previous one is back
     restart-all  restart all servers with their data
     isolate      cut off the leader
     outage       cut all links, and time the election after the repair
@@ -249,7 +250,7 @@ def command(
 
     if is_given("band") and len(systems) == 1 and not vary:
         raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--band")
-    if (limits or strict) and not is_gate:
+    if (thresholds or strict) and not is_gate:
         raise InputError(
             f"needs --check and two variants; otherwise, {MEASURE_THEN_CHECK}",
             key="--strict" if strict else "--threshold",
@@ -263,7 +264,7 @@ def command(
         "vary": lists,
         "band": band / 100,
         "check": is_gate,
-        "thresholds": limits,
+        "thresholds": thresholds,
         "strict": strict and options["suite"],
     }
     is_partial = False
@@ -277,10 +278,10 @@ def command(
         _show_suite(measured, is_gate)
     else:
         variants = measured if isinstance(measured, tuple) else (measured,)
-        rules = None
+        check_options = None
         if is_gate and not is_partial:
-            rules = {"thresholds": limits, "strict": strict}
-        _show_fault(variants, band / 100, is_partial, rules)
+            check_options = {"thresholds": thresholds, "strict": strict}
+        _show_fault(variants, band / 100, is_partial, check_options)
     if is_partial:
         raise KeyboardInterrupt
 
@@ -292,7 +293,7 @@ def _show_suite(result: SuiteResult, is_gate: bool) -> None:
     if result.is_interrupted:
         return
     if is_gate:
-        _end_gate(result.exit_code, result.breached)
+        _exit_if_failed(result.exit_code, result.breached)
         return
     for fault in result.faults.values():
         if fault.error:
@@ -300,7 +301,10 @@ def _show_suite(result: SuiteResult, is_gate: bool) -> None:
 
 
 def _show_fault(
-    variants: Sequence[Failovers], band: float, is_partial: bool, rules: dict[str, Any] | None
+    variants: Sequence[Failovers],
+    band: float,
+    is_partial: bool,
+    check_options: dict[str, Any] | None,
 ) -> None:
     from ..checks.api import check
     from ..comparisons.api import compare
@@ -310,15 +314,15 @@ def _show_fault(
         show(FailoversReport(variants[0], is_partial))
         return
     verdict = None
-    if rules:
-        verdict = check(measured=variants[1:], against=variants[0], **rules)
+    if check_options:
+        verdict = check(measured=variants[1:], against=variants[0], **check_options)
     compared = compare(*variants, band=band)
     show(VariantsReport(compared, variants, is_partial, verdict))
     if verdict is not None:
-        _end_gate(verdict.exit_code, [result.metric for result in verdict.breaches])
+        _exit_if_failed(verdict.exit_code, [result.metric for result in verdict.breaches])
 
 
-def _end_gate(exit_code: int, breached: Sequence[str]) -> None:
+def _exit_if_failed(exit_code: int, breached: Sequence[str]) -> None:
     if exit_code:
         names = ", ".join(dict.fromkeys(breached))
         tell(f"breached: {names}" if names else "the check is incomplete")

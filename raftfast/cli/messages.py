@@ -38,7 +38,7 @@ def advise_readings() -> None:
     already_reported = context.meta.get(_READINGS_REPORTED, 0)
     new = all_readings[already_reported:]
     if context.command.name == "tune":
-        # A cluster has many files, in which no column or unit must be guessed.
+        # Be brief, because a cluster has many files, and no column or unit has to be guessed.
         advise_once(in_brief(new))
     elif context.command.name == "history" and len(new) > 1:
         advise_once([str(as_one(new))])

@@ -25,7 +25,7 @@ from ..errors import InputError
 
 _DURATION_S_MAX = 1e9
 _RANGE = re.compile(r"(.+?)(?:\.\.|\s*-\s*)(.+)")
-_LIKE_A_STALL = "node.process_ms"
+_TIME_DISTRIBUTION_KEY = "node.process_ms"
 """A key whose value is a distribution of times, so that -p's notation for units can be used."""
 
 
@@ -38,7 +38,7 @@ class _OutputFile(click.Path):
 
 
 OUTPUT = _OutputFile(dir_okay=False, readable=False)
-"""The type of an option that names a file to write. The command then refuses to read that file."""
+"""The type of an option that names a file to write. The command rejects that file as an input."""
 
 
 class Format(click.Choice):  # type: ignore[type-arg]
@@ -55,8 +55,7 @@ def quantity(text: str, units: Mapping[str, float], bare: float | None = 1.0) ->
 
 
 def whole(low: int, high: int) -> Callable[[str], int]:
-    """Return a parser for an integer from `low` to `high`, which may also be written as 1e6 or
-    10k."""
+    """Return a parser for an integer from `low` to `high`. It also accepts 1e6 and 10k."""
 
     def convert(text: str) -> int:
         from decimal import Decimal, InvalidOperation
@@ -72,8 +71,8 @@ def whole(low: int, high: int) -> Callable[[str], int]:
                 return int(number)
         except InvalidOperation:
             pass
-        wanted = f"a whole number from {low} to {high}, such as 100, 1_000 or 1e6"
-        raise click.BadParameter(f"{text!r} must be {wanted}")
+        expected = f"a whole number from {low} to {high}, such as 100, 1_000 or 1e6"
+        raise click.BadParameter(f"{text!r} must be {expected}")
 
     return convert
 
@@ -83,8 +82,8 @@ def seconds(text: str) -> float:
     value_ms = quantity(text, TIMES_MS, bare=1000.0) or 0.0
     value = value_ms / 1000
     if not 0 < value <= _DURATION_S_MAX:
-        wanted = "above 0 and at most 1e9 seconds, such as 500ms, 30s, 2m or 30"
-        raise click.BadParameter(f"{text!r} must be {wanted}")
+        expected = "above 0 and at most 1e9 seconds, such as 500ms, 30s, 2m or 30"
+        raise click.BadParameter(f"{text!r} must be {expected}")
     return value
 
 
@@ -108,23 +107,24 @@ def rate_or_zero(text: str) -> float:
 
 
 def lengths_ms(text: str) -> tuple[float, float]:
-    """Parse a range of times such as 200..2000 or 0.2s..2s, and return both ends in
-    milliseconds."""
+    """Parse a range of times such as 200..2000 or 0.2s..2s, and return both ends in ms."""
     match = _RANGE.fullmatch(text.strip())
-    typed_ends = match.groups() if match else (text, text)
-    ends = with_common_unit(*typed_ends)
-    for end in ends:
-        number_and_unit = split(end)
+    typed_bounds = match.groups() if match else (text, text)
+    bounds = with_common_unit(*typed_bounds)
+    for bound in bounds:
+        number_and_unit = split(bound)
         if number_and_unit is None:
             continue
         number, _ = number_and_unit
         if problem := ambiguous(number):
             raise click.BadParameter(f"{text!r}: {number} {problem}")
-    low, high = (quantity(end, TIMES_MS) for end in ends)
+    low, high = (quantity(bound, TIMES_MS) for bound in bounds)
     if low is None or not high or low < 0 or high < 0:
         raise click.BadParameter(f"{text!r} must be milliseconds, such as 500, 200..2000 or 1s..5s")
     if low > high:
-        raise click.BadParameter(f"{text!r} must begin with the shorter time: {ends[1]}..{ends[0]}")
+        raise click.BadParameter(
+            f"{text!r} must begin with the shorter time: {bounds[1]}..{bounds[0]}"
+        )
     return low, high
 
 
@@ -150,8 +150,8 @@ def stall_lengths(text: str) -> tuple[float, float] | dict[str, Any]:
     from ..scenarios.layers import from_overrides
 
     try:
-        (layer,) = from_overrides([f"{_LIKE_A_STALL}={text}"])
-        table: Any = layer.values[_LIKE_A_STALL]
+        (layer,) = from_overrides([f"{_TIME_DISTRIBUTION_KEY}={text}"])
+        table: Any = layer.values[_TIME_DISTRIBUTION_KEY]
         parse_distribution(table, Origin(None), Path())
     except InputError as error:
         raise click.BadParameter(f"{text!r}: {error.problem}") from None

@@ -16,10 +16,10 @@ from .invocation import asked, divert_prints
 from .messages import advise
 from .option_types import OUTPUT, percentage, rate
 from .options import RunOptions, examples, per_month, run_options, stall_options
-from .output import output_option, picture_options, show
+from .output import output_option, plot_options, show
 from .scenario_options import (
     ScenarioSource,
-    formulas_of,
+    find_formulas,
     keys_option,
     parse_axes,
     preset_option,
@@ -82,7 +82,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     "lists",
     metavar="KEY=A,B,...",
     multiple=True,
-    help="Rank in an environment for each of these values. Repeat it for all combinations.",
+    help="Add an environment for each of these values. Repeat it for all combinations.",
 )
 @click.option(
     "--suite",
@@ -107,7 +107,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     metavar="METRIC",
     default="failover_tail_ms",
     show_default=True,
-    help="Rank by failover_tail_ms (mean of the slowest tenth), failover_ms or failover_p99_ms.",
+    help="Rank by failover_tail_ms (mean of the slowest 10 %), failover_ms or failover_p99_ms.",
 )
 @click.option(
     "--band",
@@ -120,7 +120,7 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
 @click.option(
     "--no-verify",
     is_flag=True,
-    help="Do not check the winner by plain runs and under lasting faults.",
+    help="Do not verify the winner with a full simulation and under lasting faults.",
 )
 @preset_option("Start from this preset, instead of the one that the file names.")
 @keys_option("Set a scenario key, such as cluster.nodes=7. Repeatable.")
@@ -132,8 +132,8 @@ _OPTIONS = {"by": "--by", "strategy": "--strategy"}
     help="Save the winner as a scenario file, for the first environment.",
 )
 @output_option
-@picture_options
-@partial(run_options, trials_help="Number of crashes behind each figure.  [default: 4000]")
+@plot_options
+@partial(run_options, trials_help="Number of crashes for each estimate.  [default: 4000]")
 def command(
     word: str | None,
     strategy: tuple[str, ...],
@@ -148,7 +148,7 @@ def command(
     preset: str | None,
     overrides: tuple[str, ...],
     save: str | None,
-    settings: RunOptions,
+    run_args: RunOptions,
     **options: Any,
 ) -> None:
     """Rank timeout strategies by how fast they replace a crashed leader.
@@ -170,7 +170,7 @@ def command(
     if save is not None:
         check_name(save, (".toml",), "--save")
     divert_prints()
-    formulas = formulas_of(strategy, overrides, [word])
+    formulas = find_formulas(strategy, overrides, [word])
     bounds, stepped = _bounds(ranges, formulas)
     common = ScenarioSource(None, preset, tuple(with_parameters(overrides, formulas)))
     axes = parse_axes(stepped, lists, preset or word, formulas)
@@ -179,10 +179,10 @@ def command(
         options["stalls"] = "own"
     else:
         options["stalls"] = (stalls or 1.0, stall_ms)
-    if settings.trials:
-        options["trials"] = settings.trials
+    if run_args.trials:
+        options["trials"] = run_args.trials
     try:
-        # Fits differ a hundredfold in their duration, so their number does not tell the time left.
+        # Show no time estimate, because the durations of fits vary a hundredfold.
         with reporting(0, "fits", may_end_early=True) as progress:
             board = rank(
                 base,
@@ -193,24 +193,24 @@ def command(
                 crashes_per_month=per_month(crashes),
                 band=band / 100,
                 verify=not no_verify,
-                seed=settings.seed,
-                jobs=settings.jobs,
+                seed=run_args.seed,
+                jobs=run_args.jobs,
                 progress=progress,
-                on_estimate=None if asked("quiet") else _announce,
+                on_estimate=None if asked("quiet") else _report_estimate,
                 **options,
             )
     except RankingInterrupted as interrupt:
-        _write(interrupt.leaderboard, settings)
+        _write(interrupt.leaderboard, run_args)
         raise KeyboardInterrupt from None
     except InputError as error:
         option = _OPTIONS.get(error.key or "")
         if error.source is None and option:
             raise InputError(error.problem, key=option) from None
         raise
-    _write(board, settings, save)
+    _write(board, run_args, save)
 
 
-def _announce(seconds: float) -> None:
+def _report_estimate(seconds: float) -> None:
     advise(f"a class is slower than a formula; expect roughly {duration(seconds)}")
 
 
@@ -224,11 +224,11 @@ def _bounds(
     bounds = {}
     stepped = []
     for text in ranges:
-        name, _, ends = text.partition("=")
-        if ":" in ends:
+        name, _, range_text = text.partition("=")
+        if ":" in range_text:
             stepped.append(text)
         else:
-            key, low_and_high = parse_ends(f"{searched_key(name, strategies)}={ends}")
+            key, low_and_high = parse_ends(f"{searched_key(name, strategies)}={range_text}")
             bounds[key] = low_and_high
     return bounds, stepped
 
@@ -260,12 +260,12 @@ def _environments(
     return scenarios[0], environments
 
 
-def _write(board: Leaderboard, settings: RunOptions, save: str | None = None) -> None:
+def _write(board: Leaderboard, run_args: RunOptions, save: str | None = None) -> None:
     """Print the ranking, and write its files."""
     from ..ranking.report import LeaderboardReport
     from ..ranking.saved_winner import winner_file
 
-    show(LeaderboardReport(board), settings.trials, board.to_dict()["seed"])
+    show(LeaderboardReport(board), run_args.trials, board.to_dict()["seed"])
     if save is not None:
         if not board.standings[0].place:
             problem = "no strategy is ranked, so there is no winner to save"

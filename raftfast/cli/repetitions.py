@@ -1,4 +1,4 @@
-"""Makes sure that no value of a repeated option is dropped in silence."""
+"""Ensures that no value of a repeated option is silently dropped."""
 
 from __future__ import annotations
 
@@ -8,27 +8,27 @@ from contextlib import suppress
 import click
 
 from ..errors import InputError
-from .invocation import CHECKED_EACH, values_of
+from .invocation import CHECKED_EACH, option_values
 
 _SUBJECTS = ("against", "fault", "who")
-"""The options that decide what a gate judges, and that cannot have two values in one verdict."""
+"""The options that select what is checked. A single verdict cannot cover two of their values."""
 _LIST_FORMS = {"--per": "--per A,B", "--metrics": "--metrics A,B", "-c": "-c A,B"}
 
 
 def warnings(command: click.Command, words: Sequence[str]) -> Iterator[str]:
-    """Yield a warning for each option, and each key of -p, of which only the last value counts."""
-    values = values_of(command, words)
+    """Yield a warning for each repeated option or -p key whose earlier values are ignored."""
+    values = option_values(command, words)
     is_gate = command.name == "check" or "--check" in words
     for param in command.params:
-        given = values.get(param.name or "", [])
-        if len(given) < 2:
+        param_values = values.get(param.name or "", [])
+        if len(param_values) < 2:
             continue
         option = param.opts[0]
         if is_gate and param.name in _SUBJECTS:
             raise InputError("is given twice; run the command once for each value", key=option)
         takes_every_value = param.multiple or (is_gate and param.name in CHECKED_EACH)
         if param.name == "overrides":
-            for key in _repeated(given):
+            for key in _repeated_keys(param_values):
                 yield f"only the last -p {key} counts"
         elif not takes_every_value:
             form = _LIST_FORMS.get(option)
@@ -40,7 +40,7 @@ def warnings(command: click.Command, words: Sequence[str]) -> Iterator[str]:
             yield warning
 
 
-def _repeated(overrides: Sequence[str]) -> list[str]:
+def _repeated_keys(overrides: Sequence[str]) -> list[str]:
     from ..scenarios.settings import whole_key
 
     keys = []

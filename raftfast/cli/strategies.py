@@ -26,18 +26,18 @@ if TYPE_CHECKING:
 
 _NAME_WIDTH = 21
 _BLANK = Lines([""], indent=0)
-_CONDITIONS = (
-    "The figures are the average failover time and the rate of needless elections, for five "
+_COST_NOTE = (
+    "The values are the average failover time and the rate of needless elections, for five "
     "servers with election_ms = [1000, 2000] whose leader stalls once a day for 0.2 to 5 s."
 )
-_OWN = (
+_CUSTOM_STRATEGY_HELP = (
     "To try your own strategy, give a formula, such as --strategy 'low_ms + step*server + 5*u' -p "
     "timeouts.parameters.step=20. It can use server, nodes, campaigning, lost (campaigns lost in a "
     "row), low_ms, high_ms, u (random, from 0 to 1), uniform_ms, now_ms, term, previous_ms, "
     "campaign_ms, gap_ms, priority and rtt_ms. --strategy FILE.py:Class loads a class whose method "
     "timeout_ms(draw) receives the same fields. To find the best strategy, run raftfast rank."
 )
-_MORE = "For the timers and voting rules of real systems, add --verbose."
+_VERBOSE_HINT = "For the timers and voting rules of real systems, add --verbose."
 _FIELDS = ("key", "value", "what", "who", "hurts", "toml")
 
 
@@ -81,10 +81,10 @@ def command(name: str | None, verbose: bool) -> None:
 
     def items(width: int | None) -> list[Item]:
         if name is not None:
-            return [_toml(named, entries)] if width else _pages(named, entries)
+            return [_toml(named, entries)] if width else _sections(named, entries)
         if width:
             return _list(named, entries if verbose else ())
-        return [_named_table(named), _table(entries), *_best()]
+        return [_named_table(named), _table(entries), *_pareto_table()]
 
     json = {
         "named": [{"name": name, **asdict(strategy)} for name, strategy in named.items()],
@@ -104,13 +104,13 @@ def _csv_rows(named: Named, entries: Sequence[CatalogEntry]) -> list[list[str]]:
 
 def _named_table(named: Named) -> Table:
     rows = [
-        [CodeText(name), _plain(strategy.what), _definition(strategy), strategy.source]
+        [CodeText(name), _strip_backticks(strategy.what), _definition(strategy), strategy.source]
         for name, strategy in named.items()
     ]
     return Table(["named strategy", "what it does", "definition", "source"], rows, range(4))
 
 
-def _plain(text: str) -> str:
+def _strip_backticks(text: str) -> str:
     return text.replace("`", "")
 
 
@@ -136,18 +136,20 @@ def _named_details(strategy: NamedStrategy) -> list[tuple[str, str]]:
     return [("Definition", f"{_definition(strategy)}."), ("Source", f"{strategy.source}.")]
 
 
-def _pages(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
+def _sections(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
     """Return a section for each named strategy and each rule."""
     items: list[Item] = []
     for name, strategy in named.items():
         details = _named_details(strategy)
-        items += _page(f"--strategy {name}", _plain(strategy.what), details, _selection(name))
+        items += _section(
+            f"--strategy {name}", _strip_backticks(strategy.what), details, _selection(name)
+        )
     for entry in entries:
-        items += _page(entry.name, entry.what, _details(entry), entry.toml)
+        items += _section(entry.name, entry.what, _details(entry), entry.toml)
     return items
 
 
-def _page(name: str, what: str, details: Sequence[tuple[str, str]], toml: str) -> list[Item]:
+def _section(name: str, what: str, details: Sequence[tuple[str, str]], toml: str) -> list[Item]:
     items: list[Item] = [Heading(CodeText(name)), what]
     for title, text in details:
         items += [Heading(title, 3), text]
@@ -165,46 +167,46 @@ def _list(named: Named, entries: Sequence[CatalogEntry]) -> list[Item]:
     """Return a list of the named strategies, followed by the given rules, grouped by key."""
 
     def table(rows: Iterable[tuple[str, str]]) -> Table:
-        cells = [(f"  {name}".ljust(_NAME_WIDTH), _plain(text)) for name, text in rows]
+        cells = [(f"  {name}".ljust(_NAME_WIDTH), _strip_backticks(text)) for name, text in rows]
         return Table([], cells, (0, 1), 1, is_prose=True)
 
     items: list[Item] = [Strong("Named strategies, for --strategy NAME")]
     items.append(table((name, strategy.what) for name, strategy in named.items()))
-    items += [_BLANK, _OWN, _BLANK]
+    items += [_BLANK, _CUSTOM_STRATEGY_HELP, _BLANK]
     for key, group in groupby(entries, key=lambda entry: entry.key):
         items += [Strong(key), table((entry.label, entry.what) for entry in group)]
     if entries:
-        items += [_BLANK, *_best()]
+        items += [_BLANK, *_pareto_table()]
     else:
-        items.append(Aside(_MORE))
+        items.append(Aside(_VERBOSE_HINT))
     return [*items, Aside("For the details of a strategy, run: raftfast strategies NAME")]
 
 
-def _best() -> list[Item]:
-    """Return a table of the rules that no other rule beats in any of the simulated networks."""
+def _pareto_table() -> list[Item]:
+    """Return a table of the rules that are not dominated in any of the simulated networks."""
     from ..comparisons.prices import beats
     from ..scenarios.strategy_catalog import costs
 
-    known = costs()
-    beaten = set()
-    for network in known.values():
+    costs_by_network = costs()
+    dominated = set()
+    for network in costs_by_network.values():
         for name, cost in network.items():
             if any(beats(other, cost) for other in network.values()):
-                beaten.add(name)
+                dominated.add(name)
 
     def cells(name: str) -> list[str]:
-        return [_cost(network[name]) for network in known.values()]
+        return [_cost(network[name]) for network in costs_by_network.values()]
 
     rows = []
-    first_network = next(iter(known.values()))
+    first_network = next(iter(costs_by_network.values()))
     for name in first_network:
-        if name not in beaten and name != "default":
+        if name not in dominated and name != "default":
             rows.append([name.rpartition(".")[2], *cells(name)])
     rows.append(["default, for comparison", *cells("default")])
     return [
         Strong("Rules that no other rule beats in both failover time and needless elections"),
-        Table(["", *known], rows),
-        _CONDITIONS,
+        Table(["", *costs_by_network], rows),
+        _COST_NOTE,
     ]
 
 
@@ -213,7 +215,7 @@ def _cost(cost: Sequence[float]) -> str:
 
 
 def _costs(entry: CatalogEntry) -> str:
-    """Return the cost of a strategy in each situation, beside the cost of the default."""
+    """Return the cost of a strategy in each network, beside the cost of the default."""
     from ..scenarios.strategy_catalog import costs
 
     parts = (
@@ -221,14 +223,14 @@ def _costs(entry: CatalogEntry) -> str:
         for place, cost in costs().items()
         if entry.name in cost
     )
-    return f"{'; '.join(parts) or 'not simulated yet'}. {_CONDITIONS}"
+    return f"{'; '.join(parts) or 'not simulated yet'}. {_COST_NOTE}"
 
 
 def _toml(named: Named, entries: Sequence[CatalogEntry]) -> Lines:
     """Return each strategy and each rule as lines of a scenario file, described in comments."""
     sections = []
     for name, strategy in named.items():
-        title = f"--strategy {name}: {_plain(strategy.what)}"
+        title = f"--strategy {name}: {_strip_backticks(strategy.what)}"
         sections.append((title, _named_details(strategy), _selection(name)))
     for entry in entries:
         sections.append((f"{entry.name}: {entry.what}", _details(entry), entry.toml))

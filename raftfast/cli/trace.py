@@ -14,7 +14,7 @@ from .help import LongCommand, heading
 from .messages import advise
 from .option_types import whole
 from .options import RunOptions, examples, run_options
-from .output import picture_options, show
+from .output import plot_options, show
 from .run import simulate
 from .scenario_options import ScenarioSource, scenario_options
 
@@ -51,8 +51,8 @@ def _trial(text: str) -> int | str:
 )
 @click.option("--summary", is_flag=True, help="Write a line for each term instead of each event.")
 @partial(run_options, formats=("text", *formats.FORMATS))
-@picture_options
-def command(source: ScenarioSource, settings: RunOptions, trial: int | str, summary: bool) -> None:
+@plot_options
+def command(source: ScenarioSource, run_args: RunOptions, trial: int | str, summary: bool) -> None:
     """Replay trial K of `raftfast run` with the same scenario and seed, event by event.
 
     With --trial worst, raftfast first runs all trials to find the one with the longest election. If
@@ -68,12 +68,12 @@ def command(source: ScenarioSource, settings: RunOptions, trial: int | str, summ
     from ..runs.traces.trace import trace
 
     if isinstance(trial, int):
-        transcript = trace(scenario, trial, settings.seed)
+        transcript = trace(scenario, trial, run_args.seed)
     else:
-        result = simulate(scenario, settings)
-        transcript = trace(scenario, result.worst_trial, settings.seed)
+        result = simulate(scenario, run_args)
+        transcript = trace(scenario, result.worst_trial, run_args.seed)
         transcript = replace(transcript, slowest_of=result.trials)
-    page = TraceReport(transcript)
-    show(TraceReport(transcript, summary), transcript.slowest_of, transcript.seed, page)
+    full_report = TraceReport(transcript)
+    show(TraceReport(transcript, summary), transcript.slowest_of, transcript.seed, full_report)
     if transcript.outcome["violations"]:
         raise RunError(f"safety violated in trial {transcript.trial}")

@@ -11,7 +11,7 @@ from .._util.command_lines import quoted
 from .._util.error_messages import close_name, hint
 
 _NAME = "raftfast"
-_NO_COMMANDS = {
+_COMMAND_HINTS = {
     "resume": f"to resume a sweep, run {_NAME} sweep RESULTS.db",
     "scenarios": f"`{_NAME} run --help` describes the built-in scenarios",
     "plot": "add --plot FILE.svg to run, compare, top, check, trace or tune",
@@ -19,27 +19,27 @@ _NO_COMMANDS = {
 }
 """Hints for words that users often mistake for commands."""
 MEASURE_THEN_CHECK = f"measure with -o new.csv, and then run {_NAME} check new.csv --against OLD"
-_TO_A_FILE = "redirect the output, as in --format json > FILE"
-_NO_OPTIONS = {
+_REDIRECT_HINT = "redirect the output, as in --format json > FILE"
+_OPTION_HINTS = {
     ("sweep", "--by"): f"did you mean {_NAME} top RESULTS.db --by COLUMN, after the sweep?",
     ("rank", "--scenario"): "a ranking always has stalls and crashes of the leader",
     ("init", "--scenario"): f"for a scenario file, run {_NAME} init PRESET -o FILE",
     ("init", "--sweep"): "a sweep file is the default",
-    ("check", "-o"): f"save a baseline with --save, or {_TO_A_FILE}",
-    ("tune", "-o"): f"save a scenario with --save, or {_TO_A_FILE}",
+    ("check", "-o"): f"save a baseline with --save, or {_REDIRECT_HINT}",
+    ("tune", "-o"): f"save a scenario with --save, or {_REDIRECT_HINT}",
     ("measure", "--against"): MEASURE_THEN_CHECK,
     ("measure", "--save"): "did you mean -o?",
     ("measure", "--nodes"): "did you mean --servers?",
 }
 """Hints for options that users expect because another command has them."""
-_FOR_SEVERAL = {
+_EXTRA_ARGUMENT_HINTS = {
     "run": f"for several scenarios, use {_NAME} compare",
     "sweep": "list values with commas and without spaces, as in -L preset=A,B",
     "rank": "give one preset, and write --strategy before each strategy",
     "check": f"check one at a time, or list them in the file that `{_NAME} init --check` writes",
 }
 """Hints for commands that were given more than one scenario."""
-_OTHER_WORDS = {
+_OPTION_SYNONYMS = {
     "--by": ("--sort", "--sort-by", "--order-by"),
     "--worst": ("--reverse", "--desc"),
     "--where": ("--filter",),
@@ -51,7 +51,7 @@ _OTHER_WORDS = {
     "--reference": ("--baseline", "--against"),
     "--limit": ("--top", "--count"),
 }
-"""What other tools call some options."""
+"""The names that other tools use for some options."""
 
 
 def line(error: click.UsageError, words: Sequence[str]) -> str:
@@ -65,14 +65,14 @@ def line(error: click.UsageError, words: Sequence[str]) -> str:
     return message
 
 
-def unknown_command(name: str, known: Sequence[str]) -> str:
+def unknown_command(name: str, commands: Sequence[str]) -> str:
     """Return the message for an unknown command, suggesting the command that was probably meant."""
-    if name in _NO_COMMANDS:
-        return f"{name}: unknown command; {_NO_COMMANDS[name]}"
-    otherwise = f"must be one of {', '.join(known)}"
+    if name in _COMMAND_HINTS:
+        return f"{name}: unknown command; {_COMMAND_HINTS[name]}"
+    otherwise = f"must be one of {', '.join(commands)}"
     if name.endswith(".toml"):
         otherwise = f"to simulate a file: {_NAME} run {quoted(name)}"
-    return f"{name}: unknown command; {hint(name, known, otherwise)}"
+    return f"{name}: unknown command; {hint(name, commands, otherwise)}"
 
 
 def long_dash(words: Sequence[str]) -> str | None:
@@ -101,8 +101,8 @@ def _problem(error: click.UsageError) -> str:
     if "extra argument" in message and error.ctx:
         if "=" in message:
             message += "; write -p before each KEY=VALUE"
-        elif error.ctx.command.name in _FOR_SEVERAL:
-            message += f"; {_FOR_SEVERAL[error.ctx.command.name]}"
+        elif error.ctx.command.name in _EXTRA_ARGUMENT_HINTS:
+            message += f"; {_EXTRA_ARGUMENT_HINTS[error.ctx.command.name]}"
     return message[:1].lower() + message[1:]
 
 
@@ -118,25 +118,25 @@ def _suggestion(error: click.NoSuchOption) -> str:
     """Suggest the scenario key or the option that the user probably meant by an unknown option."""
     params = error.ctx.command.params if error.ctx else []
     options = [param for param in params if isinstance(param, click.Option)]
-    known = [name for option in options for name in option.opts]
+    option_names = [name for option in options for name in option.opts]
     typed = "-o" if error.option_name in ("--out", "--output") else error.option_name
     command = error.ctx.command.name if error.ctx else None
-    if remedy := _NO_OPTIONS.get((command or "", typed)):
+    if remedy := _OPTION_HINTS.get((command or "", typed)):
         return f"; {remedy}"
-    if "-p" in known and (key := _key_for_option(error.option_name)):
+    if "-p" in option_names and (key := _matching_key(error.option_name)):
         return f"; did you mean -p {key}=VALUE?"
-    names = [name[2:] for name in known if name.startswith("--")]
+    names = [name[2:] for name in option_names if name.startswith("--")]
     if near := close_name(error.option_name.lstrip("-"), names):
         return f"; did you mean --{near}?"
-    for name, synonyms in _OTHER_WORDS.items():
-        if error.option_name in synonyms and name in known:
+    for name, synonyms in _OPTION_SYNONYMS.items():
+        if error.option_name in synonyms and name in option_names:
             return f"; did you mean {name}?"
     listed = ", ".join(_display_name(option) for option in options)
     return f"; the options are {listed}" if options else ""
 
 
-def _key_for_option(option: str) -> str | None:
-    """Return the setting or the scenario key for which an option's name is short."""
+def _matching_key(option: str) -> str | None:
+    """Return the setting or the scenario key that an option's name abbreviates."""
     from ..scenarios.schema import KEYS
     from ..scenarios.settings import known
     from ..scenarios.short_keys import key_among

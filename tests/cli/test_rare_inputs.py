@@ -1,4 +1,4 @@
-"""Unusual questions get their own answer, and unusual mistakes their own message."""
+"""Unusual command lines give the right output, and unusual mistakes a specific message."""
 
 import shlex
 import shutil
@@ -23,7 +23,7 @@ FILES = {
 }
 SWEEP = "sweep -n 20 -j 1 -L nodes=3,5"
 ETCD = "etcd -n 50"
-ANSWERS = {
+OUTPUTS = {
     "strategies slots --format md": "Definition",
     "run -n 5 --samples s.parquet": "5 trials",
     "run -n 5 -p formula=200": "strategy 200",
@@ -83,11 +83,11 @@ def prepared(tmp_path_factory):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("line", ANSWERS)
-def test_unusual_command_lines_give_the_expected_answer(prepared, tmp_path, rough_rates, line):
+@pytest.mark.parametrize("line", OUTPUTS)
+def test_unusual_command_lines_give_the_expected_output(prepared, tmp_path, rough_rates, line):
     done = raftfast(*shlex.split(line), cwd=shutil.copytree(prepared, tmp_path / "copy"))
     assert done.returncode == 0, done.stderr
-    assert ANSWERS[line] in " ".join(done.stdout.split()), done.stdout
+    assert OUTPUTS[line] in " ".join(done.stdout.split()), done.stdout
 
 
 @pytest.mark.parametrize("line", REFUSALS)

@@ -145,8 +145,8 @@ def test_the_options_of_measure_work_in_simulations(text, value):
 
 def test_python_takes_the_parameters_of_strategies():
     assert api.Scenario.of({"strategy": "slots", "share": 0.3}).parameters == {"share": 0.3}
-    own = api.Scenario.of(None).replace(strategy="low_ms + width*u", width=5)
-    assert own.replace(width=7).parameters == {"width": 7}
+    with_formula = api.Scenario.of(None).replace(strategy="low_ms + width*u", width=5)
+    assert with_formula.replace(width=7).parameters == {"width": 7}
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ FILES = {
     ".csv": "took;idle\n" + "\n".join(f"{n};{3 * n}" for n in range(200, 260)),
     ".log": "election_ms\n" + "\n".join(map(str, range(200, 260))),
 }
-OWN = "--servers 3 --latency-ms 1..3 -p 'election=[900, 1000]' -n 50"
+OVERRIDES = "--servers 3 --latency-ms 1..3 -p 'election=[900, 1000]' -n 50"
 FORMULA = "--strategy 'mine=low_ms + step*server' -p step=7"
 SWEEP = "sweep -L latency=1,9 -L nodes=3,5 -n 50 -o @.db"
 
@@ -48,14 +48,14 @@ def follow(tmp_path, monkeypatch, rough_rates):
 @pytest.mark.parametrize(
     "commands",
     [
-        f"run {OWN} {FORMULA} -- @.toml",
-        f"compare {OWN} -- @.toml consul",
-        f"compare {OWN} {FORMULA} -L loss=0,1%",
-        slow(f"compare etcd {OWN} --measured @.csv --column took"),
+        f"run {OVERRIDES} {FORMULA} -- @.toml",
+        f"compare {OVERRIDES} -- @.toml consul",
+        f"compare {OVERRIDES} {FORMULA} -L loss=0,1%",
+        slow(f"compare etcd {OVERRIDES} --measured @.csv --column took"),
         f"{SWEEP}; run --point 2 -p heartbeat=20 -- @.db",
         f"{SWEEP}; compare --by nodes --where 'latency<5' -- @.db",
         slow(f"{SWEEP}; top --plot @.svg --x nodes --format md -- @.db"),
-        slow(f"rank {OWN} {FORMULA} --fixed-parameters --no-verify -- @.toml"),
+        slow(f"rank {OVERRIDES} {FORMULA} --fixed-parameters --no-verify -- @.toml"),
     ],
 )
 def test_a_repeated_command_gives_the_same_result(follow, commands):
@@ -102,8 +102,8 @@ def test_a_system_file_can_be_measured_once_it_is_edited(follow, tmp_path):
 @pytest.mark.parametrize("system", ["paper", "etcd", "consul", "kafka", "jraft", "nats"])
 @pytest.mark.parametrize("strategy", ["slots", "escape", "mine=low_ms+9*server", "low_ms+90*u"])
 def test_the_command_for_a_fault_of_rank_repeats_the_scenario(system, strategy):
-    own = Scenario.preset(system).replace(nodes=3, persist=2, trials=20, **{"election.ratio": 3})
-    scenario = own.with_strategy(strategy).replace(scale=1.2)
+    base = Scenario.preset(system).replace(nodes=3, persist=2, trials=20, **{"election.ratio": 3})
+    scenario = base.with_strategy(strategy).replace(scale=1.2)
     done = raftfast(*run_command(scenario)[1:], "--json")
     assert simulate(scenario).digest in done.stdout, done.stderr
 

@@ -117,8 +117,8 @@ def test_a_preset_can_be_the_first_argument_and_json_is_a_format():
     assert command_line("trace", "etcd-3.5", "--trial", "0").stdout.startswith("'etcd-3.5'")
     assert command_line("sweep", "paper", "-L", "cluster.nodes=3,5", "-n", "9").returncode == 0
     switches = [("protocol.pre_vote", "true", "on"), ("protocol.check_quorum", "off", "false")]
-    for key, other, own in [*switches, ("network.ordered", "on", "true")]:
-        assert digest("-p", f"{key}={other}") == digest("-p", f"{key}={own}")
+    for key, other, canonical in [*switches, ("network.ordered", "on", "true")]:
+        assert digest("-p", f"{key}={other}") == digest("-p", f"{key}={canonical}")
 
 
 def test_a_file_may_be_named_like_the_label_of_a_preset(tmp_path):

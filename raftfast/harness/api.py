@@ -21,7 +21,7 @@ from ..comparisons.failovers import Failovers
 from ..comparisons.metric_rows import BAND
 from ..comparisons.result import check_options
 from ..errors import InputError, Interrupted, RunError
-from .arguments import PROCESSES_MAX, method_of, sizes_of, variants_of, whole, with_network
+from .arguments import PROCESSES_MAX, build_method, load_variants, round_sizes, whole, with_network
 from .cluster import SafetyError
 from .session import Session, WorseVariantError, unmeasured
 from .suite import CLUSTERS, SuiteRun
@@ -76,30 +76,30 @@ def measure(
 
     Args:
         *systems: Paths of system files, or "etcd", "nats" or "pysyncobj". Several systems are
-            measured at the same time, each in clusters of its own.
+            measured at the same time, each in separate clusters.
         trials: The number of failovers of each variant. The default is 50, or 20 for the first
             round of `until`. With `suite`, it is the size of each fault's rounds.
         servers: The number of servers in a cluster.
         clusters: The number of clusters of each variant that run side by side. The default is 1, or
             8 with `suite`.
-        fault: "kill" (the default) kills the leader. "freeze" stops it, and restarts it once there
-            is a new leader. "pause" stops it, and resumes it then. "start" measures cold starts.
-            "isolate" cuts off the leader. "outage" cuts all links, and times the election after the
-            repair. "overlap" kills the next leader before the last one is back. "restart-all"
-            restarts all servers with their data. "cut" drops the link between the leader and a
-            follower, "rejoin" cuts off a follower, and "restart" restarts a follower behind slow
-            links; their result is whether the leader changed.
+        fault: "kill" (the default) kills the leader. "freeze" suspends it, and restarts it once
+            there is a new leader. "pause" is similar, but resumes the leader instead. "start"
+            measures cold starts. "isolate" cuts off the leader. "outage" cuts all links, and times
+            the election after the repair. "overlap" kills the next leader before the previous one
+            is back. "restart-all" restarts all servers with their data. "cut" drops the link
+            between the leader and a follower, "rejoin" cuts off a follower, and "restart" restarts
+            a follower behind slow links; their result is whether the leader changed.
         who: If "follower", then "kill", "freeze" and "pause" hit a follower, and the result is
             whether the leader changed.
         for_ms: How long the fault lasts, or a range from which each fault draws its length. A
-            leader stays away at least until it is replaced. The default is 0 for "overlap" and
+            leader stays down at least until it is replaced. The default is 0 for "overlap" and
             "restart-all", and 10 s for the other faults.
         latency_ms: The one-way delay between the servers, or its range. For "restart", each fault
             draws one delay for the links of its follower. Latency, loss and cut links need Linux
             with user namespaces.
         loss: The fraction of the packets between the servers that is dropped.
         stall_ms: The shortest and the longest time for which to pause the leader. The result then
-            shows which pauses cost it the leadership.
+            shows which pauses cause a leader change.
         variables: Values for the variables of the system files, or for settle_s, limit_s,
             hold_ms and probe_ms.
         vary: Several values for some variables. Each combination is a variant.
@@ -129,9 +129,9 @@ def measure(
 
     Raises:
         InputError: An argument or a system file is invalid, or a program is not installed.
-        RunError: A server ended or did not print what its system file says, two servers led in one
-            term, the leader outlasted an outage, or namespaces are refused. The notes of the
-            exception show the servers' lines.
+        RunError: A server exited or did not print the lines that its system file describes, two
+            servers led in one term, the leader outlasted an outage, or namespaces are not
+            permitted. The exception's notes show the servers' log lines.
         Interrupted: Ctrl-C was pressed. The attribute `measured` holds the finished rows.
 
     Example:
@@ -143,8 +143,8 @@ def measure(
         raise InputError("needs Linux or macOS; Windows is not supported", key="measure")
     check_options(band, "holm", until)
     with declared_output("--output", output):
-        named = variants_of(systems, variables or {}, vary or {})
-    rules = _rules(len(named), suite, check, thresholds, strict)
+        systems_by_name = load_variants(systems, variables or {}, vary or {})
+    rules = _gate_rules(len(systems_by_name), suite, check, thresholds, strict)
     if suite:
         other_band = None if band == BAND else band
         options = {
@@ -159,25 +159,28 @@ def measure(
             "--band": other_band,
         }
         refuse_given("does not apply to --suite, which has its own faults and rounds", **options)
-    sizes = sizes_of(trials, until, max_trials, len(named))
-    method = with_network(method_of(servers, fault, who, for_ms, stall_ms), latency_ms, loss)
-    hold_ms = next(iter(named.values())).hold_ms
-    write_ms = max(system.write_ms for system in named.values())
+    sizes = round_sizes(trials, until, max_trials, len(systems_by_name))
+    method = with_network(build_method(servers, fault, who, for_ms, stall_ms), latency_ms, loss)
+    hold_ms = next(iter(systems_by_name.values())).hold_ms
+    write_ms = max(system.write_ms for system in systems_by_name.values())
     method = msgspec.structs.replace(method, looks=len(sizes), hold_ms=hold_ms, write_ms=write_ms)
     if clusters is None:
-        clusters = max(1, min(CLUSTERS, PROCESSES_MAX // (servers * len(named)))) if suite else 1
+        clusters_max = PROCESSES_MAX // (servers * len(systems_by_name))
+        clusters = max(1, min(CLUSTERS, clusters_max)) if suite else 1
     clusters = min(whole(clusters, "--clusters", 1), sizes[-1])
-    if (count := servers * clusters * len(named)) > PROCESSES_MAX:
+    if (count := servers * clusters * len(systems_by_name)) > PROCESSES_MAX:
         problem = f"would start {count:,} servers; must be at most {PROCESSES_MAX}"
         raise InputError(problem, key="--clusters")
     folder = None if logs is None else Path(logs).absolute()
     try:
-        variants = unmeasured(named, method)
+        variants = unmeasured(systems_by_name, method)
         if suite:
             words = _command(systems, variables or {}, vary or {}, servers, clusters)
             result = SuiteResult(variants, rules, words)
-            return _run_suite(SuiteRun(result, named, clusters, trials, output, folder, progress))
-        session = Session(named, variants, clusters)
+            return _run_suite(
+                SuiteRun(result, systems_by_name, clusters, trials, output, folder, progress)
+            )
+        session = Session(systems_by_name, variants, clusters)
         _run_fault(session, sizes, band, rules, output, folder, progress)
     except OSError as error:
         if error.errno != errno.EMFILE:
@@ -187,7 +190,9 @@ def measure(
     return session.measured if vary or len(systems) > 1 else session.measured[0]
 
 
-def _rules(variants: int, suite: bool, check: bool, thresholds: Any, strict: bool) -> GateRules:
+def _gate_rules(
+    variants: int, suite: bool, check: bool, thresholds: Any, strict: bool
+) -> GateRules:
     if (check or thresholds) and variants < 2:
         raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--check")
     if thresholds and not (check or suite):
@@ -243,12 +248,13 @@ def _run_fault(
     logs: Path | None,
     progress: Progress | None,
 ) -> None:
+    is_enough = rules.has_certain_breach if rules.stops else None
     try:
-        # The file outlasts the threads that write to it.
+        # Open the file first, so that it outlives the threads that write to it.
         with writing(output, session.measured) as record, session:
             session.start(record, logs)
             for size in sizes:
-                if not session.collect(size, progress, rules.is_lost if rules.stops else None):
+                if not session.collect(size, progress, is_enough):
                     break
                 if size < sizes[-1] and is_decided(session.measured, band):
                     break
@@ -257,9 +263,9 @@ def _run_fault(
             raise
         raise MeasurementInterrupted(session.measured) from None
     except WorseVariantError as error:
-        # A safety violation has an exit code of its own, unless it is what the fault looks for.
-        is_sought = session.measured[0].method.fault == "restart-all"
-        if rules.stops and (is_sought or not isinstance(error.cause, SafetyError)):
+        # A safety violation keeps its own exit code, unless the fault is designed to provoke one.
+        tests_safety = session.measured[0].method.fault == "restart-all"
+        if rules.stops and (tests_safety or not isinstance(error.cause, SafetyError)):
             error.exit_code = EXIT_BREACHED
         raise
 

@@ -24,10 +24,10 @@ FIRST_LOOK = 20
 MAX_TRIALS = 1000
 PROCESSES_MAX = 300
 _FOR_MS = 10_000.0
-"""The default length of a fault that no election ends. It exceeds most election timeouts."""
+"""The default length of a fault that is not ended by an election. It exceeds most timeouts."""
 
 
-def variants_of(
+def load_variants(
     systems: Sequence[FilePath], variables: Mapping[str, object], vary: Mapping[str, Any]
 ) -> dict[str, System]:
     if not systems:
@@ -42,11 +42,11 @@ def variants_of(
     names = []
     loaded = []
     for system, *values in itertools.product(systems, *vary.values()):
-        own = dict(zip(vary, values, strict=True))
-        parts = [os.fspath(system)] if len(systems) > 1 or not own else []
-        parts += (f"{name}={value}" for name, value in own.items())
+        varied = dict(zip(vary, values, strict=True))
+        parts = [os.fspath(system)] if len(systems) > 1 or not varied else []
+        parts += (f"{name}={value}" for name, value in varied.items())
         names.append(" ".join(parts))
-        loaded.append(System.load(system, {**variables, **own}))
+        loaded.append(System.load(system, {**variables, **varied}))
     if len(set(names)) < len(names):
         names = [f"{name} ({number})" for number, name in enumerate(names, 1)]
     if len({system.hold_ms for system in loaded}) > 1:
@@ -54,20 +54,22 @@ def variants_of(
     return dict(zip(names, loaded, strict=True))
 
 
-def sizes_of(trials: int | None, until: str | None, most: int | None, variants: int) -> list[int]:
+def round_sizes(
+    trials: int | None, until: str | None, max_trials: int | None, variants: int
+) -> list[int]:
     if until is None:
-        if most is not None:
+        if max_trials is not None:
             raise InputError("needs --until decided", key="--max-trials")
         return [whole(TRIALS if trials is None else trials, "--trials", 1)]
     if variants < 2:
         raise InputError("needs two variants: add another system, or -L NAME=A,B", key="--until")
     if trials is None:
-        trials = FIRST_LOOK if most is None else min(FIRST_LOOK, most)
+        trials = FIRST_LOOK if max_trials is None else min(FIRST_LOOK, max_trials)
     first = whole(trials, "--trials", 1)
-    return looks(first, max(MAX_TRIALS, first) if most is None else most)
+    return looks(first, max(MAX_TRIALS, first) if max_trials is None else max_trials)
 
 
-def method_of(
+def build_method(
     servers: int, fault: str | None, who: str | None, for_ms: Any, stall_ms: Any
 ) -> Method:
     fault = fault or ("kill" if stall_ms is None else "pause")
@@ -103,8 +105,8 @@ def method_of(
 def with_network(method: Method, latency_ms: object, loss: object) -> Method:
     if not isinstance(loss, int | float) or not 0 <= loss < 1:
         raise Origin("--loss").wrong(loss, "must be a fraction from 0 to below 1, such as 0.01")
-    ends_ms = _range_ms(latency_ms, "--latency-ms") if latency_ms else None
-    method = msgspec.structs.replace(method, latency_ms=ends_ms, loss=float(loss))
+    range_ms = _range_ms(latency_ms, "--latency-ms") if latency_ms else None
+    method = msgspec.structs.replace(method, latency_ms=range_ms, loss=float(loss))
     if method.needs_switch and not 1 < (method.servers or 0) <= SERVERS_MAX:
         problem = f"must be from 2 to {SERVERS_MAX} with latency, loss or cut links"
         raise Origin("--servers").wrong(method.servers, problem)
@@ -112,14 +114,14 @@ def with_network(method: Method, latency_ms: object, loss: object) -> Method:
 
 
 def _range_ms(value: Any, key: str) -> tuple[float, float]:
-    ends = value if isinstance(value, tuple | list) else (value, value)
-    is_pair = len(ends) == 2 and all(hasattr(end, "__float__") for end in ends)
-    if not is_pair or not 0 <= ends[0] <= ends[1] <= MS_MAX or not ends[1]:
+    bounds = value if isinstance(value, tuple | list) else (value, value)
+    is_pair = len(bounds) == 2 and all(hasattr(bound, "__float__") for bound in bounds)
+    if not is_pair or not 0 <= bounds[0] <= bounds[1] <= MS_MAX or not bounds[1]:
         raise Origin(key).wrong(value, "must be above 0 ms, with the shortest time first")
-    return float(ends[0]), float(ends[1])
+    return float(bounds[0]), float(bounds[1])
 
 
-def whole(value: Any, key: str, least: int) -> int:
-    if not hasattr(value, "__index__") or value < least:
-        raise Origin(key).wrong(value, f"must be a whole number, at least {least}")
+def whole(value: Any, key: str, minimum: int) -> int:
+    if not hasattr(value, "__index__") or value < minimum:
+        raise Origin(key).wrong(value, f"must be a whole number, at least {minimum}")
     return int(value)

@@ -12,7 +12,7 @@ AT_ONCE_S = 0.02
 
 
 class EntryKind(StrEnum):
-    """The kinds of entries. The history in a folder of logs has their names in lower case."""
+    """The kinds of entries. The history files of --logs use these names in lower case."""
 
     LEADS = auto()  # A server matched the pattern `leads`.
     FOLLOWS = auto()  # A server matched the pattern `follows`.
@@ -50,7 +50,7 @@ class Claim:
 
     Attributes:
         follows_s: The times at which the same server has since reported another role.
-        is_hit: Whether a fault has since given the server a reason to be silent.
+        is_hit: Whether a later fault may explain the server's silence.
         repeated_s: When the server last repeated the claim.
     """
 
@@ -73,7 +73,7 @@ class Claim:
 
 @dataclass
 class Episode:
-    """The claims from one act of the harness until the next. `old` led at the time of the act."""
+    """The claims between two harness actions. `old` was the leader when the first one happened."""
 
     act: HistoryEntry
     old: Claim | None = None

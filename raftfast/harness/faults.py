@@ -18,12 +18,12 @@ from .rows import judge
 _FULL_SETTLINGS = 8
 """If this many leaders in a row do not last for `settle_s`, the wait is shortened."""
 _SETTLINGS_MAX = 20
-"""If this many leaders in a row do not last, the wait is given up."""
-_PATIENCE_FAILOVERS = 3
-_PATIENCE_HOLDS = 12
-"""The wait for a line that may never come is the longer of this many failovers and holds."""
+"""If this many leaders in a row do not last, the harness stops waiting."""
+_GRACE_FAILOVERS = 3
+_GRACE_HOLDS = 12
+"""The wait for an optional line is the longer of these multiples of a failover and `hold_ms`."""
 _WATCHED_HOLDS = 4
-"""The next fault spares a new leader for this many holds, so that short waits hide no flapping."""
+"""A new leader runs for this many times `hold_ms` before the next fault, to expose flapping."""
 
 
 class Injector:
@@ -36,7 +36,7 @@ class Injector:
         self.system = cluster.system
         self._random = random.Random()
         self._schedule = random.Random()
-        """Draws what all variants must share: the length, the victim and the latency of a fault."""
+        """The source of each fault's length, victim and latency, which all variants must share."""
         self._length_s = 0.0
         self._failovers_s: list[float] = []
         self._boot_s = 0.0
@@ -45,7 +45,7 @@ class Injector:
         self._rows = self._rows_followed = 0
 
     def trial(self, seed: int | None = None) -> Failover:
-        """Wait until the cluster is calm, inject the fault, repair it, and return the row."""
+        """Wait until the cluster has settled, inject the fault, repair it, and return the row."""
         method = self.method
         cluster = self.cluster
         self._schedule = random.Random(seed)
@@ -72,7 +72,7 @@ class Injector:
         if method.fault == "outage" and row.election_ms == math.inf:
             self._check_outage_was_long_enough()
         is_stuck = math.inf in (row.election_ms, row.committed_ms)
-        # After a cut, TCP's backoff would reach into the next row.
+        # After a cut, restart the cluster, or TCP's backoff would affect the next row.
         if method.fault in CUTS or is_stuck or self.history.episodes[-1].rivals:
             cluster.close()
         self._rows += 1
@@ -125,17 +125,17 @@ class Injector:
     def _check_outage_was_long_enough(self) -> None:
         """Raise RunError if no election followed an outage because the old leader still leads.
 
-        Such a cluster is as silent as a stuck cluster, but holds an election without that leader.
+        Such a cluster looks stuck, but it holds an election once that leader is suspended.
         """
         cluster = self.cluster
         old = self.history.leader
         limit_s = self.system.limit_s
         assert old is not None
-        if self.history.habits.given_up_s(old) < math.inf or limit_s < 2 * self._backoff_s:
+        if self.history.habits.stepped_down_s(old) < math.inf or limit_s < 2 * self._backoff_s:
             return
         cluster.record(EntryKind.FORCE, old.server)
         cluster.signal(old.server, signal.SIGSTOP)
-        if cluster.wait(lambda: cluster.leader != old.server, max(self._patience_s(), limit_s / 4)):
+        if cluster.wait(lambda: cluster.leader != old.server, max(self._grace_s(), limit_s / 4)):
             raise RunError(
                 f"--for: the leader of {self.system.source} seems to have outlasted an outage of "
                 f"{self._length_s:g} s, which leaves no election to time; make the "
@@ -167,20 +167,20 @@ class Injector:
         followers = [number for number in cluster.numbers if number != old.server]
         victim = old.server if self.method.stalls_leader else self._schedule.choice(followers)
         self._inject(EntryKind.FAULT, victim)
-        own_latency_ms = self.method.latency_ms if self.method.fault == "restart" else None
-        if own_latency_ms:
-            cluster.slow(victim, self._schedule.uniform(*own_latency_ms))
+        victim_latency_ms = self.method.latency_ms if self.method.fault == "restart" else None
+        if victim_latency_ms:
+            cluster.slow(victim, self._schedule.uniform(*victim_latency_ms))
         cluster.sleep(self._length_s)
         self._repair(victim)
         if history.leader is old or self.method.fault not in CUTS:
             self._watch_return(self._length_s)
         # An election that began in the last moment of a stall may need a second round.
-        watch_s = 2 * self._usual_s() if self.method.stalls_leader else self._patience_s()
+        watch_s = 2 * self._median_failover_s() if self.method.stalls_leader else self._grace_s()
         if history.leader is old:
             self._has_change(watch_s)
-        if own_latency_ms:
+        if victim_latency_ms:
             cluster.slow(victim, 0.0)
-        if history.habits.given_up_s(old) < math.inf and not self.method.stalls_leader:
+        if history.habits.stepped_down_s(old) < math.inf and not self.method.stalls_leader:
             cluster.wait(lambda: history.leader is not old, self.system.limit_s)
         if history.leader is not old:
             self._await_lasting()
@@ -213,7 +213,7 @@ class Injector:
             cluster.kill(victim)
             if self.method.stall_ms is None:  # Vary the phase of the restarted server's ticks.
                 cluster.sleep(self._random.uniform(0, min(1.0, self._spread_s())))
-        # Take the time first, because the servers can react before the act returns.
+        # Take the time first, because the servers can react before the repair returns.
         repaired_s = cluster.record(EntryKind.REPAIR, victim)
         if fault in CUTS:
             cluster.cut([])
@@ -226,7 +226,7 @@ class Injector:
 
     def _watch_return(self, away_s: float) -> None:
         if self.method.fault in CUTS:  # TCP's backoff can keep a link silent for as long again.
-            self._has_change(away_s + 2 * self._usual_s())
+            self._has_change(away_s + 2 * self._median_failover_s())
             self._await_lasting()
         else:
             self.cluster.await_all()
@@ -245,7 +245,7 @@ class Injector:
         is_reported = 2 * self._rows_followed >= self._rows and not history.is_probed
         if is_reported and self.method.stall_ms is None:
             new = history.lasting(episode.claims[earlier:])
-            self.cluster.wait(lambda: history.followed_s(episode, new, size), self._patience_s())
+            self.cluster.wait(lambda: history.followed_s(episode, new, size), self._grace_s())
         return True
 
     def _await_lasting(self) -> None:
@@ -256,7 +256,7 @@ class Injector:
                 return
 
     def _await_agreement(self) -> bool:
-        wait_s = self._patience_s() + self._backoff_s
+        wait_s = self._grace_s() + self._backoff_s
         return self.cluster.wait(lambda: not self.history.episodes[-1].rivals, wait_s)
 
     def _has_change(self, wait_s: float) -> bool:
@@ -265,13 +265,13 @@ class Injector:
         old = history.leader
         assert old is not None
         self.cluster.wait(lambda: history.leader is not old, wait_s)
-        if (given_up_s := history.habits.given_up_s(old)) < math.inf:
-            left_s = given_up_s + self._patience_s() - time.monotonic()
+        if (stepped_down_s := history.habits.stepped_down_s(old)) < math.inf:
+            left_s = stepped_down_s + self._grace_s() - time.monotonic()
             self.cluster.wait(lambda: history.leader is not old, left_s)
         return history.leader is not old
 
     def _settle(self) -> float:
-        """Wait for a random time in which one server leads all others, and return that time."""
+        """Wait until one leader has been stable for a random time, and return that time."""
         cluster = self.cluster
         for attempt in range(_SETTLINGS_MAX):
             if not cluster.servers:
@@ -286,26 +286,28 @@ class Injector:
             if not self._await_agreement():
                 first, second = self.history.episodes[-1].rivals
                 if not self._rows and second.at_s - first.at_s < AT_ONCE_S:
-                    raise cluster.followers_lead()
+                    raise cluster.several_leaders_error()
                 cluster.close()
                 continue
             settled_s = self.system.settle_s[0] + self._random.uniform(0, self._spread_s())
             if attempt >= _FULL_SETTLINGS:
                 settled_s = min(settled_s, self.history.hold_s)
-            # Wait out a doubt first, because its fixed length would fix the heartbeats' phase.
+            # First wait out a possible step-down, because that fixed wait would otherwise determine
+            # the heartbeats' phase.
             if not self._has_change(0.0) and not self._has_change(settled_s):
                 cluster.record(EntryKind.CALM)
                 return settled_s
         if self.history.episodes[-1].rivals:
-            raise cluster.followers_lead()
-        problem = "the leader keeps changing without a fault; check that only new leaders match it"
-        raise cluster.error("leads", problem, cluster.leader)
+            raise cluster.several_leaders_error()
+        problem = "the leader keeps changing without a fault"
+        remedy = "check that only new leaders match it"
+        raise cluster.error("leads", problem, remedy, number=cluster.leader)
 
-    def _usual_s(self) -> float:
+    def _median_failover_s(self) -> float:
         return median(self._failovers_s or [self._boot_s])
 
-    def _patience_s(self) -> float:
-        waits_s = _PATIENCE_FAILOVERS * self._usual_s(), _PATIENCE_HOLDS * self.history.hold_s
+    def _grace_s(self) -> float:
+        waits_s = _GRACE_FAILOVERS * self._median_failover_s(), _GRACE_HOLDS * self.history.hold_s
         return min(max(waits_s), self.system.limit_s)
 
     def _spread_s(self) -> float:
@@ -316,5 +318,5 @@ class Injector:
         than a failover.
         """
         low_s, high_s = self.system.settle_s
-        usual_s = median(self._failovers_s or [0.0])
-        return high_s - low_s if high_s - low_s >= usual_s / 5 else usual_s
+        median_s = median(self._failovers_s or [0.0])
+        return high_s - low_s if high_s - low_s >= median_s / 5 else median_s

@@ -15,7 +15,7 @@ import time
 
 def signal_session(session: int, number: int) -> None:
     """Signal every process group of a session. A wrapper such as `timeout` starts its own group."""
-    with contextlib.suppress(OSError):  # macOS refuses to signal a zombie.
+    with contextlib.suppress(OSError):  # On macOS, signalling a zombie fails.
         os.killpg(session, number)
     for name in os.listdir("/proc") if os.path.isdir("/proc") else ():
         with contextlib.suppress(OSError, ValueError):

@@ -55,7 +55,7 @@ class Loopback:
         for port in random.SystemRandom().sample(_PORTS, 500):
             with socket.socket() as lock, socket.socket() as test:
                 try:
-                    # A twin of the port keeps other measurements away while the server is down.
+                    # Binding a second port reserves the first for us while the server is down.
                     lock.bind(("127.0.0.1", port + len(_PORTS)))
                     test.bind(("127.0.0.1", port))
                 except OSError:
@@ -68,7 +68,7 @@ class Loopback:
 class SwitchedNetwork:
     """A replacement for `Loopback`, in which servers 1 to `size` have namespaces of their own.
 
-    Raises RunError if the system does not allow that.
+    Raises RunError if the system does not allow namespaces.
     """
 
     def __init__(
@@ -79,22 +79,22 @@ class SwitchedNetwork:
         unshare, self._nsenter, _ = map(_program, ("unshare", "nsenter", "ip"))
         # In a user namespace, root would lose its access to the files of other users.
         self._is_root = os.geteuid() == 0 and _may_configure_networks()
-        spaces = ["--net"] if self._is_root else ["--map-current-user", "--keep-caps"]
+        flags = ["--net"] if self._is_root else ["--map-current-user", "--keep-caps"]
         self._names: dict[str, int] = {}
         self._lock = threading.Lock()
-        self._control, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
-        with theirs:
+        self._control, child_socket = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        with child_socket:
             self.process = subprocess.Popen(
                 [
                     unshare,
-                    *spaces,
+                    *flags,
                     sys.executable,
                     "-I",
                     "-S",
                     switch.__file__,
                     json.dumps([size, latency_ms or (0, 0), loss]),
                 ],
-                stdin=theirs.fileno(),
+                stdin=child_socket.fileno(),
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.PIPE,
                 env={**os.environ, "PATH": search_path()},
@@ -114,13 +114,13 @@ class SwitchedNetwork:
             ) from None
 
     def port(self, number: int, name: str) -> int:
-        place = self._names.setdefault(name, len(self._names))
-        return switch.FIRST_PORT + switch.BLOCK * number + _SPACING * place
+        index = self._names.setdefault(name, len(self._names))
+        return switch.FIRST_PORT + switch.BLOCK * number + _SPACING * index
 
     def prefix(self, number: int) -> list[str]:
-        at = f"/proc/{self.process.pid}"
-        user = [] if self._is_root else ["--preserve-credentials", f"--user={at}/ns/user"]
-        return [self._nsenter, *user, f"--net={at}/fd/{self._namespaces[number - 1]}"]
+        proc_path = f"/proc/{self.process.pid}"
+        user = [] if self._is_root else ["--preserve-credentials", f"--user={proc_path}/ns/user"]
+        return [self._nsenter, *user, f"--net={proc_path}/fd/{self._namespaces[number - 1]}"]
 
     def open_socket(self, number: int) -> socket.socket:
         """Return a new TCP socket in a server's network."""
@@ -160,7 +160,7 @@ class SwitchedNetwork:
 
 
 def _may_configure_networks() -> bool:
-    """Return whether no user namespace is needed. Root lacks that right in most containers."""
+    """Return whether no user namespace is needed. Root lacks that capability in most containers."""
     words = [_program("unshare"), "--net", _program("ip"), "link", "set", "lo", "up"]
     return subprocess.run(words, capture_output=True, check=False).returncode == 0
 

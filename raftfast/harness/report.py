@@ -53,9 +53,9 @@ def experiment(measured: Failovers) -> str:
     fault = _FAULTS[method.fault].format(method.who)
     if method.for_ms:
         is_exact = method.stall_ms or method.fault in ("outage", *RESTARTS)
-        least = "" if is_exact else "at least "
-        way = ", away" if method.fault in ("kill", "freeze", *RESTARTS) else ""
-        fault += f"{way} for {least}{_span([ms / 1000 for ms in method.lengths_ms])} s"
+        qualifier = "" if is_exact else "at least "
+        absence = ", down" if method.fault in ("kill", "freeze", *RESTARTS) else ""
+        fault += f"{absence} for {qualifier}{_span([ms / 1000 for ms in method.lengths_ms])} s"
     elif method.stall_ms is not None:
         fault += f" for {_span(method.stall_ms)} ms"
     elif method.fault == "pause":
@@ -65,12 +65,12 @@ def experiment(measured: Failovers) -> str:
     return f"{counted(method.servers or 0, 'server')}, {fault}{latency}{loss}"
 
 
-def _span(ends: Sequence[float]) -> str:
-    return " to ".join(dict.fromkeys(f"{end:g}" for end in ends))
+def _span(bounds: Sequence[float]) -> str:
+    return " to ".join(dict.fromkeys(f"{bound:g}" for bound in bounds))
 
 
 def caveats(measured: Failovers) -> Iterator[str]:
-    """Yield what a reader must know about the way in which the times were measured."""
+    """Yield the caveats about how the times were measured."""
     if measured.probe_ms is not None:
         yield (
             f"A probe looked for leaders every {measured.probe_ms:g} ms, so the times are too long "
@@ -80,7 +80,7 @@ def caveats(measured: Failovers) -> Iterator[str]:
     if measured.method.fault in ("start", "overlap", "restart-all"):
         yield "The times include the start of the servers' processes."
     if measured.method.is_timed_from_repair:
-        yield "The times count from the repair."
+        yield "The times are measured from the repair."
         if measured.elections.hits(CENSORED):
             yield "If a slow reconnection may explain the missing leaders, raise limit_s."
     name = measured.name
@@ -100,10 +100,10 @@ def caveats(measured: Failovers) -> Iterator[str]:
     if rivals := next((row.rivals for row in rows if row.rivals), None):
         yield (
             f"Two servers of {name} claimed the leadership, and neither matched `follows`, so the "
-            f"cluster was started anew ({'; '.join(rivals)})."
+            f"cluster was restarted ({'; '.join(rivals)})."
         )
     if unplanned := sum(row.unplanned for row in rows):
-        yield f"In all, {name} had {counted(unplanned, 'unplanned election')}."
+        yield f"In total, {name} had {counted(unplanned, 'unplanned election')}."
 
 
 def _write_caveats(measured: Failovers) -> Iterator[str]:
@@ -132,7 +132,7 @@ def _write_caveats(measured: Failovers) -> Iterator[str]:
 
 
 class FailoversReport(Report):
-    """If the measurement was interrupted, `is_partial` is true."""
+    """The report for one system. `is_partial` is true if the measurement was interrupted."""
 
     def __init__(self, measured: Failovers, is_partial: bool = False) -> None:
         self.measured = measured
@@ -185,10 +185,10 @@ class FailoversReport(Report):
                 texts.append(f"{self.elections.hits(metric):,} of {rows} had {name}.")
         if self.are_stalls:
             changes = entry["count"] + censored
-            share, ends = percent(self.summary["rates"][LEADER_CHANGED], least=0)
+            fraction, interval = percent(self.summary["rates"][LEADER_CHANGED], least=0)
             texts.append(
-                f"{changes:,} of {rows} cost the leader its leadership: {share} (95 % interval: "
-                f"{ends})."
+                f"{changes:,} of {rows} caused a leader change: {fraction} (95 % interval: "
+                f"{interval})."
             )
         elif entry["p50"] is not None and size == 1:
             texts.append(f"The only {self.noun} took {entry['p50']:.0f} ms.")
@@ -215,8 +215,8 @@ class FailoversReport(Report):
         # A percentile is shown only if at least one row is expected beyond it.
         names = [
             name
-            for name, share in PERCENTILES.items()
-            if len(times_ms) * min(share, 1 - share) >= 0.999
+            for name, level in PERCENTILES.items()
+            if len(times_ms) * min(level, 1 - level) >= 0.999
         ]
         sections = [quantile_table(entries, width, ("mean", *names))]
         edges, counts = histogram(times_ms[np.isfinite(times_ms)], _BARS)
@@ -236,7 +236,7 @@ class FailoversReport(Report):
             ]
             for part in self.summary["by_stall_ms"]
         ]
-        return [[Table(["stall (ms)", "leader changed", "share", "95 % interval"], rows)]]
+        return [[Table(["stall (ms)", "leader changed", "fraction", "95 % interval"], rows)]]
 
 
 class VariantsReport(FilesReport):
@@ -261,28 +261,28 @@ class VariantsReport(FilesReport):
             return []
         if not (breaches := self.verdict.breaches):
             outcome = "passed" if self.verdict.passed else "is incomplete"
-            but = f", but {joined(self.verdict.caveats)}" if self.verdict.caveats else ""
-            finding = f"no variant is clearly worse than {self.first.path}{but}"
+            caveat_clause = f", but {joined(self.verdict.caveats)}" if self.verdict.caveats else ""
+            finding = f"no variant is clearly worse than {self.first.path}{caveat_clause}"
             return [Strong(f"The check {outcome}: {finding}.")]
-        found = joined(defects(breaches) or ["elections take longer"])
+        problems = joined(defects(breaches) or ["elections take longer"])
         has_names = len(self.others) > 1
         if has_names:
             lines = [f"- {breach.scenario}: {breach}" for breach in breaches]
         else:
             lines = [f"- {breach}" for breach in breaches]
-        return [Strong(f"The check failed: {found}."), *lines]
+        return [Strong(f"The check failed: {problems}."), *lines]
 
     def json(self) -> dict[str, Any]:
-        partly: dict[str, Any] = {"interrupted": True} if self.is_partial else {}
+        extra_fields: dict[str, Any] = {"interrupted": True} if self.is_partial else {}
         if self.verdict is not None:
-            partly |= {
+            extra_fields |= {
                 "passed": self.verdict.passed,
                 "breaches": [str(breach) for breach in self.verdict.breaches],
             }
         return {
             **super().json(),
             "variants": [variant.summary() for variant in self.variants],
-            **partly,
+            **extra_fields,
         }
 
     def _sizes(self) -> str:

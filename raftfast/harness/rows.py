@@ -62,7 +62,7 @@ def _outcome(
     if method.stall_ms is not None and old:
         row = row._replace(stall_ms=since_ms(episode.repaired_s))
         # After a stall of the leader, the forced election shows whether the cluster is stuck.
-        if not claims and (method.stalls_leader or history.habits.given_up_s(old) == math.inf):
+        if not claims and (method.stalls_leader or history.habits.stepped_down_s(old) == math.inf):
             return row._replace(election_ms=None, failover_ms=None, new_leader=old.server)
         row = row._replace(leader_changed=True)
     if not claims:

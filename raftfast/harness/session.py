@@ -20,24 +20,25 @@ from ..readers.method import Method
 from .cluster import RealCluster, ServerError
 from .faults import Injector
 from .processes import ProcessGroups, StoppedError
-from .server import environment_of, last_lines
+from .server import command_environment, last_lines
 from .system import System
 
 _FURTHER_ROWS = 4
-"""Each cluster of the first variant gets this many rows in which to share another's breakdown."""
+"""After another variant breaks down, each cluster of the first variant runs this many more rows, to
+show whether it breaks down too."""
 _JUDGED_ROWS_PER_S = 200
-"""Judging the rows holds the GIL, and would delay the servers' lines if it happened more often."""
+"""This limits how often rows are checked, because a check holds the GIL and delays log lines."""
 
 Variants = tuple[Failovers, ...]
 RowWriter = Callable[[int, Failover], None]
 
 
 class WorseVariantError(RunError):
-    """The error for a variant whose servers broke down, while those of the first variant lasted."""
+    """The error for a variant whose servers broke down while the first variant kept working."""
 
     def __init__(self, name: str, cause: ServerError, *, shares_file: bool = False) -> None:
         # The advice to check the system file is wrong if that file works for the first variant.
-        problem = str(cause).rsplit("; ", 1)[0] if shares_file else cause
+        problem = cause.problem if shares_file else str(cause)
         super().__init__(f"{name} broke down: {problem}")
         self.name = name
         self.cause = cause
@@ -60,7 +61,7 @@ def _version(system: System) -> str:
 
     with closing(ProcessGroups()) as processes:
         words = system.words("version", any_value)
-        environment = environment_of(system, any_value)
+        environment = command_environment(system, any_value)
         succeeded, output = processes.run(words, processes.folder, environment, system.limit_s)
     if not succeeded:
         error = system.missing("version", "the command failed")
@@ -82,8 +83,8 @@ class Session:
         self._threads: list[Background[None]] = []
         self._breakdown: WorseVariantError | None = None
         self._size = 0
-        # Waiting for each other would hide the effect of a different `settle_s`.
-        self._is_in_step = len({system.settle_s for system in self._systems}) == 1
+        # Running in lockstep would hide the effect of a different `settle_s`.
+        self._is_lockstep = len({system.settle_s for system in self._systems}) == 1
 
     def __enter__(self) -> Session:
         self._processes = ProcessGroups()
@@ -175,7 +176,7 @@ class Session:
             worse = WorseVariantError(self._variants[variant].name, error, shares_file=shares_file)
             with self._changed:
                 self._breakdown = self._breakdown or worse
-                self._is_in_step = False
+                self._is_lockstep = False
                 self._size = min(self._size, (len(rows) + _FURTHER_ROWS) * self._clusters)
         finally:
             cluster.close()
@@ -183,9 +184,9 @@ class Session:
     def _await_turn(self, variant: int, index: int) -> None:
         """Wait until a cluster may begin its next row.
 
-        Each cluster contributes a fixed share, because the first rows to arrive would favour short
-        failovers. It also keeps in step with its counterparts in the other variants, so that a
-        change in the machine's load affects equally many rows of each variant.
+        Each cluster contributes a fixed number of rows, because the first rows to arrive would
+        favour short failovers. It also runs in lockstep with its counterparts in the other
+        variants, so that a change in the machine's load affects equally many rows of each variant.
         """
         done = len(self._rows[variant][index])
         with self._changed:
@@ -198,4 +199,4 @@ class Session:
         """Return whether a cluster with `done` rows has enough, or is ahead of another variant."""
         if done * self._clusters + index >= self._size:
             return True
-        return self._is_in_step and any(len(clusters[index]) < done for clusters in self._rows)
+        return self._is_lockstep and any(len(clusters[index]) < done for clusters in self._rows)

@@ -17,7 +17,7 @@ from .._util.aliases import FilePath, Progress
 from ..comparisons.elections import CENSORED
 from ..errors import RunError
 from ..readers.method import CUTS
-from .arguments import method_of, with_network
+from .arguments import build_method, with_network
 from .cluster import ServerError
 from .session import RowWriter, Session, Variants, WorseVariantError
 from .system import System
@@ -26,7 +26,7 @@ from .verdicts import FaultResult, SuiteResult
 
 
 class SuiteFault(NamedTuple):
-    """The size of a fault's rounds, and its ranges of times in median failovers."""
+    """The size of a fault's rounds, and its time ranges as multiples of the median failover."""
 
     size: int
     length: tuple[float, float] | None = None
@@ -47,19 +47,19 @@ CLUSTERS = 8
 _CALIBRATION_SIZE = 16
 _FURTHER_ROUNDS = 3
 _SUSPICIOUS = 1.5
-"""A fault can get a further round if a result exceeds its limit by this many standard errors."""
+"""A fault may get another round if a result exceeds its threshold by this many standard errors."""
 _BUDGET_S = 510
 _BUDGET_FACTOR = 1.3
 """A further round must be likely to end within this time, or this multiple of the first rounds."""
 _LOOKS = len(FAULTS) * (1 + _FURTHER_ROUNDS)
-"""The chance of a false alarm is divided among all checks that the suite could come to make."""
+"""The chance of a false alarm is divided among all checks that the suite might make."""
 _LEADERLESS_MAX = 8
-"""A fault ends once the first variant has waited in vain this often, each time for `limit_s`."""
+"""A fault ends after this many elections of the first variant find no leader in `limit_s`."""
 
 
 @dataclass
 class SuiteRun:
-    """Fills in `result`, which is valid at every moment. `trials` replaces the rounds' sizes."""
+    """Fills in `result`, which stays valid throughout. `trials` replaces the rounds' sizes."""
 
     result: SuiteResult
     systems: Mapping[str, System]
@@ -128,21 +128,21 @@ class SuiteRun:
             return str(error)
         return ""
 
-    def _scaled_ms(self, ends: tuple[float, float] | None) -> list[float] | None:
+    def _scaled_ms(self, bounds: tuple[float, float] | None) -> list[float] | None:
         """Convert a range from median failovers to ms."""
-        if ends is None:
+        if bounds is None:
             return None
-        return [_rounded(end * self.result.unit_ms) for end in ends]
+        return [_rounded(bound * self.result.unit_ms) for bound in bounds]
 
     def _planned(self, name: str, obstacle: str) -> FaultResult:
         fault = FAULTS[name]
-        usual = self.result.variants[0].method
+        base_method = self.result.variants[0].method
         lengths_ms = self._scaled_ms(fault.length)
         latency_ms = None if obstacle else self._scaled_ms(fault.latency)
-        method = method_of(usual.servers or 0, name, None, lengths_ms, None)
+        method = build_method(base_method.servers or 0, name, None, lengths_ms, None)
         method = with_network(method, latency_ms, 0)
         method = msgspec.structs.replace(
-            method, looks=_LOOKS, hold_ms=usual.hold_ms, write_ms=usual.write_ms
+            method, looks=_LOOKS, hold_ms=base_method.hold_ms, write_ms=base_method.write_ms
         )
         variants = tuple(replace(variant, method=method) for variant in self.result.variants)
         omission = obstacle if name in CUTS else ""
@@ -180,7 +180,7 @@ class SuiteRun:
     def _is_enough(self, variants: Variants) -> bool:
         if variants[0].elections.hits(CENSORED) >= _LEADERLESS_MAX:
             return True
-        return len(variants) > 1 and self.result.rules.is_lost(variants)
+        return len(variants) > 1 and self.result.rules.has_certain_breach(variants)
 
     def _path(self, name: str) -> Path | None:
         if self.output is None:

@@ -32,14 +32,16 @@ class FaultSuiteReport(Report):
         self.names = [variant.name for variant in result.variants]
 
     def document(self, width: int | None = None) -> Document:
-        # The names of builds are often long paths that differ in a few letters.
+        # Number the variants, because their names are often long paths that differ in a few
+        # letters.
         numbers = [f"variant {place}" for place in range(1, len(self.names) + 1)]
         rows = [row for name, fault in self.result.faults.items() for row in _rows(name, fault)]
         header = ["fault", "verdict", "result", *numbers]
         table = Table(header, rows, left=(0, 1, 2))
-        numbered = zip(numbers, self.names, strict=True)
-        key = joined([f"{number} is {name}" for number, name in numbered])
-        sections: list[list[Item]] = [[Strong(self._headline())], [table, f"V{key[1:]}."]]
+        first, *others = self.names
+        other_labels = [f"variant {number} is {name}" for number, name in enumerate(others, 2)]
+        legend = joined([f"Variant 1 is {first}", *other_labels])
+        sections: list[list[Item]] = [[Strong(self._headline())], [table, f"{legend}."]]
         sections += map(self._breach, self.result.breached)
         if caveats := self.result.caveats:
             sections.append(["Left unchecked:", *(f"- {text}" for text in caveats)])
@@ -107,10 +109,10 @@ class FaultSuiteReport(Report):
             finding = f"broke down under {broken}" if broken else "did not break down"
             return f"{first} {finding}. There is no other variant to compare it with."
         outcome = "passed" if result.passed else "is incomplete"
-        but = ", but not everything could be checked" if result.caveats else ""
+        caveat_clause = ", but not everything could be checked" if result.caveats else ""
         if broken:
-            but = f", but that variant itself broke down under {broken}"
-        return f"The suite {outcome}: no variant is clearly worse than {first}{but}."
+            caveat_clause = f", but that variant itself broke down under {broken}"
+        return f"The suite {outcome}: no variant is clearly worse than {first}{caveat_clause}."
 
     def _breach(self, name: str) -> list[Item]:
         fault = self.result.faults[name]

@@ -56,7 +56,7 @@ def _make_host(number: int, size: int) -> tuple[int, socket.socket]:
     low = FIRST_PORT + BLOCK * number
     high = low + BLOCK - 1
     last = FIRST_PORT + BLOCK * (size + 1) - 1
-    settings = {
+    sysctls = {
         "conf/all/route_localnet": 1,
         "conf/all/accept_local": 1,
         "conf/all/rp_filter": 0,
@@ -64,7 +64,7 @@ def _make_host(number: int, size: int) -> tuple[int, socket.socket]:
         "ip_local_port_range": f"{low + LISTENING} {high}",
         "tcp_tw_reuse": 1,
     }
-    for name, value in settings.items():
+    for name, value in sysctls.items():
         with open(f"/proc/sys/net/ipv4/{name}", "w", encoding="ascii") as file:
             file.write(str(value))
     script = _SETUP.format(low=low, high=high, first=FIRST_PORT + BLOCK, last=last)
@@ -85,14 +85,14 @@ class PacketSwitch:
         self.cut: set[frozenset[int]] = set()
         self.slow_server = 0
         self.slow_ms = 0.0
-        self.flying: list[tuple[float, int, int, bytes]] = []
+        self.in_flight: list[tuple[float, int, int, bytes]] = []
         self.last_due_s: dict[tuple[int, int], float] = {}
         self.packets = 0
 
     def serve(self, control: socket.socket) -> None:
         senders = {plug: number for number, (_, plug) in self.hosts.items()}
         while True:
-            wait_s = max(0.0, self.flying[0][0] - time.monotonic()) if self.flying else None
+            wait_s = max(0.0, self.in_flight[0][0] - time.monotonic()) if self.in_flight else None
             # Unlike poll and epoll, select does not round the wait up to a millisecond.
             for ready in select.select([control, *senders], [], [], wait_s)[0]:
                 if ready is not control:
@@ -101,13 +101,13 @@ class PacketSwitch:
                     self._respond(control, request)
                 else:
                     return
-            while self.flying and self.flying[0][0] <= time.monotonic():
-                _, _, receiver, frame = heapq.heappop(self.flying)
+            while self.in_flight and self.in_flight[0][0] <= time.monotonic():
+                _, _, receiver, frame = heapq.heappop(self.in_flight)
                 with contextlib.suppress(OSError):  # A full queue loses the packet.
                     self.hosts[receiver][1].send(frame)
 
     def _receive(self, sender: int, plug: socket.socket) -> None:
-        frame, notes, _, _ = plug.recvmsg(2**17, 64)
+        frame, ancillary, _, _ = plug.recvmsg(2**17, 64)
         if frame[_IP + 9] not in (socket.IPPROTO_TCP, socket.IPPROTO_UDP):
             return
         (port,) = struct.unpack_from("!H", frame, _IP + 4 * (frame[_IP] & 15) + 2)
@@ -116,13 +116,13 @@ class PacketSwitch:
         if link[1] not in self.hosts or set(link) in self.cut or random.random() < self.loss:
             return
         # The delay counts from the kernel's timestamp, so a late read adds nothing.
-        seconds, nanoseconds = struct.unpack("ll", notes[0][2])
+        seconds, nanoseconds = struct.unpack("ll", ancillary[0][2])
         sent_s = time.monotonic() - max(0.0, time.time() - seconds - nanoseconds / 1e9)
         delay_ms = self.slow_ms if self.slow_server in link else random.uniform(*self.latency_ms)
         due_s = sent_s + delay_ms / 1000
-        # Keep the packets of a link in order, because TCP takes disorder for loss.
+        # Keep the packets of a link in order, because TCP treats reordering as loss.
         due_s = self.last_due_s[link] = max(due_s, self.last_due_s.get(link, 0.0))
-        heapq.heappush(self.flying, (due_s, self.packets, link[1], frame))
+        heapq.heappush(self.in_flight, (due_s, self.packets, link[1], frame))
 
     def _respond(self, control: socket.socket, text: bytes) -> None:
         request = json.loads(text)

@@ -20,7 +20,7 @@ from ..readers.method import VARIANT, comments_of
 def writing(
     path: FilePath | None, variants: Sequence[Failovers]
 ) -> Iterator[Callable[[int, Failover], None]]:
-    """Yield a function that appends a row of the variant with an index.
+    """Yield a function that takes a variant's index and a row, and appends the row.
 
     An existing file keeps its contents until the first row arrives.
     """

@@ -37,7 +37,7 @@ _INTERIM_LOOKS = 200
 
 @dataclass(frozen=True)
 class GateRules:
-    """The user's thresholds. If `stops` is true, a certain breach ends the measurement."""
+    """The user's thresholds. If `stops` is true, measuring ends once a breach is certain."""
 
     thresholds: ByMetric = field(default_factory=dict)
     stops: bool = False
@@ -45,7 +45,11 @@ class GateRules:
 
     def applying_to(self, variant: Failovers) -> ByMetric:
         elections = variant.elections
-        return {name: own for name, own in self.thresholds.items() if applies_to(name, elections)}
+        return {
+            name: thresholds
+            for name, thresholds in self.thresholds.items()
+            if applies_to(name, elections)
+        }
 
     def judged(self, first: Failovers, others: Sequence[Failovers]) -> CheckRun:
         """Return a check that has one measured part for each of the `others`."""
@@ -54,29 +58,30 @@ class GateRules:
         checklist = Checklist("", (), self.applying_to(first))
         return runner.check(checklist, baseline, elections=elections)
 
-    def is_lost(self, variants: Variants) -> bool:
-        """Return whether a rate or a maximum is so far beyond its limit that more rows are futile.
+    def has_certain_breach(self, variants: Variants) -> bool:
+        """Return whether a rate or a maximum is too far beyond its threshold for more rows to help.
 
         Other statistics are left out, because the first rows to arrive favour short times.
         """
         first, *others = variants
         method = msgspec.structs.replace(first.method, looks=_INTERIM_LOOKS)
-        # A check fails if no election found a leader, which the next row could still change.
+        # Add a perfect row, because a check fails if no election found a leader, and the next row
+        # could still change that.
         flawless = Failover(0.0, failover_ms=0.0)
-        hoped = [
+        best_cases = [
             replace(other, method=method, failovers=(*other.failovers, flawless))
             for other in others
         ]
-        for breach in self.judged(first, hoped).breaches:
-            is_upper_limit = breach.threshold and breach.threshold.low is None
-            if is_upper_limit and (is_rate(breach.metric) or breach.metric.endswith(".max")):
+        for breach in self.judged(first, best_cases).breaches:
+            is_upper_bound = breach.threshold and breach.threshold.low is None
+            if is_upper_bound and (is_rate(breach.metric) or breach.metric.endswith(".max")):
                 return True
         return False
 
 
 @dataclass(frozen=True)
 class FaultResult:
-    """What one fault of the suite has shown so far.
+    """The results so far for one fault of the suite.
 
     Attributes:
         variants: The rows of each variant.
@@ -143,7 +148,7 @@ class FaultResult:
         for metric in self._check.unknown_metrics if self._check else ():
             yield f"failed elections leave {metric} unknown"
         if self.is_small:
-            yield "the sample could not have shown a doubling; raise -n"
+            yield "the sample is too small to detect a doubling; raise -n"
 
     @property
     def is_small(self) -> bool:
@@ -163,7 +168,7 @@ class FaultResult:
 
     @property
     def suspicion(self) -> float:
-        """The most standard errors by which an undecided result exceeds its limit."""
+        """The largest excess of an undecided result over its threshold, in standard errors."""
         excesses = [0.0]
         for result in self.results:
             if result.status != UNDECIDED:
@@ -184,8 +189,8 @@ class FaultResult:
             words += ["--for", "{:g}ms..{:g}ms".format(*method.lengths_ms)]
         if method.latency_ms:
             words += ["--latency-ms", "{:g}..{:g}".format(*method.latency_ms)]
-        for metric, own in self.rules.applying_to(self.variants[0]).items():
-            texts = [str(threshold) for threshold in own]
+        for metric, thresholds in self.rules.applying_to(self.variants[0]).items():
+            texts = [str(threshold) for threshold in thresholds]
             for text in texts or [f"{metric} off"]:
                 words += ["--threshold", text]
         return [*words, "-n", str(max(1, *map(len, self.variants)))]
@@ -201,7 +206,8 @@ class SuiteResult(Displayed):
     Attributes:
         faults: The result of each fault, by its name. Each result has a `status`, its `breaches`,
             and the failovers of all `variants`.
-        unit_ms: The median failover of the first variant, from which the faults' times derive.
+        unit_ms: The median failover of the first variant, to which the faults' durations are
+            scaled.
 
     Example:
         >>> builds = {"binary": ["./old", "./new"]}
@@ -228,7 +234,7 @@ class SuiteResult(Displayed):
 
     @property
     def passed(self) -> bool:
-        """Whether the suite came to its end, and `exit_code` is 0."""
+        """Whether the suite ran to completion, and `exit_code` is 0."""
         return not self.exit_code and not self.is_interrupted
 
     @property
@@ -245,10 +251,10 @@ class SuiteResult(Displayed):
                 names.setdefault(gap, []).append(name)
         if not self.breached and not self.is_interrupted:
             checked = {result.metric for fault in self.faults.values() for result in fault.results}
-            for metric, own in self.rules.thresholds.items():
-                if own and metric not in checked:
+            for metric, thresholds in self.rules.thresholds.items():
+                if thresholds and metric not in checked:
                     names[f"{metric} was not measured"] = ["all faults"]
-        return [f"{', '.join(own)}: {gap}" for gap, own in names.items()]
+        return [f"{', '.join(faults)}: {gap}" for gap, faults in names.items()]
 
     @property
     def exit_code(self) -> int:

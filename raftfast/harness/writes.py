@@ -1,4 +1,4 @@
-"""Runs a system's `write` command again and again, until one attempt succeeds."""
+"""Runs a system's `write` command repeatedly, until one attempt succeeds."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class _Attempt(NamedTuple):
 
 
 class WriteAttempts:
-    """Starts the command of each running server once in `interval_s`, from now until `close`.
+    """Starts the command of each running server every `interval_s`, from now until `close`.
 
     Attributes:
         successes: An entry for each attempt that succeeded.
@@ -49,7 +49,7 @@ class WriteAttempts:
         self._starter.start()
 
     def has_succeeded(self) -> bool:
-        """Raises the error of an attempt that could not start, which says nothing of the server."""
+        """Return whether a write has succeeded. If an attempt could not start, raise its error."""
         if error := self._starter.error:
             raise error
         return bool(self.successes)

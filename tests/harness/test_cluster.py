@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from raftfast import RunError
-from raftfast.harness.arguments import method_of
+from raftfast.harness.arguments import build_method
 from raftfast.harness.cluster import RealCluster
 from raftfast.harness.faults import Injector
 from raftfast.harness.server import Sighting
@@ -38,7 +38,7 @@ class Script:
         system = System.load(write_system(self.folder, **keys), {})
         processes = SimpleNamespace(folder=self.folder, is_closed=False)
         self.cluster = RealCluster(
-            system, method_of(3, fault, who, for_ms, stall_ms), processes, "c"
+            system, build_method(3, fault, who, for_ms, stall_ms), processes, "c"
         )
         self.cluster._sightings = SimpleNamespace(get=self.get, put=None)
         self.cluster.cut = lambda links: self.act(f"cut {links}" if links else "heal")
@@ -175,7 +175,7 @@ def test_a_server_that_does_not_join_is_restarted_and_counted(script):
 
 
 @pytest.mark.parametrize("gives_way", [False, True])
-def test_rival_leaders_that_do_not_step_down_in_time_end_the_cluster(script, gives_way):
+def test_competing_leaders_that_do_not_step_down_in_time_end_the_cluster(script, gives_way):
     said = [(2, "leads", 0.3), (3, "leads", 0.4)]
     script.instead["SIGKILL 1"] = said + [(2, "follows", 5)] * gives_way
     assert bool(script.prepare()().rivals) != gives_way == bool(script.cluster.servers)

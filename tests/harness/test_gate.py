@@ -292,12 +292,14 @@ def test_a_rate_is_tested_if_it_has_room_to_rise(before, after, size, code, word
     assert ("every time" in " ".join(str(raftfast.compare(old, new)).split())) == (before == size)
 
 
-@pytest.mark.parametrize(("limit", "is_lost"), [("<= 0", True), ("<= 5%", False), ("<= +0", False)])
-def test_one_leaderless_failover_is_a_certain_breach_only_of_a_limit_of_zero(limit, is_lost):
+@pytest.mark.parametrize(
+    ("limit", "is_certain"), [("<= 0", True), ("<= 5%", False), ("<= +0", False)]
+)
+def test_one_leaderless_failover_is_a_certain_breach_only_of_a_limit_of_zero(limit, is_certain):
     new = replace(variant("new"), failovers=(Failover(math.inf),))
     rules = GateRules(read_measured({"censored": limit}, None))
-    assert rules.is_lost((variant("old"), new)) == is_lost
-    assert not rules.is_lost((variant("old"), variant("new", 900)))
+    assert rules.has_certain_breach((variant("old"), new)) == is_certain
+    assert not rules.has_certain_breach((variant("old"), variant("new", 900)))
 
 
 @pytest.mark.parametrize("fault", RESTARTS)

@@ -54,7 +54,7 @@ def played(script, is_probed=False):
         (KILL, "310 follows 3, 3000 follows 2, 6000 leads 2, 6001 follows 3",
          {"followed_ms": 310, "unplanned": 1}),
         (KILL, "310 follows 2, 3000 leads 2", {"failover_ms": 3000}),
-        # A silent former leader is a rival only if the silence is suspicious.
+        # A silent former leader counts as a competing leader only if the silence is suspicious.
         (KILL, "900 leads 3", {"unplanned": 1}),
         (KILL, "400 leads 3",
          {"unplanned": 1, "rivals": ("server 2: 300 leads 2", "server 3: 400 leads 3")}),
@@ -70,7 +70,7 @@ def test_a_row_records_the_events_after_the_first_claim(start, rest, expected):
     usual = {"election_ms": 300, "failover_ms": 300, "followed_ms": None, "terms": None}
     usual |= {"unplanned": 0, "restarts": 0, "rivals": ()}
     assert {name: getattr(row, name) for name in usual} == usual | expected
-    assert not history.twins
+    assert not history.same_term_claims
 
 
 @pytest.mark.parametrize("followers_repeat", [False, True])
@@ -91,7 +91,7 @@ def test_a_leader_that_keeps_matching_both_patterns_does_not_flap(
     history = played(", ".join(script))
     row = judge(history, Method(servers=3, fault="kill"))
     assert (row.failover_ms, row.unplanned, row.rivals) == (300, 0, ())
-    assert history.habits.given_up_s(history.leader) == math.inf
+    assert history.habits.stepped_down_s(history.leader) == math.inf
     # The former leader wakes from a pause.
     assert played(", ".join([*script, "9000 follows 1", "9001 leads 1"])).leader.server == 2
 
@@ -102,13 +102,18 @@ def test_the_first_leader_is_elected_again_if_its_followers_react():
 
 
 def test_two_leaders_of_one_term_violate_safety_unless_the_cluster_is_new():
-    assert [x.server for x in played(f"{TERMS}, 1 leads 2 5, 2 leads 3 4").twins] == [1, 3]
-    assert not played(f"{TERMS}, 1 boot, 2 leads 3 4").twins
+    assert [x.server for x in played(f"{TERMS}, 1 leads 2 5, 2 leads 3 4").same_term_claims] == [
+        1,
+        3,
+    ]
+    assert not played(f"{TERMS}, 1 boot, 2 leads 3 4").same_term_claims
 
 
-@pytest.mark.parametrize(("answer", "time_ms"), [("wavers", 700), ("leads", math.inf)])
-def test_a_probe_finds_a_leader_that_is_elected_again_after_an_outage(answer, time_ms):
-    history = played(f"{BOOT}, 0 fault, 900 {answer} 1, 4000 repair, 4700 leads 1", is_probed=True)
+@pytest.mark.parametrize(("response", "time_ms"), [("wavers", 700), ("leads", math.inf)])
+def test_a_probe_finds_a_leader_that_is_elected_again_after_an_outage(response, time_ms):
+    history = played(
+        f"{BOOT}, 0 fault, 900 {response} 1, 4000 repair, 4700 leads 1", is_probed=True
+    )
     assert judge(history, Method(servers=3, fault="outage")).election_ms == time_ms
 
 
@@ -128,7 +133,7 @@ def test_a_leader_that_steps_down_for_good_has_not_survived_a_cut():
 @pytest.mark.parametrize(("claim", "relapses"), [("1 4", True), ("2 3", True), ("1 5", False)])
 def test_the_term_must_rise_after_a_restart_of_all_servers(claim, relapses):
     script = f"{BOOT} 4, 0 fault, 1 repair, 2 start 1, 2 start 2, 900 leads {claim}"
-    assert bool(played(script).relapse) == relapses
+    assert bool(played(script).term_regression) == relapses
 
 
 @pytest.mark.parametrize(("lag_ms", "reclaims"), [(250, 4), (1, 0), (399, 0)])

@@ -161,7 +161,7 @@ def test_stalls_are_reported_and_compared(tmp_path):
         assert row.stall_ms >= 150
         assert not row.leader_changed or row.election_ms >= delay_ms
         assert row.leader_changed == (row.election_ms is not None)
-    assert "cost the leader its leadership" in str(new)
+    assert "caused a leader change" in str(new)
     assert raftfast.compare(old, new).pairs[0].rows[0].metric == "rate.leader_changed"
 
 

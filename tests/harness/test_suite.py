@@ -128,7 +128,11 @@ def test_only_a_fault_that_looks_worse_gets_further_rounds(rows, monkeypatch):
     assert said(f"{GATE} --strict")[0] == 0
     rows[1, "restart"] = lambda x, number: (sound if number % 6 else worse)(x, number)
     result = measured()
-    grown = [x for x, own in suite.FAULTS.items() if len(result.faults[x].variants[1]) > own.size]
+    grown = [
+        name
+        for name, fault in suite.FAULTS.items()
+        if len(result.faults[name].variants[1]) > fault.size
+    ]
     assert grown == result.breached == ["restart"]
     monkeypatch.setattr(suite, "_BUDGET_S", 0)
     monkeypatch.setattr(suite, "_BUDGET_FACTOR", 1)
@@ -154,7 +158,7 @@ def test_what_cannot_be_compared_is_reported_and_fails_only_a_strict_gate(rows, 
 
 
 @pytest.mark.slow
-@pytest.mark.follows("shown a doubling; raise -n")
+@pytest.mark.follows("too small to detect a doubling; raise -n")
 def test_more_rows_can_show_a_doubling(rows):
     def scattered(_, number):
         return Failover(ms := 100 * 3 ** (number % 4), failover_ms=ms, terms=1)

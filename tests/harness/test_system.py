@@ -62,7 +62,7 @@ def test_a_wrong_file_is_refused(tmp_path, keys, variables, said):
         ("-o fake.toml", "would overwrite"),
         ("-o no/t.csv", "cannot be written"),
         ("-L habit=a,b --servers 5 --clusters 31", "would start 310 servers"),
-        ("--loss much", "must be a share"),
+        ("--loss much", "must be a fraction"),
         ("--strict", "needs --check"),
         ("-p servers=5", "use --servers"),
     ],
@@ -133,9 +133,9 @@ def test_waits_take_units_and_a_variable_is_text(tmp_path):
 def test_a_timestamp_in_a_log_is_moved_to_the_monotonic_clock(monkeypatch, stamp):
     monkeypatch.setattr(server, "time", SimpleNamespace(time=lambda: 86402, monotonic=lambda: 50))
     sighting = server.Sighting(None, "leads", 49, stamp)
-    assert server.own_time_s(re.compile("(.+)"), sighting) == 48.25
+    assert server.logged_time_s(re.compile("(.+)"), sighting) == 48.25
     with pytest.raises(ValueError, match="not the current time"):
-        server.own_time_s(re.compile("(.+)"), sighting._replace(at_s=79))
+        server.logged_time_s(re.compile("(.+)"), sighting._replace(at_s=79))
 
 
 @pytest.mark.parametrize(
@@ -181,9 +181,11 @@ def test_a_relative_path_to_a_folder_becomes_absolute(tmp_path, monkeypatch):
 def test_etcd_inherits_no_settings_and_gets_pre_vote_only_if_it_is_set(monkeypatch, given):
     for name in ("ETCD_WAL_DIR", "ETCD_PRE_VOTE"):
         monkeypatch.setenv(name, "true")
-    every = server.environment_of(System.load("etcd", {"binary": sys.executable, **given}), str)
-    own = {name: value for name, value in every.items() if name.startswith("ETCD_")}
-    assert own == ({"ETCD_PRE_VOTE": "false"} if given else {})
+    every = server.command_environment(
+        System.load("etcd", {"binary": sys.executable, **given}), str
+    )
+    etcd_variables = {name: value for name, value in every.items() if name.startswith("ETCD_")}
+    assert etcd_variables == ({"ETCD_PRE_VOTE": "false"} if given else {})
 
 
 @pytest.mark.parametrize(

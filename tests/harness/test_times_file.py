@@ -13,7 +13,7 @@ import pytest
 import raftfast
 from raftfast.comparisons.failovers import Failover, Failovers
 from raftfast.harness.api import is_decided
-from raftfast.harness.arguments import sizes_of
+from raftfast.harness.arguments import round_sizes
 from raftfast.harness.report import FailoversReport
 from raftfast.harness.times_file import writing
 from raftfast.readers.method import Method, comments_of
@@ -122,7 +122,7 @@ def test_different_experiments_are_neither_pooled_nor_gated(tmp_path):
 
 def false_alarms(runs):
     """The number of simulated runs of `--until decided` that call equal variants different."""
-    sizes = sizes_of(None, "decided", None, 2)
+    sizes = round_sizes(None, "decided", None, 2)
     method = Method(servers=3, fault="kill", looks=len(sizes))
     rng, pool, alarms = np.random.default_rng(1), np.array(etcd(1) + etcd(2) + etcd(3)), 0
     for _ in range(runs):

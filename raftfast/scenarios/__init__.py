@@ -1,1 +1,1 @@
-"""Scenarios: their keys, files, presets, built-in faults and strategies."""
+"""Scenarios: their keys, files, presets, built-in scenarios and strategies."""

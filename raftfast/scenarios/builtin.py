@@ -25,7 +25,7 @@ Tables = Mapping[str, Any]
 CLUSTER_KEYS = tuple(
     f"cluster.{name}" for name in ("nodes", "down", "witnesses", "learners", "log", "leader")
 )
-"""The keys of the cluster on which the result of `tables` depends."""
+"""The cluster keys that the result of `tables` depends on."""
 
 _UNITS = re.compile(r"\{([\d.]+)\}")
 
@@ -48,11 +48,11 @@ def describe(name: str, unit_ms: float | None = None, place: str = "") -> str:
 
     function = _place_loss if place else _BUILTIN[name]
     template = " ".join((function.__doc__ or "").split())
-    return _UNITS.sub(time, template).replace("one place", place)
+    return _UNITS.sub(time, template).replace("{place}", place)
 
 
 def has_times(name: str | None) -> bool:
-    """Return whether the unit of time matters in a built-in scenario."""
+    """Return whether a built-in scenario depends on the time unit."""
     return name not in (None, "leader-crash")
 
 
@@ -68,8 +68,8 @@ def check_name(name: str) -> None:
         raise at.wrong(name, f"is a kind of start; use {remedy}")
     if name not in _BUILTIN:
         near = suggestions(str(name), names())
-        meant = f"did you mean {joined(near, 'or')}? " if near else ""
-        raise at.wrong(name, f"unknown scenario; {meant}scenarios: {', '.join(names())}")
+        suggestion = f"did you mean {joined(near, 'or')}? " if near else ""
+        raise at.wrong(name, f"unknown scenario; {suggestion}scenarios: {', '.join(names())}")
 
 
 def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = ()) -> Tables:
@@ -90,7 +90,7 @@ def tables(name: str, cluster: Cluster, unit_ms: float, places: Sequence[str] = 
 
 
 def with_learners_counted(name: str, cluster: Cluster, unit_ms: float) -> Any:
-    """Return the events of a built-in scenario before 0.10.0, or None if they were as they are now.
+    """Return the events that a built-in scenario had before 0.10.0, or None if they are unchanged.
 
     Those releases counted learners towards a majority.
     """
@@ -103,7 +103,7 @@ def with_learners_counted(name: str, cluster: Cluster, unit_ms: float) -> Any:
 
 
 def unit_behind(name: str, values: Tables, likely_ms: float) -> float:
-    """Return the unit with which a built-in scenario gave the stored `values`.
+    """Infer the time unit of a built-in scenario from its stored `values`.
 
     Releases before 0.6.0 did not store the unit. The result is `likely_ms` if the values agree with
     it, or if they describe another fault.
@@ -159,7 +159,7 @@ def _leader_crash(cluster: Cluster, unit_ms: float) -> Tables:
 
 def _rolling_restart(cluster: Cluster, unit_ms: float) -> Tables:
     """The servers crash in turn, {10} apart, and each is down for {3}."""
-    return _in_turn(range(cluster.nodes), _spacing_ms(cluster, unit_ms))
+    return _restarts_in_turn(range(cluster.nodes), _spacing_ms(cluster, unit_ms))
 
 
 def _spacing_ms(cluster: Cluster, unit_ms: float) -> float:
@@ -167,7 +167,7 @@ def _spacing_ms(cluster: Cluster, unit_ms: float) -> float:
     return min(10 * unit_ms, MS_MAX / (cluster.nodes + 2))
 
 
-def _in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables:
+def _restarts_in_turn(order: Sequence[int], spacing_ms: float, *others: Tables) -> Tables:
     """Return a scenario that restarts the servers one by one, plus the events in `others`."""
     restarts = (
         {"do": "crash", "who": server, "at_ms": turn * spacing_ms, "for_ms": 0.3 * spacing_ms}
@@ -217,20 +217,20 @@ def _flaky_link(cluster: Cluster, unit_ms: float) -> Tables:
 
 def _rejoin(cluster: Cluster, unit_ms: float) -> Tables:
     """The last server is isolated for {20}, then reconnects."""
-    alone = [cluster.nodes - 1]
-    return _steady(60 * unit_ms, _partition(alone, 5 * unit_ms, 20 * unit_ms))
+    isolated = [cluster.nodes - 1]
+    return _steady(60 * unit_ms, _partition(isolated, 5 * unit_ms, 20 * unit_ms))
 
 
 def _rolling_upgrade(cluster: Cluster, unit_ms: float) -> Tables:
     """The servers are down in turn for {3}, {10} apart; the leader hands over and goes last."""
     spacing_ms = _spacing_ms(cluster, unit_ms)
     leader = _leader(cluster, max)
-    able = set(cluster.running) - set(cluster.witnesses) - set(cluster.learners)
-    successor = min(able - {leader}, default=leader)
+    eligible = set(cluster.running) - set(cluster.witnesses) - set(cluster.learners)
+    successor = min(eligible - {leader}, default=leader)
     at_ms = (cluster.nodes - 0.1) * spacing_ms
     transfer = {"do": "transfer", "who": "leader", "to": successor, "at_ms": at_ms}
     order = sorted(range(cluster.nodes), key=lambda server: server == leader)
-    return {**_in_turn(order, spacing_ms, transfer), "cluster": {"leader": leader}}
+    return {**_restarts_in_turn(order, spacing_ms, transfer), "cluster": {"leader": leader}}
 
 
 def _site_loss(cluster: Cluster, unit_ms: float) -> Tables:
@@ -242,19 +242,19 @@ def _site_loss(cluster: Cluster, unit_ms: float) -> Tables:
             sites.SITE_LOSS, f"needs 3 or more voters, not {len(voters)}"
         )
     site = voters[: (len(voters) - 1) // 2]
-    return {**_outage_of(site, unit_ms), "cluster": {"leader": leader}}
+    return {**_site_outage(site, unit_ms), "cluster": {"leader": leader}}
 
 
 def _place_loss(cluster: Cluster, places: Sequence[str], unit_ms: float) -> Tables:
-    """All servers in one place are down for {10}."""
+    """All servers in {place} are down for {10}."""
     site = sites.servers_in(sites.lost_place(cluster, places), cluster, places)
     leaders = [server for server in cluster.possible_leaders if server in site]
     if cluster.leader is not None or not leaders:
-        return _outage_of(site, unit_ms)
-    return {**_outage_of(site, unit_ms), "cluster": {"leader": leaders[0]}}
+        return _site_outage(site, unit_ms)
+    return {**_site_outage(site, unit_ms), "cluster": {"leader": leaders[0]}}
 
 
-def _outage_of(site: list[int], unit_ms: float) -> Tables:
+def _site_outage(site: list[int], unit_ms: float) -> Tables:
     loss = {"do": "crash", "who": site, "at_ms": 10 * unit_ms, "for_ms": 10 * unit_ms}
     return _steady(40 * unit_ms, loss)
 

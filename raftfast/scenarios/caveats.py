@@ -1,4 +1,4 @@
-"""Warnings about rules that a scenario's preset omits, and about events that never happen."""
+"""Warnings about behaviour that a scenario's preset omits, and about events that never happen."""
 
 from __future__ import annotations
 
@@ -83,16 +83,17 @@ def spared_favourite(simulated: Simulated) -> Iterator[str]:
         return
     leader = simulated.cluster.leader
     if leader is None or priorities[leader] < max(priorities):
-        best = priorities.index(max(priorities))
-        which = "chosen at random" if leader is None else f"server {leader}"
+        preferred = priorities.index(max(priorities))
+        crashed = "chosen at random" if leader is None else f"server {leader}"
         yield (
-            f"The leader that crashes is {which}, although the priorities prefer server {best}. "
-            f"To crash that server, which can take far longer, add -p cluster.leader={best}."
+            f"The leader that crashes is {crashed}, although the priorities prefer server "
+            f"{preferred}. To crash that server, which can take far longer, add "
+            f"-p cluster.leader={preferred}."
         )
 
 
 def quorum_without_place(simulated: Simulated, lost_place: str) -> Iterator[str]:
-    """If site-loss takes down a place, yield a note on the places that a quorum needs."""
+    """If site-loss takes down a place, yield notes on the places needed for a quorum."""
     if not lost_place:
         return
     vital = vital_places(simulated.cluster, simulated.network.places or ())
@@ -113,17 +114,17 @@ def short_limit(simulated: Simulated) -> str | None:
     if simulated.stop.on == "duration" or limit_ms > _FEW_TIMEOUTS * longest_ms:
         return None
     return (
-        f"The time limit of {time(limit_ms)} is short beside election timeouts of up to "
+        f"The time limit of {time(limit_ms)} is short compared with election timeouts of up to "
         f"{time(longest_ms)}; raise stop.limit_ms."
     )
 
 
 def failover_notes(scenarios: Iterable[Simulated]) -> list[str]:
-    """Return a note for outputs that show a failover although trials go on after the election."""
-    rules = sorted({simulated.stop.on for simulated in scenarios} - {"leader", "duration"})
-    if not rules:
+    """Return a note on how a failover is measured, if trials continue after the election."""
+    stop_rules = sorted({simulated.stop.on for simulated in scenarios} - {"leader", "duration"})
+    if not stop_rules:
         return []
-    quoted = joined([f'"{rule}"' for rule in rules], "or")
+    quoted = joined([f'"{rule}"' for rule in stop_rules], "or")
     return [f"A failover ends with the election of a leader, although stop.on is {quoted}."]
 
 
@@ -196,5 +197,7 @@ def late_events(start: Start, stop: Stop, end_ms: float | None = None) -> Iterat
         remedy = "raise stop.limit_ms"
     for index, event in enumerate(start.event):
         if event.at_ms is not None and begins_too_late(event, end_ms):
-            why = f"it begins at {event.at_ms[0] / 1000:g} s, but trials end by {end_ms / 1000:g} s"
-            yield f"scenario.event[{index}] ({event.do}) never happens: {why}; {remedy}"
+            reason = (
+                f"it begins at {event.at_ms[0] / 1000:g} s, but trials end by {end_ms / 1000:g} s"
+            )
+            yield f"scenario.event[{index}] ({event.do}) never happens: {reason}; {remedy}"

@@ -65,7 +65,7 @@ class Clients(Struct, frozen=True, kw_only=True, cache_hash=True):
 
 
 class Lease(Struct, frozen=True):
-    """The name of a system, and its default values for the keys of `Clients`."""
+    """A system's name, and its default values for the keys of `Clients`."""
 
     system: str
     renew_ms: float

@@ -34,11 +34,11 @@ _METHODS = (FunctionType, staticmethod, classmethod, property)
 _PICKLE_PROTOCOL = 4
 
 Described = tuple[str, Iterable[object]]
-"""A label for a value, and the other values that belong to it."""
+"""A value's label, and the values that it contains."""
 
 
 class Contents:
-    """Walks through all that a strategy refers to, except for the code of libraries.
+    """Walks through everything that a strategy refers to, except for library code.
 
     Attributes:
         functions: The user's functions that the strategy can reach.
@@ -50,18 +50,18 @@ class Contents:
         self.functions: list[FunctionType] = []
         self._known_files = known_files
         self._package = _package_of(strategy)
-        self._places: dict[int, tuple[int, object]] = {}
+        self._visited: dict[int, tuple[int, object]] = {}
         with warnings.catch_warnings(action="ignore"):
-            self.hash = self._hash_of([strategy, *_generator_states(strategy)])[:HASH_DIGITS]
+            self.hash = self._hash([strategy, *_generator_states(strategy)])[:HASH_DIGITS]
 
-    def _hash_of(self, root: object) -> str:
+    def _hash(self, root: object) -> str:
         digest = hashlib.sha256()
-        waiting = [root]
-        while waiting:
-            label, parts = self._visit(waiting.pop())
+        pending = [root]
+        while pending:
+            label, parts = self._visit(pending.pop())
             parts = list(parts)
             digest.update(f"{label}/{len(parts)};".encode(errors="backslashreplace"))
-            waiting += parts
+            pending += parts
         return digest.hexdigest()
 
     def _visit(self, value: Any) -> Described:
@@ -73,18 +73,18 @@ class Contents:
         if kind is tuple:
             return "tuple", value
         if issubclass(kind, set | frozenset):
-            return "set", sorted(map(self._hash_apart, value))
-        if id(value) in self._places:
-            return f"again {self._places[id(value)][0]}", ()
-        self._places[id(value)] = len(self._places), value  # While it lives, its id stays unique.
+            return "set", sorted(map(self._hash_set_member, value))
+        if id(value) in self._visited:
+            return f"again {self._visited[id(value)][0]}", ()
+        self._visited[id(value)] = len(self._visited), value  # The reference keeps the id unique.
         return self._describe(value)
 
-    def _hash_apart(self, member: object) -> str:
-        """Hash a member of a set regardless of the others, whose order differs by process."""
-        count = len(self._places)
-        digest = self._hash_of(member)
-        while len(self._places) > count:
-            self._places.popitem()
+    def _hash_set_member(self, member: object) -> str:
+        """Hash a set member independently of the others, because their order varies by process."""
+        count = len(self._visited)
+        digest = self._hash(member)
+        while len(self._visited) > count:
+            self._visited.popitem()
         return digest
 
     def _describe(self, value: Any) -> Described:
@@ -94,19 +94,19 @@ class Contents:
         if kind in (dict, MappingProxyType):
             return "dict", value.items()
         if kind is FunctionType:
-            return self._function(value)
+            return self._describe_function(value)
         if issubclass(kind, type):
-            return self._class(value)
+            return self._describe_class(value)
         if issubclass(kind, ModuleType):
-            return self._module(value)
+            return self._describe_module(value)
         return _describe_object(value)
 
-    def _function(self, function: FunctionType) -> Described:
+    def _describe_function(self, function: FunctionType) -> Described:
         cells = []
         for cell in function.__closure__ or ():
             with suppress(ValueError):  # The cell is empty.
                 cells.append(cell.cell_contents)
-        if not self._is_users(function.__globals__.get("__name__", "")):
+        if not self._is_user_module(function.__globals__.get("__name__", "")):
             # A library's decorator keeps the user's function in one of these places.
             return function.__qualname__, (*cells, vars(function))
 
@@ -118,25 +118,25 @@ class Contents:
         values |= {f"import {name}": self._imported(name, scope) for name in used.imports}
         defaults = function.__defaults__, function.__kwdefaults__
         attributes = self._module_attributes([*values.values(), *cells], used.attributes)
-        text = code.co_qualname if code.co_filename in self._known_files else _text_of(code)
+        text = code.co_qualname if code.co_filename in self._known_files else _source_text(code)
         return text, (values, cells, defaults, vars(function), attributes)
 
     def _imported(self, name: str, scope: Mapping[str, Any]) -> ModuleType | None:
-        """Return a module of the user's that a function imports when it is called, or None."""
+        """Return the user's module that a function imports when it is called, or None."""
         with suppress(Exception):
             full_name = importlib.util.resolve_name(name, scope.get("__package__"))
             package = full_name.partition(".")[0]
             spec = importlib.util.find_spec(package)
             if spec is None or spec.origin in self._known_files:
                 return None
-            is_users = spec.origin is None or _is_users_file(spec.origin)
-            if is_users or package == self._package:
+            is_user_file = spec.origin is None or _is_user_file(spec.origin)
+            if is_user_file or package == self._package:
                 return importlib.import_module(full_name)
         return None
 
     def _module_attributes(self, values: list[object], names: Iterable[str]) -> list[object]:
-        """Return the attributes with these names of the user's modules among `values`."""
-        found = []
+        """Look up `names` in each of the user's modules among `values`."""
+        attributes = []
         visited = set()
         while values:
             module = values.pop()
@@ -144,14 +144,14 @@ class Contents:
                 continue
             visited.add(id(module))
             members = vars(module)
-            if self._is_users(members.get("__name__", "")):
+            if self._is_user_module(members.get("__name__", "")):
                 named = {name: members[name] for name in names if name in members}
-                found.append(named)
+                attributes.append(named)
                 values += named.values()
-        return list(found)
+        return list(attributes)
 
-    def _class(self, cls: type) -> Described:
-        if not self._is_users(cls.__module__):
+    def _describe_class(self, cls: type) -> Described:
+        if not self._is_user_module(cls.__module__):
             return cls.__qualname__, ()
         members = {
             name: member
@@ -159,26 +159,28 @@ class Contents:
             if isinstance(member, _METHODS) or not _is_internal(name)
         }
         defaults = []
-        # A class that a library has generated may keep the defaults of its fields elsewhere.
+        # A class that a library generated may store its field defaults elsewhere.
         if type(cls) is not type:
             with suppress(TypeError, ValueError):
-                defaults = [x.default for x in inspect.signature(cls).parameters.values()]
+                defaults = [
+                    parameter.default for parameter in inspect.signature(cls).parameters.values()
+                ]
         return "class", (cls.__bases__, members, defaults)
 
-    def _module(self, module: ModuleType) -> Described:
+    def _describe_module(self, module: ModuleType) -> Described:
         path = vars(module).get("__file__") or ""
         name = vars(module).get("__name__", "")
-        if path and path not in self._known_files and self._is_users(name):
+        if path and path not in self._known_files and self._is_user_module(name):
             with suppress(OSError):
                 return Path(path).read_text("utf-8", "replace"), ()
         return name, ()
 
-    def _is_users(self, module_name: str) -> bool:
+    def _is_user_module(self, module_name: str) -> bool:
         package = str(module_name).partition(".")[0]
         if package == self._package:  # The user may have installed the strategy's package.
             return True
         path = getattr(sys.modules.get(module_name), "__file__", None)
-        return _is_users_file(path) if path else package not in sys.stdlib_module_names
+        return _is_user_file(path) if path else package not in sys.stdlib_module_names
 
 
 def _package_of(strategy: Any) -> str | None:
@@ -193,7 +195,7 @@ def _library_folders() -> tuple[str, str]:
     return sysconfig.get_path("stdlib"), f"{Path(__file__).parents[1]}{os.sep}"
 
 
-def _is_users_file(path: str) -> bool:
+def _is_user_file(path: str) -> bool:
     is_library = "-packages" in path or path.startswith(_library_folders())
     return path.endswith(".py") and not is_library
 
@@ -201,7 +203,7 @@ def _is_users_file(path: str) -> bool:
 def source_of(module: ModuleType) -> str | None:
     """Return the source code of a user's own module, or None for a library."""
     path = getattr(module, "__file__", None) or ""
-    if _is_users_file(path):
+    if _is_user_file(path):
         with suppress(OSError):
             return Path(path).read_text("utf-8", "replace")
     return None
@@ -218,7 +220,7 @@ def _is_generator(value: object) -> bool:
 
 
 def _generator_states(strategy: object) -> Iterator[object]:
-    """Yield the states of a rule's own random generators, with which each copy of it begins."""
+    """Yield the states of a rule's random generators, because each copy starts from them."""
     if not isinstance(strategy, Rules):
         return
     for value in filter(_is_generator, vars(strategy).values()):
@@ -241,7 +243,7 @@ def _describe_object(value: Any) -> Described:
 
 
 def _state_of(value: Any) -> object:
-    """Return what pickle would store of an instance, or else its attributes."""
+    """Return the state that pickle would store for an instance, or else its attributes."""
     attributes = None
     with suppress(Exception):
         attributes = vars(value)
@@ -276,17 +278,21 @@ def _names_used(code: CodeType) -> _Names:
     imports = set()
     attributes: set[str] = set()
     for part in with_nested(code):
-        texts = {constant for constant in part.co_consts if isinstance(constant, str)}
-        attributes |= {*part.co_names, *texts}  # `getattr` takes a text.
+        strings = {constant for constant in part.co_consts if isinstance(constant, str)}
+        attributes |= {*part.co_names, *strings}  # `getattr` takes a string.
         if "globals" in part.co_names:
-            global_names |= texts
-        steps = [step for step in dis.get_instructions(part) if step.opname != "EXTENDED_ARG"]
-        for place, step in enumerate(steps):
-            if step.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
-                global_names.add(step.argval)
-            elif step.opname == "IMPORT_NAME":
-                level = steps[place - 2].argval
-                imports.add("." * level + step.argval)
+            global_names |= strings
+        instructions = [
+            instruction
+            for instruction in dis.get_instructions(part)
+            if instruction.opname != "EXTENDED_ARG"
+        ]
+        for index, instruction in enumerate(instructions):
+            if instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
+                global_names.add(instruction.argval)
+            elif instruction.opname == "IMPORT_NAME":
+                level = instructions[index - 2].argval
+                imports.add("." * level + instruction.argval)
     public = (
         sorted(name for name in names if not _is_internal(name))
         for names in (global_names, imports, attributes)
@@ -295,8 +301,8 @@ def _names_used(code: CodeType) -> _Names:
 
 
 @lru_cache(maxsize=1024)
-def _text_of(code: CodeType) -> str:
-    """Return the source of a function, which unlike its bytecode outlasts an update of Python."""
+def _source_text(code: CodeType) -> str:
+    """Return a function's source, which, unlike its bytecode, survives a Python upgrade."""
     if code.co_name != "<lambda>":  # Several lambdas may share a line.
         with suppress(OSError, TypeError, SyntaxError):
             return inspect.getsource(code)

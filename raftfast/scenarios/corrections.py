@@ -1,6 +1,6 @@
-"""The rules that releases have corrected, for judging results that an earlier release stored.
+"""Corrections to the simulator's behaviour, for judging results that an earlier release stored.
 
-The corrected values of presets are in earlier_presets.toml.
+Corrections to preset values are in earlier_presets.toml.
 """
 
 from __future__ import annotations
@@ -24,18 +24,18 @@ _OUTAGE_METRICS = (
 
 
 LATEST = "0.10.0"
-"""The last release that corrected a rule."""
+"""The last release that corrected the simulator's behaviour."""
 
 
 def corrected_rules(simulated: Scenario, version: str, metric: str = "digest") -> Iterator[str]:
-    """Yield the name of each rule that was corrected after `version`, and can change the metric."""
+    """Yield a description of each correction since `version` that can change the metric."""
     counts_messages = metric.partition(".")[0] in ("digest", "messages", "lost")
     if is_before(version, "0.10.0") and has_interfering_events(simulated):
         yield "the end of an event, which now undoes only that event"
     if is_before(version, "0.10.0") and simulated._with_learners_counted():
         yield "the built-in scenario, which now counts only voters towards a majority"
     if is_before(version, "0.10.0") and beneath_rules(simulated._resolved.given):
-        yield "the timeouts beside rules, which now follow the scenario's strategy"
+        yield "the timeouts of a cluster with rules, which now follow the scenario's strategy"
     if is_before(version, "0.10.0") and _has_instance_of_rules(simulated):
         yield "an instance of Rules, of which each server now gets a copy"
     if is_before(version, "0.8.0") and _may_check_before_response(simulated):
@@ -74,7 +74,7 @@ def _may_check_before_response(simulated: Simulated) -> bool:
 
 
 def _delays_ignored_requests(simulated: Simulated) -> bool:
-    """Whether a request can reach a server that is writing, and is still in its wait after boot."""
+    """Whether a request can reach a server that is writing during its wait after start-up."""
     protocol = simulated.protocol
     write = simulated.node.persist_ms
     ignores = "wait-after-start" in protocol.quirks and protocol.refusals == "silent"

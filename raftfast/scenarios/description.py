@@ -93,16 +93,16 @@ class Description:
         folder: str | os.PathLike[str] = ".",
     ) -> Description:
         """Start from the tables of a scenario file. `preset` replaces the preset that they name."""
-        own = parameters_expanded(Origin(None, source).table(plain_data(tables)))
+        file_tables = parameters_expanded(Origin(None, source).table(plain_data(tables)))
         if preset is not None:
             base = preset_layers(preset)
-        elif "preset" in own:
-            base = preset_layers(own["preset"], source)
+        elif "preset" in file_tables:
+            base = preset_layers(file_tables["preset"], source)
         else:
             base = ()
-        own.pop("preset", None)
+        file_tables.pop("preset", None)
         with settings.of_preset(preset_of(base)):
-            layer = Layer(source, Path(os.path.abspath(folder)), flatten(own, source))
+            layer = Layer(source, Path(os.path.abspath(folder)), flatten(file_tables, source))
         return cls((*base, layer))
 
     def under(self, fault: str | None) -> Description:
@@ -134,8 +134,8 @@ class Description:
             arguments = plain_data(keyword_keys(keys, formulas))
             layer = from_keys(arguments, source=source, folder=Path.cwd())
         values: dict[str, object] = {}
-        for given in (*options, layer):
-            values.update(given.values)
+        for explicit in (*options, layer):
+            values.update(explicit.values)
         codes: Mapping[str, Code] = {}
         if strategy is not None:
             from .strategy_code import loaded
@@ -169,8 +169,8 @@ class Description:
 
     def _explicit(self) -> Iterator[Layer]:
         for rank, layer in enumerate(self.keys):
-            may_yield = self.keys_win and STRATEGY in layer.values
-            if may_yield and any(lower.values for lower in self.keys[:rank]):
+            can_be_overridden = self.keys_win and STRATEGY in layer.values
+            if can_be_overridden and any(lower.values for lower in self.keys[:rank]):
                 yield replace(layer, yields_to=rank)
             else:
                 yield layer
@@ -187,7 +187,7 @@ class Description:
         values = flatten(tables, source)
         if not builtin.has_times(fault):
             return Layer(source, Path(), values, fault)
-        # A scenario's own unit stays implicit, so that a saved copy can face other faults.
+        # Leave the default unit implicit, so that a saved copy works with other built-in scenarios.
         if self.time_unit_ms:
             values[TIME_UNIT] = unit_ms
         return Layer(source, Path(), values, fault, unit_ms)
@@ -219,7 +219,7 @@ def stated_unit(layers: Sequence[Layer]) -> float | str | None:
 
 @contextmanager
 def blaming(strategy: object) -> Iterator[None]:
-    """Attribute an error in the key `strategy` to the option or argument, if that was given."""
+    """Attribute an error in the key `strategy` to the option or argument, if one was given."""
     try:
         yield
     except InputError as error:

@@ -33,7 +33,7 @@ _OPTIONS = ("plus", "below", *_FILE_OPTIONS)
 _PERCENTILE = re.compile(r"p\d+(\.\d+)?", re.ASCII)
 _EXPECTED = "a number of milliseconds or a table such as { uniform = [1, 5] }"
 _WEIGHT_TOLERANCE = 1e-9
-_REDRAW_SHARE_MIN = 1e-6
+_ACCEPTED_FRACTION_MIN = 1e-6
 _DEPTH_MAX = 8
 _EXPONENT_MAX = 700.0  # math.exp overflows for much larger arguments.
 
@@ -59,8 +59,8 @@ class Distribution(Struct, frozen=True, rename={"kind": "law"}):
             accepted.
         components: The distributions in a mixture, one for each weight.
         values_ms: The equally likely values of a "samples" distribution, in file order.
-        answered: The share of ping requests that got a response, in (0, 1]. It is None unless the
-            distribution itself is `{ping = ...}`, so it is None for a mixture that contains pings.
+        answered: The fraction of ping requests that got a response, in (0, 1]. It is None unless
+            the distribution itself is `{ping = ...}`, so it is None for a mixture of pings.
     """
 
     kind: str
@@ -82,9 +82,9 @@ def parse(spec: object, at: Origin, folder: PurePath, depth: int = 0) -> Distrib
     File names are relative to `folder`, and `depth` is the number of enclosing mixtures.
     """
     if isinstance(spec, Mapping):
-        return _table(spec, at, folder, depth)
+        return _parse_table(spec, at, folder, depth)
     if isinstance(spec, numbers.Real) and not isinstance(spec, bool):
-        return Distribution("constant", (_number(spec, at),))
+        return Distribution("constant", (_parse_number(spec, at),))
     hint = ""
     if isinstance(spec, str):
         hint = '; for a file, use { samples = "one_way.csv" } or { ping = "ping.txt" }'
@@ -131,16 +131,18 @@ def _are_valid_samples(samples: Distribution) -> bool:
     return shortest_ms >= 0.0 and samples.plus_ms >= 0.0 and _longest_ms(samples) <= MS_MAX
 
 
-def _table(spec: Mapping[object, object], at: Origin, folder: PurePath, depth: int) -> Distribution:
-    spec = _with_whole_percentiles(spec)
-    kind = _kind_of(spec, at)
+def _parse_table(
+    spec: Mapping[object, object], at: Origin, folder: PurePath, depth: int
+) -> Distribution:
+    spec = _join_percentile_keys(spec)
+    kind = _checked_kind(spec, at)
     for name, needed in _FILE_OPTIONS.items():
         if name in spec and kind != needed:
             raise at.part(name).error(f"only a file of {needed} can have {name}, not {kind}")
     if _PERCENTILE.fullmatch(kind):
         parsed = _from_percentiles(spec, at)
     elif kind in FILES:
-        read = _of_ping if kind == "ping" else _of_samples
+        read = _from_ping if kind == "ping" else _from_samples
         parsed = read(spec, at, folder)
     else:
         parsed = _parse_kind(kind, spec[kind], at.part(kind), folder, depth)
@@ -151,7 +153,7 @@ def _table(spec: Mapping[object, object], at: Origin, folder: PurePath, depth: i
             raise at.part("below").mismatch(spec["below"], '"redraw" or "clamp"')
         parsed = replace(parsed, below=str(spec["below"]))
     if "plus" in spec:
-        parsed = replace(parsed, plus_ms=_number(spec["plus"], at.part("plus")))
+        parsed = replace(parsed, plus_ms=_parse_number(spec["plus"], at.part("plus")))
     if kind == "normal" and parsed.below == "redraw":
         _check_redraw(parsed.parameters, at.part("normal"))
     longest_ms = _longest_ms(parsed)
@@ -160,18 +162,18 @@ def _table(spec: Mapping[object, object], at: Origin, folder: PurePath, depth: i
     return parsed
 
 
-def _kind_of(spec: Mapping[object, object], at: Origin) -> str:
+def _checked_kind(spec: Mapping[object, object], at: Origin) -> str:
     """Check the keys of a table, and return the single kind of distribution that it names.
 
     If the table gives percentiles, the result is the name of the first percentile.
     """
     percentiles = _percentiles(spec)
-    known = (*_NAMES, *_OPTIONS, *percentiles)
+    known_keys = (*_NAMES, *_OPTIONS, *percentiles)
     for name in spec:
-        if name not in known:
-            if near := suggestions(str(name), known):
+        if name not in known_keys:
+            if near := suggestions(str(name), known_keys):
                 raise at.part(name).error(f"unknown key; did you mean {near[0]}?")
-            raise at.part(name).error(unknown_key(name, known, "it"))
+            raise at.part(name).error(unknown_key(name, known_keys, "it"))
     kinds = [kind for kind in _NAMES if kind in spec] + percentiles[:1]
     if not kinds:
         problem = f"has no distribution; must have one of {', '.join(_NAMES)}, or two "
@@ -183,13 +185,13 @@ def _kind_of(spec: Mapping[object, object], at: Origin) -> str:
 
 def _parse_kind(kind: str, value: object, at: Origin, folder: PurePath, depth: int) -> Distribution:
     if kind == "mixture":
-        return _mixture(value, at, folder, depth)
+        return _parse_mixture(value, at, folder, depth)
     if kind in _SINGLES:
-        return Distribution(kind, (_number(value, at),))
-    return Distribution(kind, _pair(kind, value, at))
+        return Distribution(kind, (_parse_number(value, at),))
+    return Distribution(kind, _parse_pair(kind, value, at))
 
 
-def _of_samples(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Distribution:
+def _from_samples(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Distribution:
     from ..readers.headings import LATENCIES, Wanted
     from ..readers.samples import read_samples
 
@@ -202,13 +204,13 @@ def _of_samples(spec: Mapping[object, object], at: Origin, folder: PurePath) -> 
     heading = None if column is None else str(column)
     if spec.get("rows", "all") != "all":
         raise at.part("rows").mismatch(spec["rows"], '"all"')
-    rules = ("none",) if "rows" in spec else ()
-    wanted = Wanted(LATENCIES, heading, TIMES_MS.get(str(unit).lower()), failed_if=rules)
+    failure_criteria = ("none",) if "rows" in spec else ()
+    wanted = Wanted(LATENCIES, heading, TIMES_MS.get(str(unit).lower()), failed_if=failure_criteria)
     values_ms = read_samples(spec["samples"], at.part("samples"), folder, wanted)
     return Distribution("samples", (), values_ms=values_ms)
 
 
-def _of_ping(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Distribution:
+def _from_ping(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Distribution:
     from ..readers.pings import read_links
     from ..readers.reading import announce
     from ..readers.text_files import load, locate
@@ -219,8 +221,8 @@ def _of_ping(spec: Mapping[object, object], at: Origin, folder: PurePath) -> Dis
     file = locate(spec["ping"], at.part("ping"), folder)
     links, reading = read_links(load(file), host)
     if len(links) > 1:
-        mixed = 'every link draws from all hosts; to choose one, add host = "NAME"'
-        reading = reading._replace(notes=(*reading.notes, mixed))
+        note = 'every link draws from all hosts; to choose one, add host = "NAME"'
+        reading = reading._replace(notes=(*reading.notes, note))
     announce(reading)
     replies = [reply for link in links for reply in link.replies]
     replies.sort(key=lambda reply: reply[0])
@@ -235,10 +237,10 @@ def _from_percentiles(spec: Mapping[object, object], at: Origin) -> Distribution
     names = _percentiles(spec)
     values_ms: dict[float, float] = {}  # by the quantile of the standard normal
     for name in names:
-        share = float(name[1:]) / 100.0
-        if not 0.0 < share < 1.0:
+        fraction = float(name[1:]) / 100.0
+        if not 0.0 < fraction < 1.0:
             raise at.part(name).error("must be above p0 and below p100, such as p99.9")
-        values_ms[NormalDist().inv_cdf(share)] = _number(spec[name], at.part(name))
+        values_ms[NormalDist().inv_cdf(fraction)] = _parse_number(spec[name], at.part(name))
     if len(names) != 2 or len(values_ms) != 2:
         problem = f"has {', '.join(names)}; must have two percentiles, such as "
         raise at.error(f"{problem}{{ p50 = 2, p99 = 20 }}")
@@ -250,17 +252,17 @@ def _from_percentiles(spec: Mapping[object, object], at: Origin) -> Distribution
     median_ms = math.exp(min(math.log(low_ms) - sigma * low, _EXPONENT_MAX))
     # Round the parameters, because their last digits depend on the machine's math library.
     rounded = [float(f"{number:.12g}") for number in (median_ms, sigma)]
-    return Distribution("lognormal", _pair("lognormal", rounded, at))
+    return Distribution("lognormal", _parse_pair("lognormal", rounded, at))
 
 
-def _pair(kind: str, value: object, at: Origin) -> tuple[float, float]:
+def _parse_pair(kind: str, value: object, at: Origin) -> tuple[float, float]:
     names = _PAIRS[kind]
     if not isinstance(value, list | tuple) or len(value) != len(names):
         raise at.mismatch(value, f"a list [{', '.join(names)}]")
     # A normal distribution can have a negative mean, since `below` handles negative samples.
     lowest = -MS_MAX if kind == "normal" else 0.0
-    first = _number(value[0], at, names[0], lowest)
-    second = _number(value[1], at, names[1])
+    first = _parse_number(value[0], at, names[0], lowest)
+    second = _parse_number(value[1], at, names[1])
     if kind == "uniform" and first > second:
         raise at.wrong(value, "must be [low, high] with low <= high")
     if kind in ("lognormal", "pareto") and first == 0.0:
@@ -270,7 +272,7 @@ def _pair(kind: str, value: object, at: Origin) -> tuple[float, float]:
     return first, second
 
 
-def _number(
+def _parse_number(
     value: object, at: Origin, name: str = "", lowest: float = 0.0, highest: float = MS_MAX
 ) -> float:
     """Validate a parameter of a distribution, and return it as a float.
@@ -285,8 +287,8 @@ def _number(
             number = math.inf
     if lowest <= number <= highest:
         return number
-    ends = f"from {lowest:g} to {highest:g}".replace("e+09", "e9")
-    problem = mismatch(value, f"a number {ends}")
+    range_text = f"from {lowest:g} to {highest:g}".replace("e+09", "e9")
+    problem = mismatch(value, f"a number {range_text}")
     raise at.error(f"{name} {problem}" if name else problem)
 
 
@@ -296,12 +298,12 @@ def _check_redraw(parameters: tuple[float, ...], at: Origin) -> None:
         accepted = 0.5 * math.erfc(-mean / (sigma * math.sqrt(2.0)))
     else:
         accepted = 1.0 if mean >= 0.0 else 0.0
-    if accepted < _REDRAW_SHARE_MIN:
+    if accepted < _ACCEPTED_FRACTION_MIN:
         problem = "is almost always below zero, and would be redrawn forever; raise the mean, "
         raise at.wrong(parameters, f'{problem}or set below = "clamp"')
 
 
-def _mixture(value: object, at: Origin, folder: PurePath, depth: int) -> Distribution:
+def _parse_mixture(value: object, at: Origin, folder: PurePath, depth: int) -> Distribution:
     if depth >= _DEPTH_MAX:
         raise at.error(f"mixtures can be nested at most {_DEPTH_MAX} deep")
     if not isinstance(value, list | tuple) or not value:
@@ -311,7 +313,7 @@ def _mixture(value: object, at: Origin, folder: PurePath, depth: int) -> Distrib
     for i, entry in enumerate(value):
         if not isinstance(entry, list | tuple) or len(entry) != 2:
             raise at.item(i).mismatch(entry, "a list [weight, distribution]")
-        weights.append(_number(entry[0], at.item(i), "weight", highest=1.0))
+        weights.append(_parse_number(entry[0], at.item(i), "weight", highest=1.0))
         components.append(parse(entry[1], at.item(i), folder, depth + 1))
     total = math.fsum(weights)
     if abs(total - 1.0) > _WEIGHT_TOLERANCE:
@@ -319,18 +321,18 @@ def _mixture(value: object, at: Origin, folder: PurePath, depth: int) -> Distrib
     return Distribution("mixture", tuple(weights), components=tuple(components))
 
 
-def _with_whole_percentiles(spec: Mapping[object, object]) -> Mapping[object, object]:
+def _join_percentile_keys(spec: Mapping[object, object]) -> Mapping[object, object]:
     """Return the table with percentile keys such as p99.9 joined back together.
 
     Without quotes, TOML reads `p99.9 = 20` as a table p99 that contains the key 9.
     """
-    whole: dict[object, object] = {}
+    table: dict[object, object] = {}
     for name, value in spec.items():
         if isinstance(value, Mapping) and _PERCENTILE.fullmatch(str(name)):
-            whole |= {f"{name}.{decimals}": ms for decimals, ms in value.items()}
+            table |= {f"{name}.{decimals}": ms for decimals, ms in value.items()}
         else:
-            whole[name] = value
-    return whole
+            table[name] = value
+    return table
 
 
 def _percentiles(spec: Mapping[object, object]) -> list[str]:
@@ -361,32 +363,34 @@ def share_above(distribution: Distribution, ms: float) -> float:
         return math.fsum(weight * share_above(part, ms) for weight, part in parts)
     if distribution.kind == "samples":
         return sum(value > ms for value in distribution.values_ms) / len(distribution.values_ms)
-    return _parametric_share_above(distribution, ms)
+    return _parametric_fraction_above(distribution, ms)
 
 
-def _parametric_share_above(distribution: Distribution, ms: float) -> float:
-    """Return `share_above` for a distribution with one or two parameters, ignoring `plus_ms`."""
+def _parametric_fraction_above(distribution: Distribution, ms: float) -> float:
+    """Return P(X > ms) for a distribution with one or two parameters, ignoring `plus_ms`."""
     kind = distribution.kind
     first, second = (*distribution.parameters, 0.0)[:2]
-    share_if_constant = float(first > ms)  # A distribution without any spread is a constant.
+    fraction_if_constant = float(first > ms)  # A distribution without any spread is a constant.
     if ms < 0.0 or kind == "constant":
-        return share_if_constant
-    share = 0.0
+        return fraction_if_constant
+    fraction = 0.0
     if kind == "uniform":
-        share = (second - ms) / (second - first) if second > first else share_if_constant
+        fraction = (second - ms) / (second - first) if second > first else fraction_if_constant
     elif kind == "normal":
-        share = _normal_above((ms - first) / second) if second > 0.0 else share_if_constant
+        fraction = _normal_above((ms - first) / second) if second > 0.0 else fraction_if_constant
         if distribution.below == "redraw":
-            share /= 1.0 - normal_below_zero(first, second)
+            fraction /= 1.0 - normal_below_zero(first, second)
     elif first > 0.0 and ms > 0.0:
         scaled = ms / first
         if kind == "exponential":
-            share = math.exp(-scaled)
+            fraction = math.exp(-scaled)
         elif kind == "pareto":
-            share = scaled**-second
+            fraction = scaled**-second
         else:
-            share = _normal_above(math.log(scaled) / second) if second > 0.0 else share_if_constant
-    return min(1.0, max(0.0, share))
+            fraction = (
+                _normal_above(math.log(scaled) / second) if second > 0.0 else fraction_if_constant
+            )
+    return min(1.0, max(0.0, fraction))
 
 
 def median_ms(distribution: Distribution) -> float:

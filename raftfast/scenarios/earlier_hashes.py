@@ -19,7 +19,7 @@ from .code_contents import HASH_DIGITS, source_of
 
 
 def earlier_hashes(strategy: object) -> tuple[str, str]:
-    """Return the hash of 0.9.0, and that of 0.3.0, which ignored imported modules."""
+    """Return the 0.9.0 hash and the 0.3.0 hash. The latter ignored imported modules."""
     parts = _parts(strategy)
     if inspect.isfunction(strategy):
         # The source is not enough, because several lambdas may share a line.
@@ -75,7 +75,7 @@ def text_hash(text: str) -> str:
 def _parts(strategy: object) -> list[str | ModuleType | tuple[object]]:
     try:
         return list(_description(strategy, set()))
-    except ValueError:  # A variable of a closure has no value yet, so those releases failed.
+    except ValueError:  # A closure variable has no value yet, which made those releases fail.
         return []
 
 

@@ -44,7 +44,7 @@ def field_of(key: str) -> EventField | None:
 
 
 def indexed(key: str) -> str:
-    """Add the index to the field of a single event. Other keys stay unchanged."""
+    """Add the index to an event field that lacks it. Other keys stay unchanged."""
     field = field_of(key)
     return field.key if field else key
 
@@ -60,7 +60,7 @@ def is_below_events(key: str) -> bool:
 
 
 def is_table_of_fields(key: str, value: object) -> bool:
-    """Return whether TOML has turned the dots in the keys of fields into a table.
+    """Return whether TOML has turned dotted field keys into a table.
 
     A table with `do` and no index is more likely an event that lacks its double brackets.
     """
@@ -92,7 +92,7 @@ def replaced_fields(lower: Mapping[str, object], higher: Mapping[str, object]) -
 def apply(merged: Given) -> Given:
     """Write the fields into their events. `rank` records the layer of each field, with its index.
 
-    Raises InputError if a field names no event of the user's own.
+    Raises InputError unless each field refers to an event that the user has defined.
     """
     fields = {key: field for key in merged.values if (field := field_of(key))}
     if not fields:
@@ -125,14 +125,14 @@ def index_problem(field: EventField, events: Sequence[Mapping[str, Any]]) -> str
         return ""
     if not events:
         return f"the scenario has no events; add a [[{EVENTS}]] table to a scenario file"
-    names = [f"[{i}] {_described(event)}" for i, event in enumerate(events[:_LISTED_MAX])]
+    names = [f"[{i}] {_event_text(event)}" for i, event in enumerate(events[:_LISTED_MAX])]
     if len(events) > _LISTED_MAX:
         names.append(f"{len(events) - _LISTED_MAX:,} more")
     problem = f"needs an index, as in {field.key}" if field.event is None else "no such event"
     return f"{problem}; the scenario has {counted(len(events), 'event')}: {joined(names)}"
 
 
-def _described(event: Mapping[str, Any]) -> str:
+def _event_text(event: Mapping[str, Any]) -> str:
     forms = {"do": "{}", "who": "{}", "at_ms": "at {} ms", "every_ms": "every {} ms"}
     values = {name: show(event[name]).strip('"') for name in forms if name in event}
     return " ".join(forms[name].format(value) for name, value in values.items())

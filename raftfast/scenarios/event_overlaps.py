@@ -1,7 +1,7 @@
 """Finds scripts in which one event can disturb the end of another.
 
 Before 0.10.0, the end of an event applied the opposite action, and a crash or a pause of a server
-that already had that fault was dropped. Only the scripts that this module finds have changed since.
+that already had that fault was dropped. Results have changed only for the scripts found here.
 """
 
 from __future__ import annotations
@@ -26,47 +26,51 @@ def has_interfering_events(simulated: Simulated) -> bool:
     horizon_ms = simulated.stop.horizon_ms
     events = [event for event in simulated.scenario.event if not begins_too_late(event, horizon_ms)]
     has_spare_servers = len(simulated.cluster.running) > 2
-    return _do_interfere(tuple(events), has_spare_servers)
+    return _events_interfere(tuple(events), has_spare_servers)
 
 
 @lru_cache(maxsize=64)  # The points of a sweep share their scripts.
-def _do_interfere(events: Sequence[Event], has_spare_servers: bool) -> bool:
+def _events_interfere(events: Sequence[Event], has_spare_servers: bool) -> bool:
     may_lack_servers = not has_spare_servers or any(event.do == "crash" for event in events)
-    for place, event in enumerate(events):
+    for index, event in enumerate(events):
         if event.for_ms is None and event.groups != RANDOM_SIDES:
             continue
-        others = [*events[:place], *events[place + 1 :]]
-        if event.do in _RELEASED_BY and _is_server_held_again(event, others):
+        others = [*events[:index], *events[index + 1 :]]
+        if event.do in _RELEASED_BY and _may_hit_server_again(event, others):
             return True
-        if event.do in ("isolate", "partition") and _is_link_cut_again(event, others):
+        if event.do in ("isolate", "partition") and _may_cut_link_again(event, others):
             return True
         if event.do == "partition" and _may_lack_its_server(event, others, may_lack_servers):
             return True
     return False
 
 
-def _is_server_held_again(event: Event, others: Sequence[Event]) -> bool:
+def _may_hit_server_again(event: Event, others: Sequence[Event]) -> bool:
     """Return whether a server can crash or pause again before the event's scheduled end."""
-    meeting = [other for other in others if _may_meet(event, other) and _may_share(event, other)]
-    may_end_early = any(other.do in _RELEASED_BY[event.do] for other in meeting)
+    overlapping = [
+        other
+        for other in others
+        if _may_begin_during(event, other) and _may_share_server(event, other)
+    ]
+    may_end_early = any(other.do in _RELEASED_BY[event.do] for other in overlapping)
     if may_end_early and event.every_ms is not None:
         return True
-    for other in meeting:
+    for other in overlapping:
         # A placeholder never chooses a server that is down.
-        spares_held_server = other.do == "crash" and isinstance(other.who, str)
-        if other.do == event.do and (may_end_early or not spares_held_server):
+        skips_affected_server = other.do == "crash" and isinstance(other.who, str)
+        if other.do == event.do and (may_end_early or not skips_affected_server):
             return True
     return False
 
 
-def _is_link_cut_again(event: Event, others: Sequence[Event]) -> bool:
+def _may_cut_link_again(event: Event, others: Sequence[Event]) -> bool:
     """Return whether a link can be unblocked, and cut again, before the event's scheduled end."""
-    actions = {other.do for other in others if _may_meet(event, other)}
+    actions = {other.do for other in others if _may_begin_during(event, other)}
     return "unblock" in actions and (event.every_ms is not None or not actions.isdisjoint(_CUTS))
 
 
 def _may_lack_its_server(partition: Event, others: Sequence[Event], may_lack_servers: bool) -> bool:
-    """Return whether a partition can find no server for its placeholder, with any effect."""
+    """Return whether a partition's placeholder may match no server, in a way that matters."""
     members = list(group_numbers(partition))
     has_placeholder = any(isinstance(member, str) for member in members)
     if "leader" not in members and not (has_placeholder and may_lack_servers):
@@ -75,7 +79,7 @@ def _may_lack_its_server(partition: Event, others: Sequence[Event], may_lack_ser
     return len(members) > 1 or has_other_cuts
 
 
-def _may_meet(event: Event, other: Event) -> bool:
+def _may_begin_during(event: Event, other: Event) -> bool:
     """Return whether `other` can begin between the start of `event` and its scheduled end."""
     earliest_ms, latest_ms = event.at_ms or _REPEATED_MS
     other_earliest_ms, other_latest_ms = other.at_ms or _REPEATED_MS
@@ -85,7 +89,7 @@ def _may_meet(event: Event, other: Event) -> bool:
     return event.for_ms is None or gap_ms < 0 or share_above(event.for_ms, gap_ms) > 0
 
 
-def _may_share(event: Event, other: Event) -> bool:
+def _may_share_server(event: Event, other: Event) -> bool:
     """Return whether two events can act on the same server."""
     if isinstance(event.who, tuple) and isinstance(other.who, tuple):
         return not set(event.who).isdisjoint(other.who)

@@ -12,7 +12,7 @@ from .fault_events import RANDOM_SIDES, group_numbers
 from .schema import EVENTS, Event
 from .simulated import Simulated
 
-_USUALLY = 0.5
+_OVERLAP_PROBABILITY_MIN = 0.5
 """Partitions that overlap with a lower probability do so by chance, and get no warning."""
 
 
@@ -61,7 +61,7 @@ def _lasts_until(earlier: _Entry, later: _Entry, repairs: Sequence[_Entry]) -> b
     if gap_ms is None:
         return False
     duration = earlier.event.for_ms
-    if duration is not None and share_above(duration, gap_ms) < _USUALLY:
+    if duration is not None and share_above(duration, gap_ms) < _OVERLAP_PROBABILITY_MIN:
         return False
     for repair in repairs:
         if repair.event.every_ms is not None and repair.event.every_ms < gap_ms:
@@ -81,8 +81,7 @@ def _gap_ms(earlier: _Entry, later: _Entry) -> float | None:
 
 
 def _precedes(first: _Entry, second: _Entry) -> bool:
-    """Return whether `first` always happens before `second`. Simultaneous events keep their
-    order."""
+    """Return whether `first` always happens before `second`. Ties are broken by list order."""
     if first.event.at_ms is None or second.event.at_ms is None:
         return False
     return (first.event.at_ms[1], first.number) < (second.event.at_ms[0], second.number)

@@ -126,7 +126,7 @@ def rows(
 
     `add_distribution` adds a distribution to the engine's table and returns its row number.
     """
-    out: list[FaultRow] = []
+    fault_rows: list[FaultRow] = []
     groups: list[int] = []
     for entry, event in enumerate(events):
         low, high = event.at_ms or (0.0, 0.0)
@@ -142,12 +142,12 @@ def rows(
             group_of = group_numbers(event)
             groups += [group_of.get(server, 0) for server in range(nodes)]
         do: int = getattr(constants, f"FAULT_{event.do.upper()}".replace("-", "_"))
-        for who, to in _ends(event) or [(constants.NONE, 0)]:
-            out.append((entry, do, low_ns, span_ns, every, who, to, duration, amount))
-    return out, groups
+        for who, to in _endpoints(event) or [(constants.NONE, 0)]:
+            fault_rows.append((entry, do, low_ns, span_ns, every, who, to, duration, amount))
+    return fault_rows, groups
 
 
-def _ends(event: Event) -> list[tuple[int, int]]:
+def _endpoints(event: Event) -> list[tuple[int, int]]:
     """Return the fields "who or from" and "to" of each row. Some events name no server."""
     if event.groups == RANDOM_SIDES:
         return [(constants.NONE, constants.RANDOM_GROUPS)]

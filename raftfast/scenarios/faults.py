@@ -1,4 +1,4 @@
-"""Gives all sides of a question the same built-in fault, and reports which fault they face."""
+"""Applies the same built-in scenario, with the same times, to all sides of a comparison."""
 
 from __future__ import annotations
 
@@ -34,20 +34,20 @@ def fault_of(scenario: Scenario) -> TimedFault | None:
     given = scenario._resolved.given
     for layer in reversed(given.layers):
         if layer.fault and layer.unit_ms:
-            own = (key for key in layer.values if key not in (TIME_UNIT, DURATION))
-            changed = tuple(key for key in own if given.values.get(key) != layer.values[key])
+            fault_keys = (key for key in layer.values if key not in (TIME_UNIT, DURATION))
+            changed = tuple(key for key in fault_keys if given.values.get(key) != layer.values[key])
             is_stated = bool(stated_unit(given.layers))
             return TimedFault(layer.fault, layer.unit_ms, is_stated, changed, scenario._lost_place)
     return None
 
 
 def has_lasting_fault(scenario: Scenario) -> bool:
-    """Return whether a scenario has a built-in fault other than a plain crash of the leader."""
+    """Return whether a built-in scenario other than leader-crash has been applied."""
     return any(builtin.has_times(layer.fault) for layer in scenario.description.base)
 
 
 def without_fault(scenario: Scenario) -> Scenario:
-    """Return the scenario without its built-in fault, and without the fault's unit of time."""
+    """Return the scenario without its built-in scenario and without scenario.time_unit_ms."""
     kept = []
     for layer in scenario.description.base:
         if not layer.fault:
@@ -57,7 +57,7 @@ def without_fault(scenario: Scenario) -> Scenario:
 
 
 def with_time_unit(scenario: Scenario, unit_ms: float) -> Scenario:
-    """Return the scenario with another unit for its fault, unless the user chose the unit."""
+    """Return the scenario with another time unit, unless the user chose the unit."""
     fault = fault_of(scenario)
     if fault is None or fault.is_stated or fault.unit_ms == unit_ms:
         return scenario
@@ -65,17 +65,17 @@ def with_time_unit(scenario: Scenario, unit_ms: float) -> Scenario:
 
 
 def with_same_fault(scenarios: Sequence[Scenario]) -> list[Scenario]:
-    """Give the built-in faults of all scenarios the longest of their units and durations."""
+    """Give all built-in scenarios the longest time unit and duration that any of them has."""
     faults = [fault_of(scenario) for scenario in scenarios]
     unit_ms = max((fault.unit_ms for fault in faults if fault), default=0.0)
-    alike = [with_time_unit(scenario, unit_ms) for scenario in scenarios]
+    same_unit = [with_time_unit(scenario, unit_ms) for scenario in scenarios]
     # The duration also depends on the fault and on the number of servers.
-    duration_ms = max((scenario.stop.lasting_ms or 0.0 for scenario in alike), default=0.0)
-    return [_with_duration(scenario, duration_ms) for scenario in alike]
+    duration_ms = max((scenario.stop.lasting_ms or 0.0 for scenario in same_unit), default=0.0)
+    return [_with_duration(scenario, duration_ms) for scenario in same_unit]
 
 
 def _with_duration(scenario: Scenario, duration_ms: float) -> Scenario:
-    """Return the scenario with another duration, if its duration comes from a built-in fault."""
+    """Return the scenario with another duration, if a built-in scenario sets the duration."""
     is_from_fault = scenario._resolved.given.layer(DURATION).fault
     if not is_from_fault or scenario.stop.lasting_ms in (None, duration_ms):
         return scenario

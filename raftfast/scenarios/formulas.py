@@ -215,9 +215,9 @@ class _Translator:
             self.parameter_registers.append((register, node.id))
             return register
         near = suggestion(node.id, (*INPUTS, *self.parameters))
-        known = joined((*INPUTS, *OF_SERVERS), "or")
-        meant = f"did you mean {near}? Otherwise" if near else f"use {known}, or"
-        remedy = f"{meant} set timeouts.parameters.{node.id}"
+        names = joined((*INPUTS, *OF_SERVERS), "or")
+        advice = f"did you mean {near}? Otherwise" if near else f"use {names}, or"
+        remedy = f"{advice} set timeouts.parameters.{node.id}"
         raise _error(node.col_offset, f"unknown name {node.id}; {remedy}")
 
     def by_server(self, values: tuple[float, ...]) -> int:
@@ -236,8 +236,10 @@ class _Translator:
 
     def call(self, node: ast.expr, name: str, arguments: list[ast.expr]) -> int:
         if name not in FUNCTIONS:
-            meant = "u is the random number" if "rand" in name else f"use {joined(FUNCTIONS, 'or')}"
-            raise _error(node.col_offset, f"unknown function {name}; {meant}")
+            advice = (
+                "u is the random number" if "rand" in name else f"use {joined(FUNCTIONS, 'or')}"
+            )
+            raise _error(node.col_offset, f"unknown function {name}; {advice}")
         if name in _EXTREMES:
             is_right_count = len(arguments) >= 2
             expected = "two or more arguments"

@@ -26,7 +26,7 @@ class Layer:
         values: The unvalidated values, by dotted key. The key "settings" holds the declarations of
             a system's settings.
         fault: The name of the built-in scenario whose values the layer holds, if any.
-        unit_ms: The unit of time of that scenario, or 0 if it has no times.
+        unit_ms: The time unit of that scenario, or 0 if it has no times.
         yields_to: The number of layers directly below whose keys override this layer's strategy.
     """
 
@@ -70,7 +70,7 @@ class Given:
         """Return the layer that sets a key, or layer 0 if the key has its default value.
 
         A field such as scenario.event[0].for_ms comes from the layer of its list, unless it is set
-        by itself.
+        separately.
         """
         rank = self.rank.get(key)
         if not rank:
@@ -96,5 +96,5 @@ class Given:
         if part and key == keys[0]:
             path, value = part
             at = key + path
-        shown = "" if value is None else f"value {show(value)}: "
-        return InputError(shown + problem, key=at, source=self.layer(key).source)
+        prefix = "" if value is None else f"value {show(value)}: "
+        return InputError(prefix + problem, key=at, source=self.layer(key).source)

@@ -1,4 +1,4 @@
-"""Lets the heartbeat interval be a share of the election timeout, written as "election.low/3"."""
+"""Derives the heartbeat interval from the election timeout, as in "election.low/3"."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .short_keys import full_key
 HEARTBEAT = "timeouts.heartbeat_ms"
 EXAMPLE = "election.low/3"
 
-_SHARE = re.compile(r"(?P<key>[\w.]+) */ *(?P<divisor>[1-9]\d{0,8}(?:\.\d+)?)")
+_FRACTION = re.compile(r"(?P<key>[\w.]+) */ *(?P<divisor>[1-9]\d{0,8}(?:\.\d+)?)")
 
 
 def is_used(merged: Given) -> bool:
@@ -25,9 +25,9 @@ def apply(merged: Given) -> Given:
     if not is_used(merged):
         return merged
     text = str(merged.values[HEARTBEAT])
-    match = _SHARE.fullmatch(text)
+    match = _FRACTION.fullmatch(text)
     if match is None or full_key(match["key"]) != "timeouts.election_ms.low":
-        expected = f"a number of milliseconds, or a share of the timeout such as {EXAMPLE}"
+        expected = f"a number of milliseconds, or a fraction of the timeout such as {EXAMPLE}"
         raise Origin(HEARTBEAT, merged.layer(HEARTBEAT).source).mismatch(text, expected)
     low_ms, _ = range_parts.unchanged(merged.values, merged).election_ms
     interval_ms = low_ms / float(match["divisor"])

@@ -49,17 +49,17 @@ def is_independent(whole: str, key: str, values: Sequence[Any]) -> bool:
 
 
 class _Election(NamedTuple):
-    """The inputs from which the range of the election timeout is derived.
+    """The inputs that determine the election timeout range.
 
     Attributes:
         merged: The merged values.
-        parts: The keys of the parts that decide the range.
-        ends: The range without these parts.
+        parts: The keys of the parts that determine the range.
+        base_range: The range before these parts are applied.
     """
 
     merged: Given
     parts: list[str]
-    ends: tuple[float, float]
+    base_range: tuple[float, float]
 
 
 class Template:
@@ -71,9 +71,9 @@ class Template:
         self._layers = scenario._resolved.given.layers[1:]
 
     def changed(self, layer: Layer) -> Any:
-        """Return the table with other values of these keys, or None if other keys depend on them.
+        """Return the table with the layer's values, or None if other keys depend on them.
 
-        Raises InputError if a value is invalid. The rules across keys are left to the caller.
+        Raises InputError if a value is invalid. The caller must check combinations of keys.
         """
         values = layer.values
         fields = {
@@ -85,10 +85,10 @@ class Template:
             return replace(self.table, **fields)
         if self._election is None:
             return None
-        merged, parts, ends = self._election
+        merged, parts, base_range = self._election
         if parts and not values.keys().isdisjoint((_ELECTION, *parts)):
             given = Given(merged.layers, {**merged.values, **values}, merged.rank)
-            changed = range_parts.changed(fields.get("election_ms", ends), parts, given)
+            changed = range_parts.changed(fields.get("election_ms", base_range), parts, given)
             fields["election_ms"] = checked(_ELECTION, changed)
         if parameters := self.table.parameters:
             pairs = [(name, values.get(f"{PARAMETERS}.{name}", old)) for name, old in parameters]
@@ -107,8 +107,7 @@ class Template:
 
     @cached_property
     def _election(self) -> _Election | None:
-        """The inputs of the election timeout, or None if a strategy, a setting or another key
-        depends on it."""
+        """The inputs of the election timeout, or None if anything else is derived from it."""
         merged = merge_layers(self._layers)
         if any(map(settings.is_setting, merged.values)) or heartbeat_share.is_used(merged):
             return None
@@ -117,5 +116,5 @@ class Template:
         for key in range_parts.RANGES:
             if key != _ELECTION and range_parts.deciding(merged, key):
                 return None
-        ends = range_parts.unchanged(merged.values, merged).election_ms
-        return _Election(merged, range_parts.deciding(merged, _ELECTION), ends)
+        base_range = range_parts.unchanged(merged.values, merged).election_ms
+        return _Election(merged, range_parts.deciding(merged, _ELECTION), base_range)

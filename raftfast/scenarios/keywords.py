@@ -1,6 +1,6 @@
 """Reads the keys that a caller gives as -p options or as keyword arguments.
 
-A name that is no key means a parameter if any formula of the question uses it.
+A name that is not a key is treated as a parameter if any of the given formulas uses it.
 """
 
 from __future__ import annotations
@@ -86,11 +86,11 @@ def keyword_value(key: str, value: object) -> object:
 
 
 def as_parameter(key: str, formulas: Iterable[object]) -> str:
-    """Expand a word of one of the formulas to timeouts.parameters.NAME, unless it is a key."""
+    """Expand a name that a formula uses to timeouts.parameters.NAME, unless it is a key."""
     texts = (formula for formula in formulas if isinstance(formula, str))
     if not any(key in re.findall(r"\w+", text) for text in texts):
         return key
-    with suppress(InputError):  # An ambiguous name is no key.
+    with suppress(InputError):  # An ambiguous name does not count as a key.
         if key_among(key, (*_RESERVED, *settings.known())):
             return key
     return f"{PARAMETERS}.{key}"

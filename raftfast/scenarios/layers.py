@@ -44,14 +44,14 @@ _SWEEPS = "this key belongs in a sweep file; use raftfast sweep FILE"
 _MISPLACED: Mapping[str, str] = {
     **dict.fromkeys(("common_random_numbers", "base", "sweep", "zip", "exclude"), _SWEEPS),
     **dict.fromkeys(("point", "sample", "adaptive"), _SWEEPS),
-    "thresholds": "this is a key of a file of checks; use raftfast check FILE",
+    "thresholds": "this key belongs in a check file; use raftfast check FILE",
 }
 """Advice for each key that belongs in some other kind of file, not in a scenario file."""
 
 _DELAYS = ("rtt", "jitter")
 _UNKNOWN = "unknown key; `raftfast presets default` shows the keys"
 _TOP_NAMES = (*filter(None, TABLES), SETTINGS, "preset")
-_POINT = re.compile(r"[+-]?\.[0-9]+(?:[eE][+-]?[0-9]+)?")
+_LEADING_POINT = re.compile(r"[+-]?\.[0-9]+(?:[eE][+-]?[0-9]+)?")
 _TOKEN = re.compile(r""" "(?:\\.|[^"\\])*" | '[^']*' | [^\s,\[\]{}="']+ """, re.VERBOSE)
 _POSITION = re.compile(r" ?\(at (?:line (\d+), column (\d+)|end of document)\)$")
 
@@ -75,7 +75,7 @@ def merge_layers(layers: Iterable[Layer]) -> Given:
     Raises InputError if one layer sets two mutually exclusive keys.
     """
     stack = (_DEFAULTS, *layers)
-    return _over(_merged(stack[:-1]), stack[-1])
+    return _add_layer(_merged(stack[:-1]), stack[-1])
 
 
 def with_derived_keys(merged: Given) -> Given:
@@ -88,18 +88,18 @@ def with_derived_keys(merged: Given) -> Given:
 
 @lru_cache(maxsize=8)  # Only the last layer is new for each point of a sweep.
 def _merged(layers: tuple[Layer, ...]) -> Given:
-    return reduce(_over, layers, Given((), {}, {}))
+    return reduce(_add_layer, layers, Given((), {}, {}))
 
 
-def _over(merged: Given, layer: Layer) -> Given:
+def _add_layer(merged: Given, layer: Layer) -> Given:
     values = dict(merged.values)
     rank = dict(merged.rank)
     for replaced in _replaced_by(layer) + event_fields.replaced_fields(values, layer.values):
         values.pop(replaced, None)
         rank.pop(replaced, None)
-    own = settings.as_declared(layer.values, merged.declared)
-    values |= own
-    rank |= dict.fromkeys(own, len(merged.layers))
+    layer_values = settings.as_declared(layer.values, merged.declared)
+    values |= layer_values
+    rank |= dict.fromkeys(layer_values, len(merged.layers))
     return Given((*merged.layers, layer), values, rank)
 
 
@@ -161,15 +161,15 @@ def _walk(tables: Mapping[str, object], table: str, source: str | None) -> Itera
             yield from _walk_parts(key, value, source)
         elif key in KEYS or named_strategies.is_parameter(key):
             yield key, in_numbers(key, plain(value))
-        elif not table and (whole := settings.whole_key(key)) != key:
-            yield whole, settings.in_numbers(whole.partition(".")[2], plain(value))
+        elif not table and (setting_key := settings.whole_key(key)) != key:
+            yield setting_key, settings.in_numbers(setting_key.partition(".")[2], plain(value))
         elif 0 < str(name).count(".") < _KEY_PARTS_MAX:
             yield from _walk(nested({str(name): value}), table, source)
         else:
-            problem = _unknown(table, str(name), value)
+            problem = _unknown_key_message(table, str(name), value)
             if table or _is_close_to_a_key(key):
                 raise InputError(problem, key=key, source=source)
-            raise UnknownKeyError(problem, key=_whole_name(key, value), source=source)
+            raise UnknownKeyError(problem, key=_typed_name(key, value), source=source)
 
 
 def _walk_parts(key: str, value: object, source: str | None) -> Iterator[Pair]:
@@ -199,7 +199,7 @@ def _walk_fields(key: str, value: Any, source: str | None) -> Iterator[Pair]:
     yield field, in_numbers(field, plain(value))
 
 
-def _whole_name(key: str, value: object) -> str:
+def _typed_name(key: str, value: object) -> str:
     """Reconstruct a key as the user typed it, before TOML turned its dots into nested tables.
 
     The settings of some systems have dots in their names.
@@ -214,9 +214,11 @@ def _is_close_to_a_key(name: str) -> bool:
     """Return whether a name before the first table is probably a misplaced or mistyped key."""
     from difflib import get_close_matches
 
-    known = [key.rpartition(".")[2] for key in KEYS]
-    known += [*_TOP_NAMES, *_MISPLACED, *_DELAYS]
-    return any(get_close_matches(spelling, known, cutoff=0.8) for spelling in (name, f"{name}_ms"))
+    known_names = [key.rpartition(".")[2] for key in KEYS]
+    known_names += [*_TOP_NAMES, *_MISPLACED, *_DELAYS]
+    return any(
+        get_close_matches(spelling, known_names, cutoff=0.8) for spelling in (name, f"{name}_ms")
+    )
 
 
 def _has_parts(key: str, value: object) -> bool:
@@ -231,7 +233,7 @@ def _has_parts(key: str, value: object) -> bool:
 
 def _walk_settings(table: object, source: str | None) -> Iterator[Pair]:
     """Yield the entries of [settings]. A number assigns a setting, and a table declares one."""
-    table = dict(_names(Origin(SETTINGS, source).table(table, "[settings]")))
+    table = dict(_setting_entries(Origin(SETTINGS, source).table(table, "[settings]")))
     declared = {name: value for name, value in table.items() if isinstance(value, Mapping)}
     if declared:
         yield SETTINGS, settings.read(declared, source)
@@ -240,7 +242,7 @@ def _walk_settings(table: object, source: str | None) -> Iterator[Pair]:
             yield dotted(SETTINGS, str(name)), settings.in_numbers(str(name), plain(value))
 
 
-def _names(table: Mapping[str, object], start: str = "") -> Iterator[Pair]:
+def _setting_entries(table: Mapping[str, object], start: str = "") -> Iterator[Pair]:
     """Yield the entries of [settings] under their full names.
 
     Some names contain dots, which TOML reads as nested tables unless the name is quoted.
@@ -248,7 +250,7 @@ def _names(table: Mapping[str, object], start: str = "") -> Iterator[Pair]:
     for name, value in table.items():
         key = dotted(start, str(name))
         if isinstance(value, Mapping) and _begins_a_setting(key):
-            yield from _names(value, key)
+            yield from _setting_entries(value, key)
         else:
             yield key, value
 
@@ -274,28 +276,30 @@ def plain(value: object) -> object:
     return value
 
 
-def _unknown(table: str, name: str, value: object) -> str:
+def _unknown_key_message(table: str, name: str, value: object) -> str:
     """Return the error message for an unknown key, suggesting a similar key or table."""
     if table:
         siblings = _keys_in(table)
-        advice = _misplaced(name) or _mistyped(name, siblings)
+        advice = _misplaced_key_message(name) or _mistyped_key_message(name, siblings)
         return advice or unknown_key(name, siblings, f"[{table}]")
     if name == "preset":
         return f"value {show(value)}: cannot be changed; create another scenario from the preset"
     if name in _MISPLACED:
         return f"unknown key; {_MISPLACED[name]}"
     if isinstance(value, Mapping):
-        return _unknown_table(name)
+        return _unknown_table_message(name)
     is_number = type(value) in (int, float)
-    if advice := _misplaced(name) or _mistyped(name, _top_level_meanings(is_number)):
+    if advice := _misplaced_key_message(name) or _mistyped_key_message(
+        name, _top_level_suggestions(is_number)
+    ):
         return advice
     problem = _UNKNOWN
     if is_number and name.isidentifier():
-        problem += f"; a parameter of a strategy is written {PARAMETERS}.{name}"
+        problem += f"; a strategy parameter is written {PARAMETERS}.{name}"
     return problem
 
 
-def _unknown_table(name: str) -> str:
+def _unknown_table_message(name: str) -> str:
     tables = [table for table in TABLES if table and "." not in table]
     tables.append(SETTINGS)
     if near := suggestion(name, tables):
@@ -303,7 +307,7 @@ def _unknown_table(name: str) -> str:
     return unknown_key(name, tables, "a scenario")
 
 
-def _misplaced(name: str) -> str:
+def _misplaced_key_message(name: str) -> str:
     """Return the error message for a key that belongs in another table, or ""."""
     keys = [key for key in KEYS if key.rpartition(".")[2] == name]
     if not keys:
@@ -313,10 +317,10 @@ def _misplaced(name: str) -> str:
     return f"unknown key; it belongs {place}: did you mean {' or '.join(keys)}?"
 
 
-def _mistyped(name: str, meanings: Mapping[str, str]) -> str:
-    """Return the error message for a name that resembles a key of `meanings`, or ""."""
-    near = suggestion(name, meanings)
-    return f"unknown key; did you mean {meanings[near]}?" if near else ""
+def _mistyped_key_message(name: str, suggestions: Mapping[str, str]) -> str:
+    """Return the error message for a name that resembles a key of `suggestions`, or ""."""
+    near = suggestion(name, suggestions)
+    return f"unknown key; did you mean {suggestions[near]}?" if near else ""
 
 
 def _keys_in(table: str) -> dict[str, str]:
@@ -324,16 +328,16 @@ def _keys_in(table: str) -> dict[str, str]:
     return {key.rpartition(".")[2]: key for key in KEYS if key.rpartition(".")[0] == table}
 
 
-def _top_level_meanings(is_number: bool) -> dict[str, str]:
-    """Return the names that a user may try outside any table, each with what to suggest."""
-    meanings = {key.rpartition(".")[2]: key for key in KEYS}
-    meanings |= {setting: setting for setting in settings.known()}
-    meanings |= dict.fromkeys(_DELAYS, "the one-way latency, as in latency=10..40ms")
-    meanings |= dict.fromkeys(("timeout", "election_low"), "timeouts.election_ms.low")
-    meanings |= _keys_in("")
+def _top_level_suggestions(is_number: bool) -> dict[str, str]:
+    """Map the names that a user may try outside any table to the suggestion for each."""
+    suggestions = {key.rpartition(".")[2]: key for key in KEYS}
+    suggestions |= {setting: setting for setting in settings.known()}
+    suggestions |= dict.fromkeys(_DELAYS, "the one-way latency, as in latency=10..40ms")
+    suggestions |= dict.fromkeys(("timeout", "election_low"), "timeouts.election_ms.low")
+    suggestions |= _keys_in("")
     if not is_number:
-        meanings |= dict.fromkeys(("preset", "system"), "preset")
-    return meanings
+        suggestions |= dict.fromkeys(("preset", "system"), "preset")
+    return suggestions
 
 
 def nested(values: Mapping[str, object]) -> dict[str, Any]:
@@ -393,7 +397,7 @@ def from_overrides(overrides: Sequence[str]) -> tuple[Layer, ...]:
     """
     if isinstance(overrides, str):
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
-    values = _values(map(_override, overrides), OVERRIDE)
+    values = _values(map(_parse_override, overrides), OVERRIDE)
     return (Layer(OVERRIDE, Path.cwd(), values),) if values else ()
 
 
@@ -410,7 +414,7 @@ def split_override(text: str) -> tuple[str, str]:
     return key, value.strip()
 
 
-def _override(text: str) -> Pair:
+def _parse_override(text: str) -> Pair:
     key, value = split_override(text)
     if key == "preset":
         raise Origin(key, OVERRIDE).wrong(value, "must be given as --preset NAME")
@@ -423,7 +427,7 @@ def parse_value(text: str, key: str, source: str) -> object:
     Strings need no quotes, because shells remove them, and a number may start with a decimal point,
     as in .5. Raises InputError, naming `key` and `source`, if the value cannot be parsed.
     """
-    if _POINT.fullmatch(text):
+    if _LEADING_POINT.fullmatch(text):
         return float(text)
     problem = ambiguous(text)
     if problem and takes_whole_numbers(settings.whole_key(key)):
@@ -480,7 +484,7 @@ def read_toml(path: str | os.PathLike[str], *, what: str = "a scenario") -> dict
     except RecursionError:
         raise InputError("is nested too deeply", source=source) from None
     except ValueError as error:
-        problem, line = _syntax(text, str(error))
+        problem, line = _syntax_problem(text, str(error))
         raise InputError(problem, source=source, line=line) from None
     if not tables:
         raise InputError(f"is empty; must be a TOML file with {what}", source=source)
@@ -504,7 +508,7 @@ def _is_too_deep(tables: object) -> bool:
     return True
 
 
-def _syntax(text: str, message: str) -> tuple[str, int | None]:
+def _syntax_problem(text: str, message: str) -> tuple[str, int | None]:
     """Reword a tomllib error message so that it starts with its position, and return the line."""
     match = _POSITION.search(message)
     if not match:
@@ -514,10 +518,10 @@ def _syntax(text: str, message: str) -> tuple[str, int | None]:
     line = int(match[1] or len(lines))
     column = int(match[2] or len(lines[-1]) + 1)
     where = f"line {line}, column {column}"
-    wrong = lines[line - 1][column - 1 : column]
-    if wrong and wrong in _CURLY:
-        return f"{where}: has a curly quote ({wrong}); write \" or '", line
-    if wrong == "\u00a0":
+    character = lines[line - 1][column - 1 : column]
+    if character and character in _CURLY:
+        return f"{where}: has a curly quote ({character}); write \" or '", line
+    if character == "\u00a0":
         return (
             f"{where}: has a no-break space, probably copied from a web page; write a space",
             line,

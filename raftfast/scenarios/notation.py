@@ -40,7 +40,7 @@ def in_numbers(key: str, value: object, *, is_time: bool = False) -> object:
 def _in_numbers(key: str, value: object, is_time: bool) -> object:
     shape = shape_of(key)
     is_switch = shape and isinstance(value, bool | str) and value in _SWITCHES
-    if is_switch and not _takes(key, value) and _takes(key, _SWITCHES[value]):
+    if is_switch and not _accepts(key, value) and _accepts(key, _SWITCHES[value]):
         value = _SWITCHES[value]
     if type(value) in (int, bool):
         return value
@@ -56,9 +56,9 @@ def _in_numbers(key: str, value: object, is_time: bool) -> object:
 def _key_in_numbers(key: str, shape: Key, value: object) -> object:
     if isinstance(value, float):
         return integer(value) if takes_whole_numbers(key) else value
-    if not _has_text(value):
+    if not _has_string(value):
         return value
-    if not shape.is_distribution and _takes(key, value):
+    if not shape.is_distribution and _accepts(key, value):
         return value
     number = _range(shape, value) or _converted(key, value)
     return whole(number) if takes_whole_numbers(key) else number
@@ -71,8 +71,8 @@ def _range(shape: Key, value: object) -> object:
     low, high = (parse(end, TIMES_MS) for end in with_common_unit(*value.split("..")))
     if low is None or high is None or not (shape.is_distribution or shape.is_range):
         return None
-    ends = [integer(low), integer(high)]
-    return {"uniform": ends} if shape.is_distribution else ends
+    bounds = [integer(low), integer(high)]
+    return {"uniform": bounds} if shape.is_distribution else bounds
 
 
 def is_one_value(name: str, value: object) -> bool:
@@ -83,7 +83,7 @@ def is_one_value(name: str, value: object) -> bool:
     shape = shape_of(key)
     if shape is None or shape.is_distribution:
         return False
-    return key in RECORDS or _takes(key, in_numbers(key, value))
+    return key in RECORDS or _accepts(key, in_numbers(key, value))
 
 
 @cache
@@ -91,10 +91,10 @@ def takes_whole_numbers(key: str) -> bool:
     """Return whether a key accepts only whole numbers, as all settings do."""
     if shape_of(key) is None:
         return key.startswith("settings.")
-    return _takes(key, 2) and not _takes(key, 2.5)
+    return _accepts(key, 2) and not _accepts(key, 2.5)
 
 
-def _takes(key: str, value: object) -> bool:
+def _accepts(key: str, value: object) -> bool:
     with suppress(InputError):
         if shape := shape_of(key):
             convert(shape, value, Origin(key))
@@ -102,11 +102,11 @@ def _takes(key: str, value: object) -> bool:
     return False
 
 
-def _has_text(value: object) -> bool:
+def _has_string(value: object) -> bool:
     if isinstance(value, Mapping):
-        return any(map(_has_text, value.values()))
+        return any(map(_has_string, value.values()))
     if isinstance(value, list):
-        return any(map(_has_text, value))
+        return any(map(_has_string, value))
     return isinstance(value, str)
 
 

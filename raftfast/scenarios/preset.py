@@ -30,9 +30,9 @@ VALIDATIONS = {
     "compared with published results": "paper",
     "read from its source": "source",
 }
-"""How a preset can have been validated, each with a word for a table."""
+"""The ways in which a preset can be validated, each with a short label for tables."""
 SHORT_NAMES = {"etcd": "etcd-3.5"}
-"""Short names never change their meaning, or results would change with a new release."""
+"""Aliases of presets. Never redefine one, because results would change with the release."""
 GROUPS = ("systems", "libraries", "papers")
 
 
@@ -103,25 +103,25 @@ def is_preset(source: str | None) -> bool:
     return source is not None and source.startswith(SOURCE_PREFIX)
 
 
-def is_file(word: str) -> bool:
+def is_file(argument: str) -> bool:
     """Return whether an argument names a file rather than a preset.
 
     Raises InputError if it names neither.
     """
-    if word.endswith(_SUFFIX) or os.path.basename(word) != word:
+    if argument.endswith(_SUFFIX) or os.path.basename(argument) != argument:
         return True
-    if word in names():
+    if argument in names():
         return False
-    if word in SHORT_NAMES:
-        return os.path.isfile(word)
-    if os.path.exists(word):
+    if argument in SHORT_NAMES:
+        return os.path.isfile(argument)
+    if os.path.exists(argument):
         return True
-    raise InputError(f"neither a preset nor a file; {suggest(word)}", source=word)
+    raise InputError(f"neither a preset nor a file; {suggest(argument)}", source=argument)
 
 
-def label(word: str) -> str:
+def label(argument: str) -> str:
     """Return the name under which results show a preset or a file."""
-    return word if os.path.isfile(word) else full_name(word)
+    return argument if os.path.isfile(argument) else full_name(argument)
 
 
 def suggest(name: str) -> str:
@@ -143,11 +143,11 @@ def load(name: str) -> dict[str, Any]:
     if "preset" not in tables:
         return tables
     base = load(tables.pop("preset"))
-    for table, own in tables.items():
-        if isinstance(own, dict) and table != "settings":
-            base[table] = {**base.get(table, {}), **own}
+    for table, overrides in tables.items():
+        if isinstance(overrides, dict) and table != "settings":
+            base[table] = {**base.get(table, {}), **overrides}
         else:
-            base[table] = own
+            base[table] = overrides
     return base
 
 
@@ -246,8 +246,8 @@ def _comment_paragraphs(name: str) -> list[str]:
     for line in text(name).splitlines():
         if not line.startswith("#"):
             break
-        words = line.lstrip("#").strip()
-        if not words or _LABEL.match(words):
+        comment = line.lstrip("#").strip()
+        if not comment or _LABEL.match(comment):
             paragraphs.append("")
-        paragraphs[-1] = f"{paragraphs[-1]} {words}".strip()
+        paragraphs[-1] = f"{paragraphs[-1]} {comment}".strip()
     return paragraphs

@@ -32,9 +32,9 @@ def range_of(timeouts: Timeouts, key: str) -> tuple[float, float]:
     return getattr(timeouts, key.partition(".")[2]) or timeouts.election_ms
 
 
-def part_of(ends: tuple[float, float], part: str) -> float | None:
+def part_of(bounds: tuple[float, float], part: str) -> float | None:
     """Return a part of a range. The ratio of a range that begins at 0 is None."""
-    low, high = ends
+    low, high = bounds
     if part == "ratio":
         return _tidy(high / low) if low else None
     return _tidy({"low": low, "high": high, "width": high - low}[part])
@@ -52,8 +52,8 @@ def apply(merged: Given) -> Given:
     rank = {key: merged.rank[key] for key in values}
     for key in RANGES:
         if keys := deciding(merged, key):
-            ends = range_of(unchanged(values, merged), key)
-            values[key] = changed(ends, keys, merged)
+            bounds = range_of(unchanged(values, merged), key)
+            values[key] = changed(bounds, keys, merged)
             rank[key] = merged.rank[keys[0]]
     return replace(merged, values=values, rank=rank)
 
@@ -73,6 +73,7 @@ def deciding(merged: Given, key: str) -> list[str]:
 
 
 def unchanged(values: Mapping[str, object], merged: Given) -> Timeouts:
+    """Return the ranges in `values` as they are before any parts are applied."""
     keys = [key for key in RANGES if key in values]
     ranges = {
         key.partition(".")[2]: checked(key, values[key], merged.layer(key).source) for key in keys
@@ -80,13 +81,13 @@ def unchanged(values: Mapping[str, object], merged: Given) -> Timeouts:
     return Timeouts(**ranges)
 
 
-def changed(ends: tuple[float, float], keys: list[str], merged: Given) -> list[float]:
-    """Return the range that results from changing one or two parts of `ends`."""
+def changed(bounds: tuple[float, float], keys: list[str], merged: Given) -> list[float]:
+    """Return the range that results from changing one or two parts of `bounds`."""
     parts = {PART_KEYS[key][1]: _number(key, merged) for key in keys}
     if len(parts) == 1 and "low" in parts:
-        parts["ratio"] = ends[1] / ends[0] if ends[0] else 1.0
+        parts["ratio"] = bounds[1] / bounds[0] if bounds[0] else 1.0
     elif len(parts) == 1:
-        parts["low"] = ends[0]
+        parts["low"] = bounds[0]
     if "low" in parts:
         low = parts["low"]
     elif "high" in parts and "width" in parts:

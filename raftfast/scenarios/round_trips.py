@@ -1,7 +1,7 @@
 """The longest round trip at which a preset still behaves like its real system.
 
-round_trips.toml has the limit of each system, with its reason and its source. Any cluster with
-check-quorum has a further limit, from which on its new leaders step down.
+round_trips.toml lists each system's limits, with their reasons and sources. A cluster with
+check-quorum has one more limit: if the round trip reaches it, new leaders step down.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Rule(NamedTuple):
     includes_write: bool = False
 
     def limit_ms(self, scenario: Simulated) -> float:
-        """Return the limit in a scenario, or inf if the scenario has turned the rule off."""
+        """Return the limit in a scenario, or inf if the scenario has turned the mechanism off."""
         if not self.key:
             return self.fixed_ms
         limit_ms = self.factor * _value_ms(self.key, scenario)
@@ -48,45 +48,45 @@ class Rule(NamedTuple):
         return round(limit_ms, 6)
 
     def write_ms(self, scenario: Simulated) -> float:
-        """Return the typical time of the disk write that counts as a part of a round trip."""
+        """Return the typical time of the disk write that counts as part of a round trip."""
         node = scenario.node
         write = node.persist.vote if node.persist else node.persist_ms
         return median_ms(write) if write is not None and self.includes_write else 0.0
 
 
 class Excess(NamedTuple):
-    """A round trip that reaches the limit of a rule. Both times are in ms."""
+    """A round trip that reaches a preset's limit. Both times are in ms."""
 
-    rule: Rule
+    limit: Rule
     round_trip_ms: float
     limit_ms: float
 
 
 @cache
 def rules_of(preset: str | None) -> tuple[Rule, ...]:
-    """Return the rules of a preset, including the rules of the preset that it is based on."""
+    """Return a preset's limits, including the limits of the preset that it is based on."""
     if preset not in presets.names():
         return ()
     entries = presets.packaged_toml("round_trips.toml")["limit"]
-    own = [Rule(**entry) for entry in entries if entry["preset"] == preset]
-    return (*own, *rules_of(presets.base_of(preset)))
+    direct = [Rule(**entry) for entry in entries if entry["preset"] == preset]
+    return (*direct, *rules_of(presets.base_of(preset)))
 
 
 def rules_in(scenario: Scenario) -> tuple[Rule, ...]:
     return rules_of(preset_of(scenario._resolved.given.layers))
 
 
-def excess_of(scenario: Simulated, rules: tuple[Rule, ...]) -> Excess | None:
+def excess_of(scenario: Simulated, limits: tuple[Rule, ...]) -> Excess | None:
     """Return the shortest limit that the scenario's round trip reaches, if there is any."""
-    if not rules:
+    if not limits:
         return None
     network_ms = round_trip_ms(scenario)
     reached = []
-    for rule in rules:
-        trip_ms = network_ms + rule.write_ms(scenario)
-        limit_ms = rule.limit_ms(scenario)
+    for limit in limits:
+        trip_ms = network_ms + limit.write_ms(scenario)
+        limit_ms = limit.limit_ms(scenario)
         if trip_ms >= limit_ms:
-            reached.append(Excess(rule, trip_ms, limit_ms))
+            reached.append(Excess(limit, trip_ms, limit_ms))
     return min(reached, key=lambda excess: excess.limit_ms, default=None)
 
 
@@ -116,7 +116,7 @@ def _round_trips_ms(scenario: Simulated) -> dict[int, float]:
 
 
 def _first_quorum_checks_ms(scenario: Simulated) -> list[float]:
-    """Return the time after its election by which each server must have heard from a quorum."""
+    """Return how soon after its election each server must hear from a quorum, in ms."""
     timeouts, protocol = scaled(scenario.timeouts, scenario.protocol)
     shortest_ms = [timeouts.election_ms[0]] * scenario.cluster.nodes
     for server in timeouts.server:
@@ -180,9 +180,9 @@ def one_way_medians_ms(
     matrix = [list(row) for row in network.matrix or [[shared_ms] * nodes] * nodes]
     for link in network.link:
         if link.latency_ms is not None:
-            own_ms = median(link.latency_ms)
+            link_ms = median(link.latency_ms)
             for sender, receiver in link.pairs():
-                matrix[sender][receiver] = own_ms
+                matrix[sender][receiver] = link_ms
     return matrix
 
 
@@ -200,27 +200,27 @@ def _value_ms(key: str, scenario: Simulated) -> float:
 
 
 def explanation(excess: Excess, scenario: Scenario) -> str:
-    """Return sentences on what the real system does instead, and on the setting to raise."""
-    rule = excess.rule
+    """Explain what the real system does beyond the limit, and which setting to raise."""
+    limit = excess.limit
     text = (
-        f"From a round trip of {time(excess.limit_ms)} on, {rule.reason}. The simulation may not "
-        "show that."
+        f"At round trips of {time(excess.limit_ms)} or more, {limit.reason}. The simulation "
+        "may not show that."
     )
     declared = scenario.declared_settings
-    names = (name for name in declared if rule.key in declared[name].sets)
+    names = (name for name in declared if limit.key in declared[name].sets)
     setting = next(names, None)
     return f"{text} To avoid it, raise {setting}." if setting else text
 
 
 def stated_limit(preset: str) -> str | None:
-    """Return sentences on the shortest limit of a preset at its own settings, if it has any."""
-    rules = rules_of(preset)
-    if not rules:
+    """Explain a preset's shortest limit at its default settings, or return None."""
+    limits = rules_of(preset)
+    if not limits:
         return None
     scenario = Scenario.preset(preset)
-    rule = min(rules, key=lambda rule: rule.limit_ms(scenario))
-    limit_ms = rule.limit_ms(scenario)
-    return f"{explanation(Excess(rule, limit_ms, limit_ms), scenario)} Source: {rule.source}."
+    limit = min(limits, key=lambda limit: limit.limit_ms(scenario))
+    limit_ms = limit.limit_ms(scenario)
+    return f"{explanation(Excess(limit, limit_ms, limit_ms), scenario)} Source: {limit.source}."
 
 
 def warning_of(scenario: Scenario) -> str | None:
@@ -228,7 +228,7 @@ def warning_of(scenario: Scenario) -> str | None:
     excess = excess_of(scenario, rules_in(scenario))
     if excess is None:
         return None
-    write = " with its disk write" if excess.rule.write_ms(scenario) else ""
+    write = " with its disk write" if excess.limit.write_ms(scenario) else ""
     start = f"the round trip of {time(excess.round_trip_ms)}{write} is too long for this preset"
     return f"{start}. {explanation(excess, scenario)}"
 
@@ -241,10 +241,10 @@ def warn_of_round_trips(sides: Mapping[str, Scenario]) -> None:
         step_down = step_down_warning(scenario)
         if excess is not None:
             text = str(warning_of(scenario))
-            if step_down and excess.rule.key == "protocol.check_quorum_ms":
+            if step_down and excess.limit.key == "protocol.check_quorum_ms":
                 text += _how_to_measure(scenario)
-                step_down = None  # The preset's limit is the same.
-            groups.setdefault(excess.rule, {})[name] = text
+                step_down = None  # The preset's limit already covers this warning.
+            groups.setdefault(excess.limit, {})[name] = text
         if step_down:
             groups.setdefault(None, {})[name] = step_down
     for texts in groups.values():

@@ -1,4 +1,4 @@
-"""Finds mistakes in rules that would otherwise leave them without effect, and without an error."""
+"""Finds mistakes in a user's rules that would otherwise disable them silently."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def check_methods(strategy: object, name: str) -> None:
     problem += f"; write class {cls.__name__}(raftfast.Rules)"
     if not callbacks.has_timeouts(strategy):
         raise InputError(problem, key="strategy")
-    # A class for timeouts is valid as it is, and may have a helper of such a name.
+    # Only warn, because a timeout class is valid as it is, and the method may be a helper.
     warnings.warn(problem, Notice, stacklevel=2)
 
 
@@ -54,18 +54,18 @@ def _check_spelling(method: str, name: str) -> None:
         return
     similar = difflib.get_close_matches(method.lower(), _CALLED, 1, _TYPO_SIMILARITY)
     if similar or method.startswith("on_"):
-        meant = joined(similar or METHODS, "or")
-        remedy = f"rename it to {meant}, or to _{method} if it is a helper"
+        intended = joined(similar or METHODS, "or")
+        remedy = f"rename it to {intended}, or to _{method} if it is a helper"
         raise InputError(f"{name}: raftfast never calls {method}; {remedy}", key="strategy")
 
 
 def _check_parameters(cls: type, method: str, name: str) -> None:
-    own = inspect.getattr_static(cls, method)
-    if not inspect.isfunction(own):  # A static method, for example, gets other arguments.
+    function = inspect.getattr_static(cls, method)
+    if not inspect.isfunction(function):  # A static method, for example, gets other arguments.
         return
     parameters = list(inspect.signature(getattr(Rules, method)).parameters)
     try:
-        inspect.signature(own, follow_wrapped=False).bind(*parameters)
+        inspect.signature(function, follow_wrapped=False).bind(*parameters)
     except TypeError:
         remedy = f"write {method}({', '.join(parameters)})"
         problem = f"{name}: {method} has the wrong parameters; {remedy}"
@@ -81,9 +81,10 @@ def _likely_mistakes(rules: object, name: str) -> Iterator[str]:
 
     roles = joined([show(role) for role in ROLES], "or")
     for function in Contents(rules).functions:
-        for line, literal in _false_roles(function.__code__):
+        for line, literal in _invalid_roles(function.__code__):
             where = f"{function.__code__.co_filename}:{line}"
-            yield f"{where}: {name} compares me.role with {literal}, which is no role; use {roles}"
+            mistake = f"{name} compares me.role with {literal}, which is not a role"
+            yield f"{where}: {mistake}; use {roles}"
 
     if isinstance(rules, Rules) and (error := callbacks.copy_problem(rules)):
         problem = f"the instance of {name} cannot be copied ({error})"
@@ -91,8 +92,8 @@ def _likely_mistakes(rules: object, name: str) -> Iterator[str]:
 
 
 @lru_cache(maxsize=1024)
-def _false_roles(code: CodeType) -> list[tuple[int, str]]:
-    """Return the line and the text of each literal that is compared with a role, but is none."""
+def _invalid_roles(code: CodeType) -> list[tuple[int, str]]:
+    """Return the line and the text of each invalid role that `me.role` is compared with."""
     if not any("role" in part.co_names for part in with_nested(code)):
         return []
     try:
@@ -102,12 +103,12 @@ def _false_roles(code: CodeType) -> list[tuple[int, str]]:
     except (OSError, SyntaxError):
         return []
     servers = {"me", *code.co_varnames[1:2]} if code.co_name in METHODS else {"me"}
-    found = []
+    literals = []
     for node in ast.walk(tree):
         for literal in _compared_with_role(node, servers):
             if literal.value not in ROLES:
-                found.append((first_line + literal.lineno - 2, ast.unparse(literal)))
-    return found
+                literals.append((first_line + literal.lineno - 2, ast.unparse(literal)))
+    return literals
 
 
 def _compared_with_role(node: ast.AST, servers: set[str]) -> Iterator[ast.Constant]:

@@ -112,8 +112,8 @@ def _resolve(
     codes: Mapping[str, Code] | None,
 ) -> Resolved:
     before = like or Resolved(Given((), {}, {}), {}, dict.fromkeys(TABLES))
-    changed = _changes(merged, before.given)
-    parsed = _parsed(merged, changed, before.parsed, dict(parsed_files or {}))
+    changed = _changed_keys(merged, before.given)
+    parsed = _parse_changed(merged, changed, before.parsed, dict(parsed_files or {}))
     stale = changed | {_TABLE_AND_NAME[key][0] for key in changed & ORDER.keys()}
     if merged.rank != before.given.rank:
         stale |= {"network", "stop"}  # The loss and the limit depend on which layers give values.
@@ -121,7 +121,7 @@ def _resolve(
     structs = dict(before.structs)
     for table in _BUILD_ORDER:
         if like is None or table in stale:
-            structs[table] = _struct(table, merged, parsed, structs)
+            structs[table] = _build_struct(table, merged, parsed, structs)
     if codes is None:
         codes = before.codes
     code = codes.get(structs["timeouts"].strategy)
@@ -133,7 +133,7 @@ def _resolve(
     return Resolved(merged, parsed, structs, codes)
 
 
-def _parsed(
+def _parse_changed(
     merged: Given, changed: set[str], before: Mapping[str, Any], files: ParsedFiles
 ) -> dict[str, Any]:
     """Return the parsed value of each key. Only the `changed` keys are parsed again."""
@@ -150,7 +150,7 @@ def _parsed(
     return parsed
 
 
-def _changes(merged: Given, before: Given) -> set[str]:
+def _changed_keys(merged: Given, before: Given) -> set[str]:
     """Return the keys that were added or removed, or whose value or file has changed."""
     values = merged.values
     others = before.values
@@ -204,11 +204,11 @@ def _distribution(spec: object, at: Origin, folder: PurePath, files: ParsedFiles
     if not names_file("", spec):
         return parse(spec, at, folder)
     name = repr(spec), str(folder)
-    read = files.get(name)
+    distribution = files.get(name)
     # Check the type, because a damaged results file may have stored another kind of file here.
-    if not isinstance(read, Distribution):
-        read = files[name] = parse(spec, at, folder)
-    return read
+    if not isinstance(distribution, Distribution):
+        distribution = files[name] = parse(spec, at, folder)
+    return distribution
 
 
 def _latencies(path: str, key: str, layer: Layer, files: ParsedFiles) -> Latencies:
@@ -216,11 +216,11 @@ def _latencies(path: str, key: str, layer: Layer, files: ParsedFiles) -> Latenci
     from ..readers.latency_matrix import Latencies
 
     name = f"{key} = {path!r}", str(layer.folder)
-    read = files.get(name)
-    if not isinstance(read, Latencies):
+    latencies = files.get(name)
+    if not isinstance(latencies, Latencies):
         at = Origin(key, layer.source)
-        read = files[name] = read_latencies(path, at, layer.folder, round_trip=_MATRICES[key])
-    return read
+        latencies = files[name] = read_latencies(path, at, layer.folder, round_trip=_MATRICES[key])
+    return latencies
 
 
 def _records(
@@ -235,7 +235,7 @@ def _records(
         if key == LINKS:
             if not entry.keys() & {"latency_ms", "loss", "duplicate"}:
                 raise at.item(i).wrong(entry, "must have latency_ms, loss or duplicate")
-            if "latency_ms" in values and (lost := _share_lost(values["latency_ms"])):
+            if "latency_ms" in values and (lost := _ping_loss(values["latency_ms"])):
                 values.setdefault("loss", lost)
         fields = {_FIELDS.get(name, name): value for name, value in values.items()}
         structs.append(RECORDS[key](**fields))
@@ -268,7 +268,7 @@ def _field(shape: Key, key: str, value: object, layer: Layer, files: ParsedFiles
     return convert(shape, value, at)
 
 
-def _share_lost(distribution: Distribution) -> float:
+def _ping_loss(distribution: Distribution) -> float:
     """Return the one-way loss rate derived from ping files, or 0 if there are no ping files.
 
     A ping is answered if neither its request nor its reply is lost, so answered = (1 - loss)^2. A
@@ -279,10 +279,10 @@ def _share_lost(distribution: Distribution) -> float:
     if not distribution.components:
         return 0.0
     parts = zip(distribution.parameters, distribution.components, strict=True)
-    return math.fsum(weight * _share_lost(part) for weight, part in parts)
+    return math.fsum(weight * _ping_loss(part) for weight, part in parts)
 
 
-def _struct(
+def _build_struct(
     table: str, merged: Given, parsed: Mapping[str, Any], structs: Mapping[str, Any]
 ) -> Any:
     """Build a table's struct, filling in the defaults that depend on other keys."""
@@ -297,13 +297,13 @@ def _struct(
         fields["persist"] = structs["node.persist"]
     elif table == "network":
         _default_loss(fields, merged)
-        _place_servers(fields, merged, structs["cluster"].nodes)
+        _assign_places(fields, merged, structs["cluster"].nodes)
     elif table == "stop":
         _default_stop(fields, merged, structs["scenario"])
     return TABLES[table](**fields)
 
 
-def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
+def _assign_places(network: dict[str, Any], merged: Given, nodes: int) -> None:
     """Replace a parsed latency table with its file name and the server-to-server latency matrix."""
     key = next((key for key in _MATRICES if key in merged), "")
     places = network.get("places")
@@ -319,9 +319,9 @@ def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
     network["matrix"] = table.matrix
     if places is None:
         if len(table.matrix) > nodes and table.names:
-            shown = ", ".join(map(show, table.names[:nodes]))
+            example = ", ".join(map(show, table.names[:nodes]))
             problem = f"has {len(table.names)} places for {nodes} servers; place each server, "
-            raise merged.error(f"{problem}such as {_PLACES} = [{shown}]", key, "cluster.nodes")
+            raise merged.error(f"{problem}such as {_PLACES} = [{example}]", key, "cluster.nodes")
         return
     if len(places) != nodes:
         problem = f"must have a place for each of {nodes} servers, not {len(places)}"
@@ -332,8 +332,8 @@ def _place_servers(network: dict[str, Any], merged: Given, nodes: int) -> None:
         problem = f"{show(error.args[0])} is not in the table"
         near = suggestion(error.args[0], table.names)
         names = listed(table.names) or "no names"
-        meant = f"did you mean {show(near, NAMES_WIDTH)}?" if near else f"it has {names}"
-        raise merged.error(f"{problem}; {meant}", _PLACES) from None
+        advice = f"did you mean {show(near, NAMES_WIDTH)}?" if near else f"it has {names}"
+        raise merged.error(f"{problem}; {advice}", _PLACES) from None
 
 
 def _default_loss(network: dict[str, Any], merged: Given) -> None:
@@ -341,7 +341,7 @@ def _default_loss(network: dict[str, Any], merged: Given) -> None:
     latency = network.get("latency_ms")
     if latency is None:
         return
-    lost = _share_lost(latency)
+    lost = _ping_loss(latency)
     if lost and merged.rank.get("network.loss", 0) < merged.rank["network.latency_ms"]:
         network["loss"] = lost
 

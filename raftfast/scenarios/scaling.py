@@ -1,4 +1,4 @@
-"""Applies timeouts.scale to the times that decide when a leader is given up."""
+"""Applies timeouts.scale to the times that determine when a leader is presumed dead."""
 
 from __future__ import annotations
 
@@ -24,24 +24,24 @@ def scaled(timeouts: Timeouts, protocol: Protocol) -> tuple[Timeouts, Protocol]:
     if factor is None:
         return timeouts, protocol
     timeouts = _scaled_table(timeouts, (*_RANGES, "first_ms"), factor)
-    # A delay of less than a tick would vanish.
-    timeouts = _scaled_table(timeouts, _DELAYS, factor, least_ms=timeouts.tick_ms)
+    # Keep delays at one tick or more, because shorter ones would be rounded down to 0.
+    timeouts = _scaled_table(timeouts, _DELAYS, factor, minimum_ms=timeouts.tick_ms)
     servers = tuple(_scaled_table(server, _RANGES, factor) for server in timeouts.server)
     protocol = _scaled_table(protocol, ("sticky", "check_quorum_ms"), factor)
     return replace(timeouts, server=servers), protocol
 
 
 def _scaled_table(
-    table: _Table, names: tuple[str, ...], factor: float, least_ms: float = NANOSECOND_MS
+    table: _Table, names: tuple[str, ...], factor: float, minimum_ms: float = NANOSECOND_MS
 ) -> _Table:
-    fields = {name: _scaled_value(getattr(table, name), factor, least_ms) for name in names}
+    fields = {name: _scaled_value(getattr(table, name), factor, minimum_ms) for name in names}
     return replace(table, **fields)
 
 
-def _scaled_value(value: object, factor: float, least_ms: float) -> object:
+def _scaled_value(value: object, factor: float, minimum_ms: float) -> object:
     """Scale a time or a range. 0, None and words such as "off" stay unchanged."""
     if isinstance(value, tuple):
-        return tuple(_scaled_value(end, factor, least_ms) for end in value)
+        return tuple(_scaled_value(end, factor, minimum_ms) for end in value)
     if isinstance(value, int | float) and value > 0:
-        return min(max(value * factor, least_ms), MS_MAX)
+        return min(max(value * factor, minimum_ms), MS_MAX)
     return value

@@ -16,7 +16,7 @@ from .schema import EVENTS, KEYS, PARAMETERS, TABLES
 
 _UNIT = re.compile(r"_ms\b")
 _INDEX = re.compile(r"\[\d+\]")
-_OF_EVENT = re.compile(r"(?:scenario\.)?event(\[[^.]*\])?(?:\.([^.]+)(\..+)?)?")
+_EVENT_KEY = re.compile(r"(?:scenario\.)?event(\[[^.]*\])?(?:\.([^.]+)(\..+)?)?")
 _SYNONYMS = {"servers": "nodes", "prevote": "pre_vote", "scenario": "under"}
 
 
@@ -36,10 +36,10 @@ def key_among(name: str, keys: Iterable[str]) -> str | None:
             by_rank.setdefault(rank, []).append(key)
     if not by_rank:
         return None
-    meanings = by_rank[min(by_rank)]
-    if len(meanings) > 1:
-        raise InputError(f"is ambiguous; write {joined(meanings, 'or')}", key=name)
-    return meanings[0]
+    matches = by_rank[min(by_rank)]
+    if len(matches) > 1:
+        raise InputError(f"is ambiguous; write {joined(matches, 'or')}", key=name)
+    return matches[0]
 
 
 @lru_cache(maxsize=1024)
@@ -79,7 +79,7 @@ def full_key(name: str) -> str:
 
     "strategy" stays, too, because results files store it under that name.
     """
-    if match := _OF_EVENT.fullmatch(name):
+    if match := _EVENT_KEY.fullmatch(name):
         index, field, rest = match.groups("")
         field = key_among(field, FIELDS) or field
         return f"{EVENTS}{index}.{field}{rest}".removesuffix(".")

@@ -1,4 +1,4 @@
-"""The place that the built-in scenario site-loss takes down, and the places that a quorum needs."""
+"""The place that the built-in scenario site-loss takes down, and the places needed for a quorum."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def servers_in(place: str, cluster: Cluster, places: Sequence[str]) -> list[int]
 
 
 def lost_place(cluster: Cluster, places: Sequence[str]) -> str:
-    """Return the place of the leader, or else the first by name with the most running voters."""
+    """Return the leader's place, or else the place with most running voters (ties by name)."""
     if cluster.leader in cluster.running:
         return places[cluster.leader]
     voters = _running_voters(cluster, places)
@@ -33,7 +33,7 @@ def place_of(servers: Sequence[int], cluster: Cluster, places: Sequence[str]) ->
 
 
 def vital_places(cluster: Cluster, places: Sequence[str]) -> list[str]:
-    """Return the places without which the running voters are no quorum, sorted by name."""
+    """Return the places without which the running voters have no quorum, sorted by name."""
     voters = _running_voters(cluster, places)
     spare = sum(voters.values()) - cluster.votes_needed
     return sorted(place for place, count in voters.items() if count > spare)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Source:
-    """The arguments, which nothing has checked yet.
+    """The unvalidated arguments that describe a scenario.
 
     Attributes:
         overrides: The values of -p.
@@ -44,7 +44,7 @@ class Source:
         return description.with_keys(self.overrides, self.keys, self.strategy)
 
     def build(self) -> Scenario:
-        """Return the scenario. A given scenario that no argument changes is returned itself."""
+        """Return the scenario. If no argument changes a given scenario, return that object."""
         from .description import blaming
         from .scenario import Scenario
 
@@ -62,13 +62,13 @@ class SortedArguments(NamedTuple):
     fault: str | None
 
 
-def sort_argument(word: str | None, preset: str | None, fault: str | None) -> SortedArguments:
-    """Return the file, the preset and the built-in scenario. `word` can be any of the three."""
-    if preset is None and is_preset_name(word):
-        return SortedArguments(None, word, fault)
-    if fault is None and builtin.is_name(word):
-        return SortedArguments(None, preset, word)
-    return SortedArguments(word, preset, fault)
+def sort_argument(argument: str | None, preset: str | None, fault: str | None) -> SortedArguments:
+    """Return the file, the preset and the built-in scenario. `argument` can be any of them."""
+    if preset is None and is_preset_name(argument):
+        return SortedArguments(None, argument, fault)
+    if fault is None and builtin.is_name(argument):
+        return SortedArguments(None, preset, argument)
+    return SortedArguments(argument, preset, fault)
 
 
 def is_preset_name(argument: str | None) -> bool:

@@ -91,15 +91,15 @@ def find(name: str) -> tuple[CatalogEntry, ...]:
 
     Spaces, quotation marks and case are ignored. Raises InputError if no entry matches.
     """
-    known = entries()
-    if matching := _matching(known, _plain(name)):
+    catalog = entries()
+    if matching := _matching(catalog, _normalised(name)):
         return matching
-    keys = ", ".join(dict.fromkeys(entry.key for entry in known))
-    words = list(named())
-    for entry in known:
-        words += entry.words
-    meant = hint(name, words, f"names: {', '.join(named())}; keys: {keys}")
-    raise Origin("strategies").wrong(name, f"unknown strategy; {meant}")
+    keys = ", ".join(dict.fromkeys(entry.key for entry in catalog))
+    names = list(named())
+    for entry in catalog:
+        names += entry.words
+    advice = hint(name, names, f"names: {', '.join(named())}; keys: {keys}")
+    raise Origin("strategies").wrong(name, f"unknown strategy; {advice}")
 
 
 def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[CatalogEntry, ...]]:
@@ -109,15 +109,15 @@ def find_all(name: str | None) -> tuple[Mapping[str, NamedStrategy], tuple[Catal
     """
     if name is None:
         return named(), entries()
-    wanted = _plain(name)
+    wanted = _normalised(name)
     if wanted not in named():
         return {}, find(name)
     return {wanted: named()[wanted]}, _matching(entries(), wanted)
 
 
 def _matching(catalog: tuple[CatalogEntry, ...], wanted: str) -> tuple[CatalogEntry, ...]:
-    return tuple(entry for entry in catalog if wanted in map(_plain, entry.words))
+    return tuple(entry for entry in catalog if wanted in map(_normalised, entry.words))
 
 
-def _plain(text: str) -> str:
+def _normalised(text: str) -> str:
     return _IGNORED.sub("", text).lower()

@@ -40,8 +40,8 @@ MIB_MAX = 2
 """The size of the largest Python file that is read."""
 Imports = tuple[tuple[str, str, str], ...]
 """The name, the path and the source code of each module, sorted by name."""
-_before_runs: dict[str, str] = {}
-"""For the hash of each state that runs have left a strategy in, its hash before those runs."""
+_hash_before_runs: dict[str, str] = {}
+"""Maps a strategy's hash after a run, which may change its state, to its hash before any run."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -73,7 +73,7 @@ class Code:
 
     @property
     def references(self) -> dict[str, str]:
-        """The `reference` and those that earlier releases have stored, each with its version."""
+        """The current `reference` and the references of earlier releases, each with its version."""
         versions = self.version, *self.earlier_versions
         return {self._reference(version): version for version in versions}
 
@@ -84,8 +84,8 @@ class Code:
     def current_hash(self) -> str:
         """Return a hash of the code and values that the strategy can reach now.
 
-        Call this before the strategy runs. Whatever then changes until the user's program regains
-        control, such as a cache or a counter, never changes this hash.
+        Call this before the strategy runs. Changes that happen before the user's program regains
+        control, such as updates to a cache or a counter, then do not affect the hash.
         """
         files = [self.origin[0], *(path for _, path, _ in self.imports)] if self.origin else []
         return _current_hash(self.implementation, files)
@@ -137,7 +137,7 @@ class Code:
         return _unpickled_object, (self.name, self.version, self.implementation, modules)
 
     def reduce_for_worker(self) -> tuple[Any, ...]:
-        """Pickle the code for a spawned worker, which must refuse it if it would act otherwise."""
+        """Pickle the code for a spawned worker, which rejects it if its copy differs."""
         if not self.is_python:
             raise TypeError("the address of a compiled function is valid only in this process")
         if self.origin is not None:
@@ -149,11 +149,11 @@ def _current_hash(strategy: object, known_files: Sequence[str] = ()) -> str:
     call = current_call()
     if call is not None and id(strategy) in call.notes:
         return str(call.notes[id(strategy)])
-    found = Contents(strategy, known_files).hash
-    before = _before_runs.get(found, found)
+    current = Contents(strategy, known_files).hash
+    before = _hash_before_runs.get(current, current)
 
     def remember_changes() -> None:
-        _before_runs[Contents(strategy, known_files).hash] = before
+        _hash_before_runs[Contents(strategy, known_files).hash] = before
 
     if call is not None:
         call.notes[id(strategy)] = before
@@ -174,7 +174,7 @@ def _unpickled_file(version: str, *arguments: Any) -> Code:
 
 
 def _unpickled_object(name: str, version: str, strategy: object, modules: dict[str, str]) -> Code:
-    """Raise InputError if this process has its own version of a module that the strategy uses."""
+    """Raise InputError if this process has another version of a module that the strategy uses."""
     for module in modules_of(strategy):
         if modules.get(module.__name__) not in (None, module_hash(module)):
             problem = f"this worker has another version of {module.__file__}, which {name} uses"
@@ -192,7 +192,7 @@ def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
     if isinstance(strategy, Code):
         code = strategy
     elif not isinstance(strategy, str):
-        code = _of_object(strategy)
+        code = _from_object(strategy)
     elif match := CODE_FILE.fullmatch(strategy):
         path = match["path"]
         source = read_text(path, "a Python file", most_mib=MIB_MAX)
@@ -203,13 +203,13 @@ def loaded(strategy: object) -> tuple[str, Mapping[str, Code]]:
 
 
 def all_loaded(strategies: Iterable[object]) -> tuple[list[str], dict[str, Code]]:
-    """Load the strategies of a sweep like `loaded`, and number the objects that share a name."""
+    """Load the strategies of a sweep, and number the objects that share a name."""
     references = []
     codes: dict[str, Code] = {}
     times_used: Counter[str] = Counter()
     for strategy in strategies:
-        reference, its_codes = loaded(strategy)
-        for code in its_codes.values():
+        reference, loaded_codes = loaded(strategy)
+        for code in loaded_codes.values():
             times_used[code.name] += 1
             numbered = code
             if code.origin is None and times_used[code.name] > 1:
@@ -220,7 +220,7 @@ def all_loaded(strategies: Iterable[object]) -> tuple[list[str], dict[str, Code]
     return references, codes
 
 
-def _of_object(strategy: object) -> Code:
+def _from_object(strategy: object) -> Code:
     name = callbacks.name_of(strategy)
     check_methods(strategy, name)
     if not callbacks.is_python(strategy):
@@ -253,11 +253,11 @@ def _from_source(path: str, source: str, name: str, imports: Imports = ()) -> Co
             remedy = f"use {joined(classes, 'or')}"
         raise InputError(f"{problem}; {remedy}", source=path)
     strategy = vars(module)[name]
-    shown = f"{os.path.basename(path)}:{name}"
-    check_methods(strategy, shown)
+    display_name = f"{os.path.basename(path)}:{name}"
+    check_methods(strategy, display_name)
     if not callbacks.is_python(strategy):
         callbacks.address(strategy)
-    return Code(shown, version, strategy, (path, source, name), imports, (earlier,))
+    return Code(display_name, version, strategy, (path, source, name), imports, (earlier,))
 
 
 def _is_strategy(name: str, value: object) -> bool:
@@ -270,20 +270,20 @@ def _is_strategy(name: str, value: object) -> bool:
 def beside(path: str, source: str) -> Imports:
     """Return the modules in a file's folder that the file imports, directly or through others."""
     folder = Path(os.path.abspath(path)).parent
-    found: dict[str, tuple[str, str]] = {}
-    waiting = list(_imported(source, ""))
-    while waiting:
-        name = waiting.pop()
+    modules: dict[str, tuple[str, str]] = {}
+    pending = list(_imported(source, ""))
+    while pending:
+        name = pending.pop()
         stem = folder.joinpath(*name.split("."))
         files = [file for file in (stem / "__init__.py", stem.with_suffix(".py")) if file.is_file()]
-        if not files or name in found or name.partition(".")[0] == "raftfast":
+        if not files or name in modules or name.partition(".")[0] == "raftfast":
             continue
         file = files[0]
         text = read_text(file, "a Python file", most_mib=MIB_MAX)
-        found[name] = str(file), text
+        modules[name] = str(file), text
         package = name if file.stem == "__init__" else name.rpartition(".")[0]
-        waiting += _imported(text, package)
-    return tuple((name, *found[name]) for name in sorted(found))
+        pending += _imported(text, package)
+    return tuple((name, *modules[name]) for name in sorted(modules))
 
 
 def _imported(source: str, package: str) -> Iterator[str]:

@@ -60,7 +60,7 @@ TIMER_EVENTS = (
 )
 """The events that timeouts.restart_on and timeouts.redraw_on can list."""
 ALWAYS_REDRAW = ("start", "leader-step-down")
-"""The events before which a server has no timeout that it could keep."""
+"""The events that must draw a new timeout, because the server has none to keep."""
 
 _STEP_DOWN = {"keep": 0, "redraw": constants.ON_CANDIDATE_STEP_DOWN}
 

@@ -15,22 +15,24 @@ _NAMED_MAX = 3
 
 
 def warn_of_unused_keys(sides: Mapping[str, Scenario]) -> None:
-    """Warn about each key without effect, and name its sides unless these are all the sides.
+    """Warn about each key that has no effect, and name the sides if only some are affected.
 
-    Such a key is no error, because scripts may pass the same keys for every system. A parameter
-    needs to serve only one of the strategies.
+    Such a key is not an error, because scripts may pass the same keys for every system. A parameter
+    gets no warning if any of the strategies uses it.
     """
     unused: dict[tuple[str, str], list[str]] = {}
     for name, scenario in sides.items():
         for error in scenario.without_effect():
-            text = str(error).removeprefix(f"{KEYWORDS}: ")
+            text = _message(error)
             unused.setdefault((error.key or "", text), []).append(name)
     for (key, text), names in unused.items():
         if len(names) == len(sides):
             warnings.warn(text, Notice, stacklevel=4)
         elif not is_parameter(key):
-            some = joined(names) if len(names) <= _NAMED_MAX else f"{len(names)} of the scenarios"
-            warnings.warn(f"in {some} only: {text}", Notice, stacklevel=4)
+            affected = (
+                joined(names) if len(names) <= _NAMED_MAX else f"{len(names)} of the scenarios"
+            )
+            warnings.warn(f"in {affected} only: {text}", Notice, stacklevel=4)
 
 
 def warn_if_never_used(points: Iterable[Scenario]) -> None:
@@ -45,4 +47,11 @@ def warn_if_never_used(points: Iterable[Scenario]) -> None:
         if not unused:
             return
     for error in (unused or {}).values():
-        warnings.warn(str(error).removeprefix(f"{KEYWORDS}: "), Notice, stacklevel=5)
+        warnings.warn(_message(error), Notice, stacklevel=5)
+
+
+def _message(error: InputError) -> str:
+    """Return the error's message, without its source if the key was a keyword argument."""
+    if error.source == KEYWORDS:
+        return str(InputError(error.problem, key=error.key))
+    return str(error)

@@ -118,7 +118,7 @@ def _choices(kind: Any) -> tuple[str, ...]:
     return tuple(choice for part in get_args(kind) for choice in _choices(part))
 
 
-def _described(kind: Any) -> str:
+def _description(kind: Any) -> str:
     """Return the outermost description in an annotation, or else its limits or choices."""
     for meta in reversed(getattr(kind, "__metadata__", ())):  # The outermost one comes last.
         if meta.description:
@@ -136,7 +136,7 @@ def _described(kind: Any) -> str:
 
 def _first_description(kinds: Iterable[Any]) -> str:
     for kind in kinds:
-        if description := _described(kind):
+        if description := _description(kind):
             return description
     return ""
 
@@ -146,7 +146,7 @@ def key_of(kind: Any, needed: bool) -> Key:
     kinds = (kind, *get_args(kind))
     return Key(
         kind,
-        _described(kind),
+        _description(kind),
         needed,
         is_distribution=Distribution in kinds,
         is_range=bool({Range, RangeOrZero, Moment} & set(kinds)),
@@ -188,7 +188,7 @@ def convert(shape: Key, value: object, at: Origin) -> Any:
             remedy = f'[["{value}"]] cuts that one server off from the others'
             raise at.wrong(value, f"must be {shape.expected}; {remedy}") from None
         raise at.mismatch(value, shape.expected, choices) from None
-    # Check the rules that msgspec cannot express.
+    # Check the constraints that msgspec cannot express.
     if at.key == "seed" and converted > SEED_MAX:
         raise at.mismatch(value, shape.expected)
     if at.key == "timeouts.tick_ms" and 0 < converted < NANOSECOND_MS:

@@ -43,8 +43,10 @@ def scenario(overrides):
     ],
 )
 def test_each_caveat_condition_depends_only_on_its_own_keys(overrides, changed):
-    plain, other = scenario(""), scenario(overrides)
-    assert [name for name, holds in CONDITIONS.items() if holds(plain) != holds(other)] == changed
+    baseline, other = scenario(""), scenario(overrides)
+    assert [
+        name for name, holds in CONDITIONS.items() if holds(baseline) != holds(other)
+    ] == changed
 
 
 def test_a_crash_that_may_spare_the_preferred_server_gets_a_note():

@@ -36,14 +36,14 @@ def json_of(*arguments, **how):
     ids=["two", "others"],
 )
 def test_every_strategy_runs_with_every_preset_and_says_what_it_changes(name, chosen):
-    own, turn = Scenario.preset(name), 2 * preset.names().index(name) % len(named())
+    original, turn = Scenario.preset(name), 2 * preset.names().index(name) % len(named())
     for strategy in ([*named()][turn:] + [*named()][:turn])[chosen]:
-        scenario = own.with_strategy(strategy)
+        scenario = original.with_strategy(strategy)
         result = raftfast.run(scenario, 3, jobs=1)
         assert (result.strategy, result.violations) == (strategy, 0)
         assert Scenario.from_dict(scenario.to_dict()) == scenario
         for key in ("timer", "tick_ms", "election_ms", "backoff", "first_ms"):
-            is_changed = getattr(scenario.timeouts, key) != getattr(own.timeouts, key)
+            is_changed = getattr(scenario.timeouts, key) != getattr(original.timeouts, key)
             assert is_changed == (f"timeouts.{key} = " in (scenario.strategy_note or ""))
 
 
@@ -73,16 +73,16 @@ def test_the_backoff_counts_campaigns_that_began_with_a_pre_vote():
 
 
 def test_a_higher_layer_replaces_the_strategy_of_a_lower_layer():
-    own = Scenario.from_dict(
+    original = Scenario.from_dict(
         {"timeouts": {"formula": "factor*low_ms", "parameters": {"factor": 9}}}
     )
-    backoff = own.with_strategy("exponential-backoff")
+    backoff = original.with_strategy("exponential-backoff")
     assert dict(backoff.timeouts.parameters) == {"cap": 15, "factor": 1.5}
     assert (
         backoff.replace(**{"timeouts.parameters.factor": 3}).value("timeouts.parameters.factor")
         == 3
     )
-    assert own.with_strategy("uniform").timeouts.formula is None
+    assert original.with_strategy("uniform").timeouts.formula is None
     assert backoff.replace(**{"timeouts.formula": "high_ms"}).strategy == "high_ms"
     assert (
         Scenario.preset("consul", ["strategy=slots", "timeouts.timer=poll"]).timeouts.timer
@@ -123,8 +123,12 @@ def test_every_command_simulates_a_named_strategy_identically(tmp_path, monkeypa
     run = json_of("run", *system, *common, **here)
     assert run["strategy"] == strategy
     assert run["digest"] != json_of("run", *system, "-n30")["digest"]
-    own, side = json_of("compare", "etcd-3.5", *common, **here)["sides"]
-    assert (own["name"], side["strategy"], side["digest"]) == ("etcd-3.5", strategy, run["digest"])
+    original, side = json_of("compare", "etcd-3.5", *common, **here)["sides"]
+    assert (original["name"], side["strategy"], side["digest"]) == (
+        "etcd-3.5",
+        strategy,
+        run["digest"],
+    )
     for varied in (
         (*common, "-Lcluster.nodes=5,3"),
         (f"-Lstrategy={strategy},uniform", *common[2:]),
@@ -168,7 +172,7 @@ def test_a_scenario_with_a_formula_is_compared_with_the_strategies():
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
-def test_a_strategy_without_leaders_is_beaten_when_leaders_stall():
+def test_a_strategy_without_leaders_is_dominated_when_leaders_stall():
     stalls = "--stalls", "1/day", "--stall-ms", "100..400", "-n5", "-p", "stop.limit_ms=1000"
     done = command("compare", "paper", "--strategy", "fixed", *stalls, "--progress", "plain")
     assert re.search(r"^fixed +never +beaten$", done.stdout, re.MULTILINE)

@@ -201,8 +201,8 @@ def test_a_leader_of_ratis_steps_down_after_the_longest_timeout():
 @pytest.mark.usefixtures("rough_rates")
 def test_a_documented_maximum_limits_advice_but_not_simulation(name):
     stalls = ("--stalls", "1/day", "--stall-ms", "200..20000", "--format", "json")
-    answer = json.loads(command("tune", "--preset", name, *stalls).stdout)
-    assert answer["recommended"]["settings"]["performance_multiplier"] <= 10
+    tuned = json.loads(command("tune", "--preset", name, *stalls).stdout)
+    assert tuned["recommended"]["settings"]["performance_multiplier"] <= 10
     done = command("run", "--preset", name, "-p", "performance_multiplier=19", "-n", "10")
     assert done.returncode == 0
     assert "permits a performance_multiplier of at most 10" in words(done)

@@ -35,8 +35,8 @@ def test_every_preset_states_how_it_was_validated(name):
 
 def cold_start(name):
     cold = {"scenario.kind": "cold-start", "stop.on": "leader", "cluster.nodes": 3}
-    own = raftfast.Scenario.preset(name)
-    if own.cluster.down or not isinstance(own.cluster.log, str):
+    original = raftfast.Scenario.preset(name)
+    if original.cluster.down or not isinstance(original.cluster.log, str):
         del cold["cluster.nodes"]
     return cold
 
@@ -44,8 +44,8 @@ def cold_start(name):
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", preset.names())
 def test_every_preset_campaigns_within_its_longest_timeout(name):
-    own, cold = raftfast.Scenario.preset(name), cold_start(name)
-    timeouts, delay_ms = own.timeouts, 10 if own.node.process_ms.kind != "constant" else 0
+    original, cold = raftfast.Scenario.preset(name), cold_start(name)
+    timeouts, delay_ms = original.timeouts, 10 if original.node.process_ms.kind != "constant" else 0
     latest_ms = LATEST_MS.get(name, timeouts.election_ms[1] + timeouts.poll_ms[1] + delay_ms)
     assert run(name, **cold)["detect_ms.max"] <= latest_ms
 
@@ -81,11 +81,11 @@ def test_a_running_timer_keeps_its_backoff(backoff):
 
 @pytest.mark.parametrize("timer", ["poll", "poll-own-draw"])
 def test_a_polling_timer_starts_with_its_server(timer):
-    polled, plain = (
+    polled, unpolled = (
         run("paper", **{"scenario.kind": "cold-start", "timeouts.timer": x})
         for x in (timer, "redraw")
     )
-    assert np.array_equal(polled["detect_ms"], plain["detect_ms"])
+    assert np.array_equal(polled["detect_ms"], unpolled["detect_ms"])
 
 
 def test_a_new_braft_group_campaigns_at_the_first_expiry():

@@ -156,7 +156,7 @@ def test_ranges_can_have_units(text, values):
         ("1%..5%", "a unit that does not suit this key"),
     ],
 )
-def test_ranges_with_doubtful_units_are_refused(written, says):
+def test_ranges_with_ambiguous_units_are_refused(written, says):
     with pytest.raises(InputError, match=says):
         parse_range(f"timeouts.heartbeat_ms={written}")
 

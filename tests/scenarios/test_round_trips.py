@@ -107,9 +107,9 @@ def test_python_warns_once_and_the_result_stays():
 )
 def test_each_command_warns_once(rough_rates, tmp_path, command):
     (tmp_path / "far.toml").write_text('preset = "openraft"\nnetwork.latency_ms = 100\n', "utf-8")
-    answer = run_command(*command.split(), cwd=tmp_path)
-    assert answer.returncode == 0
-    assert answer.stderr.count(TOO_LONG) == 1
+    completed = run_command(*command.split(), cwd=tmp_path)
+    assert completed.returncode == 0
+    assert completed.stderr.count(TOO_LONG) == 1
 
 
 @pytest.mark.slow
@@ -164,5 +164,5 @@ def test_a_distant_minority_may_step_down():
     ],
 )
 def test_run_and_compare_warn_once_if_no_new_leader_lasts(tmp_path, command, count):
-    answer = run_command(*command.split(), "-platency=300", "-n20", cwd=tmp_path)
-    assert (answer.returncode, answer.stderr.count("set stop.on=committed")) == (0, count)
+    completed = run_command(*command.split(), "-platency=300", "-n20", cwd=tmp_path)
+    assert (completed.returncode, completed.stderr.count("set stop.on=committed")) == (0, count)

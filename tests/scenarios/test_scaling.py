@@ -13,7 +13,7 @@ def test_a_scaled_delay_lasts_at_least_one_tick():
 
 def test_every_timeout_and_delay_is_scaled_and_no_other_time():
     def tables(k):
-        own = {"id": 1, "election_ms": [110 * k, 120 * k], "candidate_ms": [130 * k, 140 * k]}
+        server = {"id": 1, "election_ms": [110 * k, 120 * k], "candidate_ms": [130 * k, 140 * k]}
         timeouts = {
             "election_ms": [100 * k, 200 * k],
             "candidate_ms": 70 * k,
@@ -23,7 +23,7 @@ def test_every_timeout_and_delay_is_scaled_and_no_other_time():
             "fast_forward_ms": 13 * k,
             "backoff_ms": 14 * k,
             "backoff_max_ms": 15 * k,
-            "server": [own],
+            "server": [server],
             "poll_ms": [1, 2],
             "scale": 3,
         }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from .._util import cores, memory
 from ..errors import InputError
 
-_ALWAYS_BYTES = 1 << 24
+_ALWAYS_ALLOWED_BYTES = 1 << 24
 """Runs may always keep this many bytes, because histograms alone would need about as many."""
 _COLUMN_BYTES = 8
 _TRIAL_BYTES = 60
@@ -39,18 +39,20 @@ def check_memory(
     needed_bytes = runs * trials * trial_bytes
     if needed_bytes > memory_bytes:
         problem = (
-            f"value {trials}: must be fewer: they need {_size(needed_bytes)} of memory "
+            f"value {trials}: must be fewer: they need {_size_text(needed_bytes)} of memory "
             f"({runs * trial_bytes} bytes per trial), and the limit is "
-            f"{_size(memory_bytes)}"
+            f"{_size_text(memory_bytes)}"
         )
         raise InputError(problem, key="trials")
 
 
-def _size(size_bytes: float) -> str:
+def _size_text(size_bytes: float) -> str:
     return f"{size_bytes / 1e9:,.0f} GB" if size_bytes >= 1e10 else f"{size_bytes / 1e6:,.0f} MB"
 
 
 def _memory_bytes(trials: int, jobs: int | None) -> float:
-    if trials * _TRIAL_BYTES <= _ALWAYS_BYTES:  # Reading the limits would slow a short run down.
-        return _ALWAYS_BYTES
-    return max(memory.usable_bytes(cores.workers(jobs)), _ALWAYS_BYTES)
+    if (
+        trials * _TRIAL_BYTES <= _ALWAYS_ALLOWED_BYTES
+    ):  # Reading the limits would slow a short run down.
+        return _ALWAYS_ALLOWED_BYTES
+    return max(memory.usable_bytes(cores.workers(jobs)), _ALWAYS_ALLOWED_BYTES)

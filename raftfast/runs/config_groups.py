@@ -95,6 +95,6 @@ def _environment(*inputs: Any) -> _Environment:
     fields = environment_fields(*inputs)
     network = {name: fields.pop(name) for name in NETWORK_FIELDS}
     if fields["link_latencies"] is not None:
-        # An ensemble reads the links only once, so this environment is a kind of its own.
+        # An ensemble reads the links only once, so this environment needs its own group.
         return _Environment(fields, network, kind=object())
     return _Environment(fields, network, kind=encode(fields))

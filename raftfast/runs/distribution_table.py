@@ -30,7 +30,7 @@ class DistributionTable:
         """Return the row number of a distribution, adding a row if the distribution is new.
 
         If `above_ms` is given, the row produces only values above that time. The distribution must
-        be able to produce such values (see `share_above`).
+        be able to produce such values.
         """
         key = distribution, above_ms
         if key not in self.row_of:
@@ -81,26 +81,28 @@ class DistributionTable:
 
     def _add_components(self, mixture: Distribution, above_ms: float) -> int:
         """Append the rows and cumulative weights of a mixture's components, and count them."""
-        left_ms = above_ms - mixture.plus_ms if above_ms else -1.0  # Negative keeps all values.
+        threshold_ms = (
+            above_ms - mixture.plus_ms if above_ms else -1.0
+        )  # Negative keeps all values.
         weights = []
         components = []
         for weight, component in zip(mixture.parameters, mixture.components, strict=True):
-            share = share_above(component, left_ms)
-            if share > 0.0:
-                weights.append(weight * share)
+            fraction = share_above(component, threshold_ms)
+            if fraction > 0.0:
+                weights.append(weight * fraction)
                 components.append(component)
 
-        whole = sum(weights) if above_ms > 0.0 else 1.0
+        weight_sum = sum(weights) if above_ms > 0.0 else 1.0
         total = 0.0
         for weight in weights:
-            total += weight / whole
+            total += weight / weight_sum
             self.pool.append(total)
 
         # Reserve adjacent rows for the components: a nested mixture appends rows of its own.
         first = len(self.rows)
         self.rows.extend([_EMPTY_ROW] * len(components))
         for row, component in enumerate(components, first):
-            self._fill(row, component, max(left_ms, 0.0))
+            self._fill(row, component, max(threshold_ms, 0.0))
         return len(components)
 
 

@@ -248,7 +248,7 @@ def server_fields(
 
 
 def server_kind(timeouts: Timeouts, protocol: Protocol, *others: Any) -> object:
-    """Return a value that is equal for `server_inputs` whose differences `retimed` covers."""
+    """Return a grouping key. Inputs with equal keys differ only in what `retimed` updates."""
     cluster, start, clients, _ = others
     # A detector reads the heartbeat interval only once, and leases depend on the timeouts.
     if timeouts.detector != "none" or timeouts.code is not None or clients.lease != "none":
@@ -381,7 +381,7 @@ def _voting_times(timeouts: Timeouts, protocol: Protocol, nodes: int) -> dict[st
     if not timeouts.server:
         return {name: [time] * nodes for name, time in times(Server(id=0)).items()}
     servers = _per_server(timeouts, nodes, times)
-    return {name: [own[name] for own in servers] for name in servers[0]}
+    return {name: [server_times[name] for server_times in servers] for name in servers[0]}
 
 
 def _backoff(timeouts: Timeouts, protocol: Protocol, cluster: Cluster) -> BackoffConfig:
@@ -449,7 +449,7 @@ def _per_server(timeouts: Timeouts, nodes: int, make: Callable[[Server], T]) -> 
 
 
 def drawn_range_ms(timeouts: Timeouts) -> tuple[float, float]:
-    """Return the ends of timeouts.election_ms, or with ticks the extremes that can be drawn."""
+    """Return the range timeouts.election_ms or, with ticks, the extremes that can be drawn."""
     if not timeouts.tick_ms:
         return timeouts.election_ms
     low, high = _ticks(timeouts.election_ms, timeouts.tick_ms)
@@ -463,12 +463,12 @@ def drawn_range_ms(timeouts: Timeouts) -> tuple[float, float]:
 def _timeout_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
     if not timeouts.server and protocol.priority != "escape":
         return list(_server_ranges(timeouts, Server(id=0))) * nodes
-    of_servers = _per_server(timeouts, nodes, lambda server: _server_ranges(timeouts, server))
+    server_ranges = _per_server(timeouts, nodes, lambda server: _server_ranges(timeouts, server))
     delays = _escape_delays(timeouts, protocol, nodes)
-    delayed_ends = []
-    for ends, delay in zip(of_servers, delays, strict=True):
-        delayed_ends += [end + delay for end in ends]
-    return delayed_ends
+    delayed_bounds = []
+    for bounds, delay in zip(server_ranges, delays, strict=True):
+        delayed_bounds += [bound + delay for bound in bounds]
+    return delayed_bounds
 
 
 def _server_ranges(timeouts: Timeouts, server: Server) -> tuple[int, ...]:
@@ -492,10 +492,10 @@ def _first_ranges(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[in
     if timeouts.first_ms is None:
         return []
     low, high = _range(timeouts.first_ms, timeouts)
-    ends = []
+    bounds = []
     for delay in _escape_delays(timeouts, protocol, nodes):
-        ends += [low + delay, high + delay]
-    return ends
+        bounds += [low + delay, high + delay]
+    return bounds
 
 
 def _escape_delays(timeouts: Timeouts, protocol: Protocol, nodes: int) -> list[int]:
@@ -543,9 +543,9 @@ def _writes(
         interval = table.add(Distribution("exponential", (1.0 / rate,)))
     if rate > 0 and node.persist_ms is not None:
         slow_ms = _SLOW_WRITE * heartbeat_ms
-        share = share_above(node.persist_ms, slow_ms)
-        if share > 0.0:
-            slow_interval = table.add(Distribution("exponential", (1.0 / (rate * share),)))
+        slow_fraction = share_above(node.persist_ms, slow_ms)
+        if slow_fraction > 0.0:
+            slow_interval = table.add(Distribution("exponential", (1.0 / (rate * slow_fraction),)))
             slow_write = table.add(node.persist_ms, slow_ms)
     # Blocked sending is simulated as missed ticks. Without ticks, block the whole server instead.
     blocks = node.writes_block
@@ -598,11 +598,11 @@ def _links(network: Network, nodes: int, distribution: int, table: DistributionT
             latency = Distribution("constant", (delay_ms,))
             distributions[sender * nodes + to] = _latency(latency, network, table)
     for link in network.link:
-        own = None if link.latency_ms is None else _latency(link.latency_ms, network, table)
+        link_row = None if link.latency_ms is None else _latency(link.latency_ms, network, table)
         for sender, to in link.pairs():
             pair = sender * nodes + to
-            if own is not None:
-                distributions[pair] = own
+            if link_row is not None:
+                distributions[pair] = link_row
             if link.loss is not None:
                 losses[pair] = link.loss
             if link.duplicate is not None:

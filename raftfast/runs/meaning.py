@@ -1,4 +1,4 @@
-"""The kinds of trials in which a metric says nothing, and the metric to use there instead."""
+"""The kinds of trials in which a metric is meaningless, and the metrics to use instead."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from ..statistics.metric import Metric
 
 
 class Inapplicable(NamedTuple):
-    """A kind of trial in which some metrics say nothing.
+    """A kind of trial in which some metrics are meaningless.
 
     Attributes:
-        names: The measurements and the rates.
-        reason: A predicate whose subject is the metric.
+        names: The measurements and rates that are affected.
+        reason: The text that follows the metric's name in a warning.
         has_value: True if the metric is a constant, and False if it is not measured at all.
     """
 
@@ -65,12 +65,12 @@ _INAPPLICABLE = (
 
 
 def inapplicability(metric: str, scenario: Simulated) -> Inapplicable | None:
-    """Return why a metric says nothing about a scenario, or None if it means something."""
+    """Return why a metric is meaningless for a scenario, or None if it is meaningful."""
     named = Metric.of(metric)
     cluster = scenario.cluster
-    unable = {*cluster.down, *cluster.witnesses, *cluster.learners}
+    ineligible = {*cluster.down, *cluster.witnesses, *cluster.learners}
     winner = named.winner
-    if winner is not None and (winner >= cluster.nodes or winner in unable):
+    if winner is not None and (winner >= cluster.nodes or winner in ineligible):
         return Inapplicable((metric,), bool, f"is always 0, because server {winner} cannot lead")
     if named.over_ms is not None and _is_beyond_trial(named.column, named.over_ms, scenario):
         return Inapplicable((metric,), bool, "is always 0, because trials end before that deadline")
@@ -90,16 +90,16 @@ def _is_beyond_trial(column: str, time_ms: float, scenario: Simulated) -> bool:
 
 def watched_ms(scenario: Simulated) -> float:
     """Return the longest outage that a trial of fixed duration can show after its first fault."""
-    calm_ms = 0.0
+    first_fault_ms = 0.0
     if scenario.scenario.kind == "steady":
         begins_ms = [event.at_ms[0] if event.at_ms else 0.0 for event in scenario.scenario.event]
-        calm_ms = min(begins_ms, default=0.0)
+        first_fault_ms = min(begins_ms, default=0.0)
     lasting_ms = scenario.stop.lasting_ms or math.inf
-    return lasting_ms - calm_ms if calm_ms < lasting_ms else lasting_ms
+    return lasting_ms - first_fault_ms if first_fault_ms < lasting_ms else lasting_ms
 
 
 def main_time(scenarios: Iterable[Simulated]) -> str:
-    """Return the time that reports put first, which means something in all of these scenarios."""
+    """Return a primary metric that is meaningful in all of these scenarios."""
     times = {scenario.stop.main_time for scenario in scenarios}
     if times == {"election_ms", "committed_ms"}:
         return "election_ms"
@@ -107,7 +107,7 @@ def main_time(scenarios: Iterable[Simulated]) -> str:
 
 
 def warn_of_inapplicable_metrics(metrics: Iterable[str], scenarios: Sequence[Simulated]) -> None:
-    """Warn about each metric that a user has named, but that says nothing about a scenario."""
+    """Warn about each requested metric that is meaningless for one of the scenarios."""
     for metric in metrics:
         reasons = []
         for scenario in scenarios:

@@ -73,13 +73,13 @@ def _without_addresses(action: _Action) -> str:
 
 
 class _Generators:
-    """Seeds the user's random generators, and gives them their states back when it is closed."""
+    """Seeds the user's random generators, and restores their states when it is closed."""
 
     def __init__(self) -> None:
         self._states: dict[int, tuple[Any, Any]] = {}
 
     def seed(self, instance: Any) -> None:
-        """Seed the global generators, and those that an instance can reach by a name."""
+        """Seed the global generators, and any generator that an instance can reach by name."""
         for generator in (random, np.random, *_named_generators(instance)):
             if id(generator) not in self._states:
                 self._states[id(generator)] = generator, _state_of(generator)
@@ -135,7 +135,7 @@ def first_difference(scenario: Simulated, *, fixes_randomness: bool) -> Differen
     """Begin the first trials, replay their calls, and return the first difference."""
     config = engine_config(scenario)
     makers = config.strategy.function().makers
-    # The real run shows the prints and reports the errors.
+    # Discard printed output, because the real run shows it and reports any errors.
     with redirect_stdout(io.StringIO()), closing(_Generators()) as restored:
         generators = restored if fixes_randomness else None
         recorded = _record(config, scenario.seed, generators)

@@ -1,4 +1,4 @@
-"""Finds out why a run is slow, by timing its scenarios with and without each suspected setting."""
+"""Finds out why a run is slow, by timing its scenarios with and without each suspected key."""
 
 from __future__ import annotations
 
@@ -10,40 +10,49 @@ from ..errors import RaftfastError
 from ..scenarios.scenario import Scenario
 from ..statistics.columns import BLOCK
 from .engine_config import engine_config
-from .obstacles import Obstacle, obstacle_of, skips_heartbeats
+from .obstacles import Obstacle, Suspect, obstacle_of, skips_heartbeats, strategy_suspect
 from .trial_time import time_trials
 
 TIMED_MAX = 12
 """The largest number of scenarios that are timed."""
 
 _LIMIT_S = 0.05
-_SLOW_SHARE = 0.1  # A scenario is slow if it takes this share of the slowest scenario's time.
+_SLOW_FRACTION = 0.1  # A scenario is slow if it takes this fraction of the longest time.
 _FACTOR_MIN = 2.0  # Timings this short cannot show a smaller effect.
 _CUTS = ("partition", "block", "isolate", "pause")
 _OFF_AT_ZERO = ("network.loss", "network.duplicate", "node.process_ms", "scenario.writes_per_s")
 
+_FREE_RUNNING = Suspect(
+    "timeouts.timer", "free-running", "timeouts.timer, with a new timeout at each expiry,"
+)
+_JITTER = Suspect("timeouts.timer", "jitter", "timeouts.timer, with its jitter windows,")
+_RANDOM_POLLS = Suspect(
+    "timeouts.poll_ms", "random", "timeouts.poll_ms, with a random time for each poll,"
+)
+_LINK_LOSS = Suspect("network.link", "loss", "the loss of network.link")
+_CUT_EVENTS = Suspect(
+    "scenario.event", "cuts", "scenario.event, which pauses or cuts off a server,"
+)
+
 
 class Cause(NamedTuple):
-    """A setting without which the timed scenarios were `factor` times as fast.
+    """A suspect whose removal made the timed scenarios `factor` times as fast."""
 
-    `setting` is a key, with a clause if only one aspect of the key was removed.
-    """
-
-    setting: str
+    setting: Suspect
     factor: float
 
     @property
     def is_off_at_zero(self) -> bool:
-        return self.setting in _OFF_AT_ZERO
+        return self.setting.key in _OFF_AT_ZERO
 
 
 class Diagnosis(NamedTuple):
     """Why some scenarios are slow.
 
     Attributes:
-        obstacles: The settings that turn a shortcut off in a slow scenario.
-        causes: The settings that proved to cost time, the costliest first.
-        trials: The number of trials per scenario with which the run would take as long as it does.
+        obstacles: The suspects that turn a shortcut off in a slow scenario.
+        causes: The suspects that proved to cost time, the costliest first.
+        trials: The mean number of trials per scenario, weighted by the time that a trial takes.
         is_complete: Whether every scenario was timed.
     """
 
@@ -58,21 +67,21 @@ def diagnose(scenarios: Sequence[Scenario]) -> Diagnosis:
     # The run may be calling a user's strategy at this moment.
     if not any(scenario.timeouts.code for scenario in scenarios):
         with suppress(RaftfastError):  # The run itself reports a trial that fails.
-            return _by_timing(scenarios)
+            return _diagnose_by_timing(scenarios)
     return Diagnosis(_obstacles(scenarios), [], scenarios[0].trials, is_complete=False)
 
 
-def _by_timing(scenarios: Sequence[Scenario]) -> Diagnosis:
+def _diagnose_by_timing(scenarios: Sequence[Scenario]) -> Diagnosis:
     timings = [(scenario, _seconds(scenario)) for scenario in _most_varied(scenarios)]
-    least_s = _SLOW_SHARE * max(seconds for _, seconds in timings)
-    slow = [scenario for scenario, seconds in timings if seconds >= least_s]
-    settings = [setting for scenario in slow for setting, _ in _suspects(scenario)]
+    slow_s = _SLOW_FRACTION * max(seconds for _, seconds in timings)
+    slow = [scenario for scenario, seconds in timings if seconds >= slow_s]
+    suspects = [suspect for scenario in slow for suspect, _ in _suspects(scenario)]
     total_s = sum(seconds for _, seconds in timings)
     causes = []
-    for setting in dict.fromkeys(settings):
-        without_s = sum(_seconds_without(*timing, setting) for timing in timings)
+    for suspect in dict.fromkeys(suspects):
+        without_s = sum(_seconds_without(*timing, suspect) for timing in timings)
         if total_s >= _FACTOR_MIN * without_s:
-            causes.append(Cause(setting, total_s / without_s))
+            causes.append(Cause(suspect, total_s / without_s))
     causes.sort(key=lambda cause: -cause.factor)
     one_each_s = sum(seconds / scenario.trials for scenario, seconds in timings)
     is_complete = len(timings) == len(scenarios)
@@ -85,8 +94,8 @@ def _most_varied(scenarios: Sequence[Scenario]) -> list[Scenario]:
         return list(scenarios)
     by_reasons = {}
     for scenario in scenarios:
-        settings = tuple(setting for setting, _ in _suspects(scenario))
-        by_reasons[obstacle_of(scenario), settings] = scenario
+        suspects = tuple(suspect for suspect, _ in _suspects(scenario))
+        by_reasons[obstacle_of(scenario), suspects] = scenario
     return list(by_reasons.values())[:TIMED_MAX]
 
 
@@ -99,9 +108,9 @@ def _seconds(scenario: Scenario) -> float:
     return scenario.trials * time_trials(scenario, min(scenario.trials, BLOCK), _LIMIT_S).trial_s
 
 
-def _seconds_without(scenario: Scenario, seconds: float, setting: str) -> float:
-    """Return `_seconds` without a suspected setting, or `seconds` if it cannot be removed."""
-    keys = dict(_suspects(scenario)).get(setting)
+def _seconds_without(scenario: Scenario, seconds: float, suspect: Suspect) -> float:
+    """Return `_seconds` without a suspect, or `seconds` if it cannot be removed."""
+    keys = dict(_suspects(scenario)).get(suspect)
     if keys is None:
         return seconds
     try:
@@ -110,27 +119,27 @@ def _seconds_without(scenario: Scenario, seconds: float, setting: str) -> float:
         return seconds
 
 
-def _suspects(scenario: Scenario) -> Iterator[tuple[str, Mapping[str, Any]]]:
-    """Yield each setting that can slow down quiet time, with the keys that remove the setting."""
+def _suspects(scenario: Scenario) -> Iterator[tuple[Suspect, Mapping[str, Any]]]:
+    """Yield each suspect that can slow down heartbeat skipping, with the keys that remove it."""
     config = engine_config(scenario)
     if not skips_heartbeats(config):
         return
     for key in _OFF_AT_ZERO:
         if scenario.value(key):
-            yield key, {key: 0}
+            yield Suspect(key), {key: 0}
     if config.timers.free_running:
-        yield "timeouts.timer, with a new timeout at each expiry,", {"timeouts.timer": "redraw"}
+        yield _FREE_RUNNING, {"timeouts.timer": "redraw"}
     if config.timers.jitter_window:
-        yield "timeouts.timer, with its jitter windows,", {"timeouts.timer": "redraw"}
+        yield _JITTER, {"timeouts.timer": "redraw"}
     if len(set(config.poll_range)) > 1:
-        yield "timeouts.poll_ms, with a random time for each poll,", {"timeouts.poll_ms": 0}
+        yield _RANDOM_POLLS, {"timeouts.poll_ms": 0}
     if scenario.timeouts.formula:
-        yield f"the strategy {scenario.strategy}", {"timeouts.strategy": "uniform"}
+        yield strategy_suspect(scenario), {"timeouts.strategy": "uniform"}
     tables = scenario.to_dict()
     links = tables["network"].get("link", [])
     if any(link.get("loss") for link in links):
-        yield "the loss of network.link", {"network.link": [{**link, "loss": 0} for link in links]}
+        yield _LINK_LOSS, {"network.link": [{**link, "loss": 0} for link in links]}
     events = tables["scenario"].get("event", [])
     others = [event for event in events if event["do"] not in _CUTS]
     if len(others) < len(events):
-        yield "scenario.event, which pauses or cuts off a server,", {"scenario.event": others}
+        yield _CUT_EVENTS, {"scenario.event": others}

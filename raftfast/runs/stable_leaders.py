@@ -1,4 +1,4 @@
-"""Finds the trials whose "stable" leader lacked a quorum for a part of its time as leader."""
+"""Finds the trials whose "stable" leader lacked a quorum for part of its leadership."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ _REPLAYS_MAX = 200  # The report must not take much longer than the run.
 def without_quorum(result: Result) -> int:
     """Return a lower bound on the number of such trials in a run that stops on a stable leader."""
     count = 0
-    doubtful = np.arange(min(result.trials, _REPLAYS_MAX))
+    to_replay = np.arange(min(result.trials, _REPLAYS_MAX))
     if result.has_samples:
         # The cluster is unavailable until the election, unless an earlier leader worked for a
         # while. Only a replay shows whether that time hides a later outage.
         excess_ms = result.samples["unavailable_ms"] - result.samples["election_ms"]
         count = int((excess_ms > 0).sum())
-        doubtful = np.flatnonzero(excess_ms < 0)[:_REPLAYS_MAX]
+        to_replay = np.flatnonzero(excess_ms < 0)[:_REPLAYS_MAX]
     worker = Worker(result.configure(result.scenario), result.backend)
-    for trial in doubtful.tolist():
+    for trial in to_replay.tolist():
         values, _ = interruptible(partial(worker.run, result.seed, trial, 1), worker.stop)
         elected_ns = int(values[COLUMNS.index("election_ms"), 0])
         if 0 <= elected_ns < worker.ensemble.availability.available_since_ns:

@@ -16,13 +16,13 @@ from .worker import Worker
 
 _FIRST_ELECTIONS = 32
 _GROWTH = 16
-_PATIENCE_S = 0.04  # How much longer than planned a timing may take to finish its trials.
+_GRACE_S = 0.04  # How much longer than planned a timing may take to finish its trials.
 # CPU time leaves out other threads and processes, but advances in steps of 16 ms on Windows.
 _clock = time.perf_counter if sys.platform == "win32" else time.thread_time
 
 
 class Timing(NamedTuple):
-    """The `trials` that were done in some `seconds`, with the finished part of a long trial."""
+    """The number of `trials` completed in `seconds`. A long trial counts as its finished part."""
 
     trials: float
     seconds: float
@@ -46,7 +46,7 @@ def time_trials(scenario: Simulated, trials: int, limit_s: float, first: int = 0
     size = min(trials, 1 if has_fixed_duration else _FIRST_ELECTIONS)
     done = 0
     seconds = 0.0
-    timer = threading.Timer(limit_s + _PATIENCE_S, stop)
+    timer = threading.Timer(limit_s + _GRACE_S, stop)
     began = _clock()
     timer.start()
     try:

@@ -241,11 +241,11 @@ def test_a_trial_does_not_depend_on_the_trials_before_it(both, scenario, seed):
 
 def test_scenarios_with_the_same_seed_use_common_random_numbers(both):
     """Pre-vote does not change the random timeouts, so the first timer expires at the same time."""
-    plain, pre_vote = (
+    baseline, pre_vote = (
         raftfast.run(Scenario.from_dict({"protocol": {"pre_vote": mode}}), 1000, engine=both[1])
         for mode in ("off", "on")
     )
-    np.testing.assert_array_equal(plain.samples["detect_ms"], pre_vote.samples["detect_ms"])
+    np.testing.assert_array_equal(baseline.samples["detect_ms"], pre_vote.samples["detect_ms"])
 
 
 # Capacities grow without changing the results. At their limits the run fails.

@@ -22,7 +22,7 @@ compiled = pytest.mark.skipif(not HAS_COMPILED, reason="takes minutes with the i
 @compiled
 @pytest.mark.parametrize("jobs", [1, 3])
 @pytest.mark.parametrize("keys", [{}, {"stop.limit_ms": 1700}])
-def test_histograms_give_the_same_answers_as_samples(keys, jobs, monkeypatch):
+def test_histograms_give_the_same_results_as_samples(keys, jobs, monkeypatch):
     scenario, trials = {"preset": "etcd-3.5", **keys}, 2 * CHUNK_MAX + BLOCK + 17
     kept = raftfast.run(scenario, trials)
     monkeypatch.setattr(capacity, "_memory_bytes", lambda *_: 600)

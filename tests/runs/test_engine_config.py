@@ -9,7 +9,7 @@ from raftfast.runs.engine_config import engine_config
 from raftfast.runs.strategy_config import round_trips_ms
 
 MS = 1_000_000
-OWN = "timeouts.server=[{id=1,election_ms=[205,400],candidate_ms=[31,50]}] "
+ONE_SERVER = "timeouts.server=[{id=1,election_ms=[205,400],candidate_ms=[31,50]}] "
 TICKS = "timeouts.tick_ms=20 "
 
 
@@ -24,10 +24,11 @@ def in_ns(*times_ms):
 @pytest.mark.parametrize(
     ("overrides", "fields"),
     [
-        (TICKS + OWN + "timeouts.candidate_ms=60 timeouts.rank_ms=59 timeouts.fast_forward_ms=79",
+        (TICKS + ONE_SERVER + "timeouts.candidate_ms=60 timeouts.rank_ms=59 "
+         "timeouts.fast_forward_ms=79",
          {"timeout_ranges": [8, 15, 3, 3, 11, 20, 2, 3, 8, 15, 3, 3], "heartbeat_ns": 60 * MS,
           "timers.rank_delay": 2, "timers.fast_forward": 3, "timers.timeout_max": 1500}),
-        (TICKS + OWN + "timeouts.timer=fixed timeouts.election_ms=200",
+        (TICKS + ONE_SERVER + "timeouts.timer=fixed timeouts.election_ms=200",
          {"timeout_ranges": [10, 10, 10, 10, 19, 19, 2, 3, 10, 10, 10, 10]}),
         (TICKS + "timeouts.backoff=lost-elections timeouts.backoff_ms=45",
          {"backoff.step": 2, "backoff.step_ns": 45 * MS, "backoff.wait_max_ns": 30_000 * MS}),
@@ -35,11 +36,11 @@ def in_ns(*times_ms):
          "timeouts.first_ms=[10,20]",
          {"timers.first_ranges": in_ns(17, 27, 10, 20, 24, 34), "voting.term_steps": [2, 3, 1],
           "timeout_ranges": in_ns(*[157, 307] * 2, *[150, 300] * 2, *[164, 314] * 2)}),
-        (TICKS + OWN + "protocol.sticky=max",
+        (TICKS + ONE_SERVER + "protocol.sticky=max",
          {"voting.sticky_ns": in_ns(300, 400, 300), "voting.sticky_timeout": [15, 20, 15],
           "voting.lease_ns": in_ns(150, 205, 150), "voting.lease_timeout": [8, 11, 8],
           "voting.sticky_factor": 2}),
-        (OWN + "protocol.check_quorum=periodic protocol.check_quorum_factor=2",
+        (ONE_SERVER + "protocol.check_quorum=periodic protocol.check_quorum_factor=2",
          {"voting.check_quorum_ns": in_ns(300, 410, 300),
           "voting.heartbeats_per_check": [6, 9, 6]}),
         ("protocol.check_quorum=true protocol.check_quorum_factor=2 protocol.check_quorum_ms=70",

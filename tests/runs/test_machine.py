@@ -101,8 +101,8 @@ def test_a_pre_vote_is_refused_soon_after_contact_with_the_leader(engine: str) -
     raft = server(engine, pre_vote=True, log=4)
     raft.receive(AppendRequest(2, 0, 1), 0)
     for now, granted in ((150 * MS - 1, 0), (150 * MS, 3)):
-        answer = Ready((PreVoteResponse(0, 1, 1, granted),))
-        assert raft.receive(PreVoteRequest(1, 0, 3, 4), now) == answer
+        response = Ready((PreVoteResponse(0, 1, 1, granted),))
+        assert raft.receive(PreVoteRequest(1, 0, 3, 4), now) == response
     raft = server(engine, pre_vote=True, log=4)  # This server knows no leader.
     assert raft.receive(PreVoteRequest(1, 0, 3, 4), 0) == Ready((PreVoteResponse(0, 1, 0, 3),))
     asked = (PreVoteRequest(0, 1, 1, 4), PreVoteRequest(0, 2, 1, 4))

@@ -152,10 +152,12 @@ def test_handlers_accept_only_their_message(engine: str) -> None:
         raft.on_pre_vote_request,
         raft.on_pre_vote_response,
     ]
-    for handler, own in zip(handlers, GOOD, strict=True):
+    for handler, accepted in zip(handlers, GOOD, strict=True):
         for message in GOOD:
-            if message is not own:
-                with pytest.raises(TypeError, match=rf"^message: must be a {type(own).__name__}"):
+            if message is not accepted:
+                with pytest.raises(
+                    TypeError, match=rf"^message: must be a {type(accepted).__name__}"
+                ):
                     handler(message, 1)
 
 

@@ -175,8 +175,10 @@ def test_ranges_leave_out_the_points_at_which_a_metric_means_nothing():
     with raftfast.sweep(tables, jobs=1, executor="threads") as points:
         for where in ((), "election_ms.p50<9s"):
             found, expected = (
-                best_points(points, "election_ms.p50", per=["latency"], where=[*filter(None, own)])
-                for own in ([where], [where, "scenario=leader-crash"])
+                best_points(
+                    points, "election_ms.p50", per=["latency"], where=[*filter(None, filters)]
+                )
+                for filters in ([where], [where, "scenario=leader-crash"])
             )
             regions = [group.region for group in found.groups]
             assert all(regions) and regions == [group.region for group in expected.groups]

@@ -1,4 +1,4 @@
-"""A long run of the command drops most of its values, and still reports exact figures."""
+"""A long run of the command drops most of its values, and still reports exact statistics."""
 
 import numpy as np
 import pytest
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.skipif(not HAS_COMPILED, reason="needs hundreds of thou
 
 TRIALS = 400_000
 SCENARIOS = {
-    "plain": {},
+    "default": {},
     "etcd": {"preset": "etcd-3.5"},
     "ties": {"timeouts.tick_ms": 50, "timeouts.tick_phase": "aligned", "network.latency_ms": 1},
     "two humps": {"timeouts.election_ms": [150, 170], "network.latency_ms": 4, "cluster.nodes": 3},
@@ -30,7 +30,7 @@ def short_runs_drop_values(monkeypatch):
     monkeypatch.setattr(reported_values, "_FIRST_SHARE", 1 / 4)
 
 
-def figures(result):
+def statistics_of(result):
     summary = result.summary()
     del summary["elapsed_s"], summary["trials_per_s"]
     bars = [part.tolist() for part in result.election_histogram(reported_values.BARS)]
@@ -47,28 +47,28 @@ def scenario_of(name):
 
 @pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize("is_wrong", [False, True], ids=["predicted", "mispredicted"])
-@pytest.mark.filterwarnings("ignore:a percentile lies where")
-def test_the_figures_are_those_of_all_samples(name, is_wrong, monkeypatch):
+@pytest.mark.filterwarnings("ignore:a percentile lies outside")
+def test_the_statistics_match_those_of_all_samples(name, is_wrong, monkeypatch):
     if is_wrong:
         predict = reported_values._cells_for
         monkeypatch.setattr(
             reported_values, "_cells_for", lambda values, **x: predict(values // 10 * 9, **x)
         )
     scenario = scenario_of(name)
-    assert figures(reported(scenario, jobs=2)) == figures(raftfast.run(scenario))
+    assert statistics_of(reported(scenario, jobs=2)) == statistics_of(raftfast.run(scenario))
 
 
 @pytest.mark.filterwarnings("error")
 def test_most_values_are_dropped_and_nothing_runs_twice():
-    result = reported(scenario_of("plain"))
-    figures(result)
+    result = reported(scenario_of("default"))
+    statistics_of(result)
     kept = result._columns.kept.values_of("election_ms", TRIALS // 2, TRIALS, None)
     assert 0 < np.concatenate(list(kept)).size < 0.7 * TRIALS / 2  # Longer runs keep less.
 
 
 def test_a_value_that_was_dropped_is_simulated_again():
-    scenario = scenario_of("plain")
-    with pytest.warns(Notice, match="simulated again"):
+    scenario = scenario_of("default")
+    with pytest.warns(Notice, match="run again"):
         assert reported(scenario).estimate("p30") == raftfast.run(scenario).estimate("p30")
 
 
@@ -79,9 +79,9 @@ def test_ctrl_c_reports_the_finished_trials(monkeypatch):
 
     with monkeypatch.context() as patch, pytest.raises(RunInterrupted) as caught:
         patch.setattr(api, "run_batch", interrupted_batch)
-        reported(scenario_of("plain"))
-    found = figures(caught.value.result)[0]
-    expected = figures(raftfast.run({}, TRIALS // 2))[0]
+        reported(scenario_of("default"))
+    found = statistics_of(caught.value.result)[0]
+    expected = statistics_of(raftfast.run({}, TRIALS // 2))[0]
     assert (found["digest"], found["metrics"]) == (expected["digest"], expected["metrics"])
 
 

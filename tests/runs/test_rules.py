@@ -144,18 +144,18 @@ def test_notes_without_equality_are_no_reason_for_a_warning():
 
 def test_rules_keep_a_formula_from_any_layer_and_in_stored_scenarios():
     keys = {"formula": FORMULA, "parameters.step": 20}
-    plain = Scenario.of({}, **keys)
+    baseline = Scenario.of({}, **keys)
     together = Scenario.of({}, **keys, strategy=Idle)
     stored = Scenario.from_dict(together.to_dict())
     assert stored.timeouts.formula == FORMULA
     for scenario in (
         together,
-        plain.with_strategy(Idle),
+        baseline.with_strategy(Idle),
         Scenario.of({}, strategy=Idle).replace(**keys),
         stored.with_strategy(Idle),
     ):
         assert scenario.strategy == "Idle" and not scenario.without_effect()
-        assert raftfast.run(scenario, 20).digest == raftfast.run(plain, 20).digest
+        assert raftfast.run(scenario, 20).digest == raftfast.run(baseline, 20).digest
 
 
 @pytest.mark.parametrize("strategy", [*named(), "150 + 9 * server + u", "mine = 150 + 9 * u"])
@@ -194,9 +194,9 @@ def test_both_sides_of_a_comparison_keep_the_formula(veto):
 
 
 def test_a_note_on_a_preset_admits_that_rules_may_fill_the_gap():
-    plain = Scenario.of("nats", log="distinct")
-    *notes, added = plain.with_strategy(Idle).caveats
-    assert notes == plain.caveats and "do not take Idle into account" in added
+    baseline = Scenario.of("nats", log="distinct")
+    *notes, added = baseline.with_strategy(Idle).caveats
+    assert notes == baseline.caveats and "do not take Idle into account" in added
     assert Scenario.of("paper", strategy=Idle).caveats == []
 
 
@@ -255,7 +255,7 @@ def test_a_trace_lists_the_actions_and_reads_messages_with_notes():
     [
         ("on_request", lambda self, me, _: me.refuse(), "S0 and S1 refused it (by a rule)"),
         ("on_request", lambda self, me, _: me.ignore(), "S0 and S1 ignored it (by a rule)"),
-        ("on_response", lambda self, me, _: me.ignore(), "it ignored the answers of S0 and S1"),
+        ("on_response", lambda self, me, _: me.ignore(), "it ignored the responses from S0 and S1"),
         ("on_response", lambda self, me, _: me.wait(), "110.0 S2 calls wait() 2 times"),
         ("on_timeout", lambda self, me: me.ignore(), "100.0 S2 calls ignore()"),
     ],

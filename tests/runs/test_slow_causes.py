@@ -54,13 +54,13 @@ SUSPECTS = {
 }
 
 
-@pytest.mark.parametrize("setting", SUSPECTS)
-def test_only_the_setting_that_costs_time_is_named(setting, monkeypatch, capsys):
-    keys, is_costly = SUSPECTS[setting]
+@pytest.mark.parametrize("suspect", SUSPECTS)
+def test_only_the_key_that_costs_time_is_named(suspect, monkeypatch, capsys):
+    keys, is_costly = SUSPECTS[suspect]
     scenario = Scenario.from_dict({**STEADY, **keys, "scenario.event": [PAUSE]})
     costing(monkeypatch, is_costly)
     first = told(capsys, [scenario])[0]
-    assert first.startswith(f"this will take about 5 min: {setting}")
+    assert first.startswith(f"this will take about 5 min: {suspect}")
     assert first.endswith(" makes the trials about 100 times as slow") and ";" not in first
 
     costing(monkeypatch, lambda config: config.faults)

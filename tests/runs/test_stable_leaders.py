@@ -24,5 +24,5 @@ def test_only_an_outage_after_the_last_election_counts(events, count):
     keys = {"cluster.nodes": 3, "stop": {"on": "stable", "stable_ms": 4000}}
     result = raftfast.run({**keys, "scenario.event": events}, 5, jobs=1)
     assert without_quorum(result) == count
-    answer = " ".join(RunReport(result).document().sections[0])
-    assert ("in every trial the stable leader had no quorum" in answer) == bool(count)
+    summary = " ".join(RunReport(result).document().sections[0])
+    assert ("in every trial the stable leader had no quorum" in summary) == bool(count)

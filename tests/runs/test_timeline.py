@@ -144,8 +144,10 @@ def test_pre_votes_do_not_look_like_votes() -> None:
         "vote request": 3,
         "vote granted": 2,
     }
-    for answer in ("request", "granted"):
-        dashes = [arrows[f"{kind} {answer}"].get_linestyle()[0][1] for kind in ("vote", "pre-vote")]
+    for message in ("request", "granted"):
+        dashes = [
+            arrows[f"{kind} {message}"].get_linestyle()[0][1] for kind in ("vote", "pre-vote")
+        ]
         assert dashes[0] is None
         assert dashes[1]
     (late,) = (line for line in axes.lines if line.get_label() == "too late")
@@ -167,11 +169,11 @@ def test_axis_ticks_are_placed_at_their_times() -> None:
 
 @pytest.mark.slow
 def test_trace_prints_the_same_with_a_plot(tmp_path: Path) -> None:
-    picture = tmp_path / "a.svg"
-    done = raftfast("trace", "--trial", "0", "--plot", str(picture))
+    plot = tmp_path / "a.svg"
+    done = raftfast("trace", "--trial", "0", "--plot", str(plot))
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout == raftfast("trace", "--trial", "0").stdout
-    assert picture.read_text(encoding="utf-8").endswith("</svg>\n")
+    assert plot.read_text(encoding="utf-8").endswith("</svg>\n")
 
 
 def steady(*events, **keys):
@@ -207,7 +209,7 @@ def test_each_fault_has_a_caption_and_marks_the_smaller_side_until_it_ends():
         "delay of link S0 -> S2 by 3 ms ends",
         "all links of S2 blocked",
     ]
-    assert (shown.finding, shown.from_ms, shown.to_ms) == ("S0 led all the time.", 0, 2000)
+    assert (shown.finding, shown.from_ms, shown.to_ms) == ("S0 led throughout.", 0, 2000)
 
 
 def test_the_longest_election_is_shown_from_the_fault_that_caused_it():

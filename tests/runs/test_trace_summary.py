@@ -61,7 +61,7 @@ SLOW = {"network": {"link": [link(0, 1, latency_ms=70), link(0, 2, latency_ms=70
 REASONS: dict[str, tuple[list[dict[str, Any]], list[str]]] = {
     "a majority": (
         [FIRST],
-        ["term 1   S0 wins at 102.0 with votes of S0 S1"],
+        ["term 1   S0 wins at 102.0 with votes from S0 S1"],
     ),
     "longer logs": (
         [FIRST, {"cluster": {"log": [0, 5, 5]}}],
@@ -75,14 +75,14 @@ REASONS: dict[str, tuple[list[dict[str, Any]], list[str]]] = {
         [FIRST, LOST],
         [
             "term 1   no majority: S0 gets 1 (S0); 2 needed; its requests to S1 lost; "
-            "answers of S2 to it lost"
+            "responses from S2 to it lost"
         ],
     ),
     "late": (
         [FIRST, SLOW],
         [
             "term 1   no majority: S0 gets 1 (S0); 2 needed; "
-            "the trial ended before S1 and S2 answered",
+            "the trial ended before S1 and S2 responded",
         ],
     ),
     "voted already": (
@@ -94,7 +94,7 @@ REASONS: dict[str, tuple[list[dict[str, Any]], list[str]]] = {
     ),
     "waiting for all": (
         [FIRST, {"cluster": {"down": [2]}, "protocol": {"wait_for": "all"}}],
-        ["term 1   S0 waited for further answers: S0 gets 2 (S0 S1); 2 needed; S2 down"],
+        ["term 1   S0 waited for more responses: S0 gets 2 (S0 S1); 2 needed; S2 down"],
     ),
     "just started": (
         [FIRST, {"protocol": {"pre_vote": "on", "quirks": ["wait-after-start"]}}],
@@ -116,7 +116,7 @@ def test_the_summary_says_why_a_candidate_won_or_not(layers, expected):
     [
         (
             "explicit",
-            "S0 refused it (heard from the leader too recently); answers of S1 to it lost",
+            "S0 refused it (heard from the leader too recently); responses from S1 to it lost",
         ),
         ("silent", "S0 ignored it (heard from the leader too recently); S1 ignored it (leading)"),
     ],
@@ -130,7 +130,7 @@ def test_the_summary_names_voters_that_protect_their_leader(refusals, says):
     ]
 
 
-def test_an_answer_that_waits_for_a_write_is_not_missing():
+def test_a_response_that_waits_for_a_write_is_not_missing():
     transcript = trace(Scenario.preset("etcd-3.4").under("slow-disk"), 8)
     terms = transcript.summary()
     assert [term.failure for term in terms] == ["split vote"] * 4 + [""]
@@ -188,7 +188,7 @@ def test_the_worst_trial_of_a_fixed_duration_has_the_longest_time_without_a_lead
 
 
 def term(number, end, at_ms=300, end_ms=None, votes=([0],)):
-    """A term that needs three votes. The first candidate has no answer from server 4."""
+    """A term that needs three votes. The first candidate has no response from server 4."""
     tried = [Campaign(x[0], number, at_ms, False, x) for x in votes]
     tried[0].end, tried[0].end_ms, tried[0].overtaken_by = end, end_ms, 9
     tried[0].answers = {4: Answer()}
@@ -198,7 +198,7 @@ def term(number, end, at_ms=300, end_ms=None, votes=([0],)):
 @pytest.mark.parametrize(
     ("terms", "leader", "ending"),
     [
-        ([], 0, "S0 led all the time."),
+        ([], 0, "S0 led throughout."),
         ([], None, "No leader within 900 ms: no election timer expired."),
         ([term(2, "won", 100, 150)], 0, "S0 became leader after 50 ms."),
         ([term(2, "won", 281, 300)], 0, "after 200 ms: no election timer expired for 181 ms."),
@@ -213,10 +213,10 @@ def test_the_finding_says_how_long_an_election_took_and_why(terms, leader, endin
     assert finding(terms, leader, 100, 1000).endswith(ending)
 
 
-def test_a_missing_answer_is_explained_by_the_end_of_the_campaign():
+def test_a_missing_response_is_explained_by_the_end_of_the_campaign():
     ends = {"crashed": "crashed", "overtaken": "heard of term 9", "repeated": "campaigned again"}
     for end, words in (ends | {"stopped": "gave up"}).items():
-        assert term(2, end).words().endswith(f"; it {words} before S4 answered")
+        assert term(2, end).words().endswith(f"; it {words} before S4 responded")
 
 
 def test_the_summary_as_data_has_the_winner_and_the_missing_votes():

@@ -90,7 +90,7 @@ _CAMPAIGN_REASONS = {
 }
 """The reason that is logged when a server starts a campaign, keyed by its previous role."""
 
-_COSTS = ("process_ms", "persist_ms", "persist")
+_DELAY_KEYS = ("process_ms", "persist_ms", "persist")
 
 
 def live(
@@ -131,15 +131,15 @@ def _check_supported(scenario: Scenario) -> None:
         table, name = key.split(".")
         value = getattr(getattr(scenario, table), name)
         if value not in supported:
-            right = " or ".join(show(choice) for choice in supported)
-            problem = f"value {show(value)}: not supported on the real clock; must be {right}"
+            choices = " or ".join(show(choice) for choice in supported)
+            problem = f"value {show(value)}: not supported on the real clock; must be {choices}"
             raise InputError(problem, key=key)
     if scenario.timeouts.poll_ms[1] and scenario.timeouts.polled_by != "loop":
         problem = 'not supported on the real clock; must be 0 unless polled_by = "loop"'
         raise InputError(problem, key="timeouts.poll_ms")
-    for name in _COSTS:
-        cost = getattr(scenario.node, name)
-        parts = msgspec.structs.asdict(cost) if isinstance(cost, Persist) else {"": cost}
+    for name in _DELAY_KEYS:
+        times = getattr(scenario.node, name)
+        parts = msgspec.structs.asdict(times) if isinstance(times, Persist) else {"": times}
         for part, delay in parts.items():
             if delay is not None and not delay.is_nothing:
                 key = f"node.{name}.{part}".rstrip(".")
@@ -243,8 +243,8 @@ class _Cluster:
         self.links = Links(config, seed, engine)
         self.logs = config.logs
         if config.distinct_logs:
-            shares = [self.links.random(constants.DRAW_LOG, 0, i) for i in range(config.nodes)]
-            self.logs = [sorted(shares).index(share) for share in shares]
+            draws = [self.links.random(constants.DRAW_LOG, 0, i) for i in range(config.nodes)]
+            self.logs = [sorted(draws).index(draw) for draw in draws]
         self.servers = {i: _Server(i) for i in scenario.cluster.running}
         self.absence_ns = round(scenario.timeouts.election_ms[1] * NS_PER_MS)
         self.agenda: list[tuple[int, int, Callable[[int], None]]] = []
@@ -337,13 +337,13 @@ class _Cluster:
         """Start all servers as followers, except for the leader in a leader-crash scenario."""
         low, high = self.scenario.timeouts.election_ms
         timeout = f"{low:g}" if low == high else f"{low:g} to {high:g}"
-        rhythm = f"heartbeat every {self.scenario.timeouts.heartbeat_ms:g} ms"
+        timing = f"heartbeat every {self.scenario.timeouts.heartbeat_ms:g} ms"
         if self.config.polled_by_loop:
             low, high = self.scenario.timeouts.poll_ms
-            rhythm = f"one loop checks their timers every {low:g} to {high:g} ms"
+            timing = f"one loop checks their timers every {low:g} to {high:g} ms"
             self.next_pass_ns = now + constants.FIRST_PASS_NS
         running = f"{len(self.servers)} of {self.scenario.cluster.nodes} servers run"
-        self.log(None, f"{running}, election timeout {timeout} ms, {rhythm}")
+        self.log(None, f"{running}, election timeout {timeout} ms, {timing}")
         crashing = None
         if self.scenario.scenario.kind == "leader-crash":
             crashing = self.start_after_crash(now)
@@ -357,8 +357,8 @@ class _Cluster:
         The crash happens within one heartbeat interval. Returns the leader.
         """
         longest = max(self.logs[i] for i in self.servers)
-        able = [server for server in self.servers.values() if self.logs[server.id] == longest]
-        leader = able[int(self.links.random(constants.DRAW_LEADER, 0, 0) * len(able))]
+        eligible = [server for server in self.servers.values() if self.logs[server.id] == longest]
+        leader = eligible[int(self.links.random(constants.DRAW_LEADER, 0, 0) * len(eligible))]
         for server in self.servers.values():
             server.persisted = (1, leader.id)
             if server is not leader:
@@ -368,8 +368,8 @@ class _Cluster:
                 last = AppendRequest(leader.id, server.id, 1)
                 self.schedule(now + delay, partial(self.deliver, last))
         heartbeat_ns = self.scenario.timeouts.heartbeat_ms * NS_PER_MS
-        into = int(self.links.random(constants.DRAW_CRASH, 0, 0) * heartbeat_ns)
-        self.schedule(now + into, partial(self.crash, leader, "leader of term 1, crashes"))
+        offset_ns = int(self.links.random(constants.DRAW_CRASH, 0, 0) * heartbeat_ns)
+        self.schedule(now + offset_ns, partial(self.crash, leader, "leader of term 1, crashes"))
         return leader
 
     def boot(self, server: _Server, now: int) -> None:
@@ -444,11 +444,11 @@ class _Cluster:
         before = (raft.role, raft.term)
         ready = raft.receive(message, now)
         self.apply_ready(server, raft, before, ready, now)
-        for answer in ready.messages:
-            if isinstance(answer, VoteResponse) and answer.granted and ready.must_persist:
-                self.log(server, f"votes for server {answer.to}, term {answer.term}")
-            elif isinstance(answer, AppendResponse) and answer.success:
-                self.follow(server, answer.to, answer.term)
+        for response in ready.messages:
+            if isinstance(response, VoteResponse) and response.granted and ready.must_persist:
+                self.log(server, f"votes for server {response.to}, term {response.term}")
+            elif isinstance(response, AppendResponse) and response.success:
+                self.follow(server, response.to, response.term)
 
     def apply_ready(
         self, server: _Server, raft: Raft, before: tuple[Role, int], ready: Ready, now: int
@@ -456,10 +456,10 @@ class _Cluster:
         """Log the state changes that a handler made, and send the handler's messages."""
         role, term = before
         if ready.became is Role.FOLLOWER:
-            what = "steps down as leader of" if role is Role.LEADER else "ends its campaign for"
-            led = f"server {raft.leader} was elected"
-            why = f"term {raft.term} has begun" if raft.term > term else led
-            self.log(server, f"{what} term {term}: {why}")
+            action = "steps down as leader of" if role is Role.LEADER else "ends its campaign for"
+            other_elected = f"server {raft.leader} was elected"
+            reason = f"term {raft.term} has begun" if raft.term > term else other_elected
+            self.log(server, f"{action} term {term}: {reason}")
         elif raft.term > term and raft.voted_for == server.id:
             server.campaign_ns = now
             self.log(server, f"{_CAMPAIGN_REASONS[role]}, campaigns for term {raft.term}")
@@ -530,9 +530,11 @@ class _Cluster:
     def report(self, server: _Server, term: int, now: int) -> None:
         """Log how many of a leader's heartbeats were accepted, and repeat this every second."""
         if server.leads(term):
-            fresh = server.followed - server.reported
+            unreported = server.followed - server.reported
             server.reported = server.followed
-            if fresh or not self.config.polled_by_loop:  # A polling loop can sleep for seconds.
-                line = f"leads term {term}, {fresh} heartbeats followed in the last second"
+            if (
+                unreported or not self.config.polled_by_loop
+            ):  # A polling loop can sleep for seconds.
+                line = f"leads term {term}, {unreported} heartbeats followed in the last second"
                 self.log(server, line)
             self.schedule(now + _REPORT_NS, partial(self.report, server, term))

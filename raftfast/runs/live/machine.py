@@ -189,7 +189,7 @@ class Raft:
         if timer not in SIMPLE_POLICIES:
             raise ValueError(f"timer: must be one of {', '.join(SIMPLE_POLICIES)}, not {timer!r}")
         follower_range, candidate_range = ranges(timer, election, candidate)
-        ends_ns = [ns(end) for end in (*follower_range, *candidate_range)]
+        bounds_ns = [ns(end) for end in (*follower_range, *candidate_range)]
         if engine not in (None, "compiled", "python"):
             raise ValueError(f"engine: must be 'compiled', 'python' or None, not {engine!r}")
         classes = load(engine)
@@ -208,7 +208,7 @@ class Raft:
         detector = classes.Detector(self._nodes, 0, heartbeat_ns, 1)
         no_strategy = classes.CustomTimeouts(self._raft, StrategyConfig(), 0)
         self._timeouts = classes.Timeouts(
-            clock, detector, ends_ns * self._nodes, up, options, no_strategy
+            clock, detector, bounds_ns * self._nodes, up, options, no_strategy
         )
         self._timeouts.clear(0)
         self._raft.set_follower(self._server, term, first_vote, constants.NONE, self._now_ns)
@@ -370,14 +370,14 @@ class Raft:
         The server grants the pre-vote if the proposed term is higher than its own, the sender's log
         is at least as up to date as its own, and it has not heard from the leader of its term
         within the minimum election timeout (Ongaro's dissertation, sections 9.6 and 4.2.3). A
-        leader always refuses. The method works even if `pre_vote` is off.
+        leader always denies it. The method works even if `pre_vote` is off.
         """
         return self._handle(message, PreVoteRequest, now_ns)
 
     def on_pre_vote_response(self, message: PreVoteResponse, now_ns: int) -> Ready:
         """Count a pre-vote, and campaign once a quorum agrees (Ongaro's dissertation, section 9.6).
 
-        Only pre-votes for the proposed term count, and only one per server. If a refusal has a
+        Only pre-votes for the proposed term count, and only one per server. If a denial has a
         higher term, the server becomes a follower.
         """
         return self._handle(message, PreVoteResponse, now_ns)

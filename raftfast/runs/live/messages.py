@@ -85,7 +85,7 @@ class PreVoteResponse(Message):
     """The response to a `PreVoteRequest`.
 
     Attributes:
-        granted: The term in which the sender would vote for server `to`, or 0 if it refuses.
+        granted: The term in which the sender would vote for server `to`, or 0 for a denial.
     """
 
     granted: int
@@ -128,7 +128,7 @@ def check(message: Message, kind: type[Message], server: int, nodes: int) -> Non
     sender = whole("message.sender", message.sender, 0, nodes - 1)
     if sender == server:
         raise ValueError(f"message.sender: must be another server than {server}")
-    # Only the answer to a pre-vote can come from a server in term 0.
+    # Only a pre-vote response can come from a server in term 0.
     lowest = 0 if kind is PreVoteResponse else 1
     whole("message.term", message.term, lowest, COUNT_MAX)
     _, name, validate = FORMATS[kind]

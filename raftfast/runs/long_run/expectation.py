@@ -1,4 +1,4 @@
-"""The figures of a long-running cluster, with their confidence intervals."""
+"""The metrics of a long-running cluster, with their confidence intervals."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import numpy as np
 from ..._util.array_types import Floats
 
 TAIL = 0.1
-"""The share of the failovers, from the slowest on, whose mean is `failover_tail_ms`."""
+"""`failover_tail_ms` is the mean of this slowest fraction of the failovers."""
 FAILOVERS = ("failover_ms", "failover_tail_ms", "failover_p99_ms")
 
 
@@ -19,8 +19,8 @@ FAILOVERS = ("failover_ms", "failover_tail_ms", "failover_p99_ms")
 class Expectation:
     """The expected failover times and election rates of a cluster that stalls and crashes.
 
-    Each of the first two figures, `needless_per_month` and `failover_tail_ms` has a 95 % confidence
-    interval, in attributes such as `failover_ms_ci95_low` and `failover_ms_ci95_high`.
+    The three failover times and `needless_per_month` have 95 % confidence intervals, in attributes
+    such as `failover_ms_ci95_low` and `failover_ms_ci95_high`.
 
     Attributes:
         failover_ms: The mean time from the crash of a leader until the election of a leader that
@@ -32,9 +32,9 @@ class Expectation:
             of a stall or a crash. It is None if no client holds a lease.
         leaseless_ms_per_month: The time per month for which the client's service is unavailable
             because of lost leases. It is None if no client holds a lease.
-        leaderless: The share of crashes after which no leader is elected within 100 election
+        leaderless: The fraction of crashes after which no leader is elected within 100 election
             timeouts. Each of these crashes counts as a failover of 100 election timeouts.
-        failover_tail_ms: The mean of the slowest tenth of the failover times.
+        failover_tail_ms: The mean of the slowest 10 % of failover times.
     """
 
     failover_ms: float
@@ -60,41 +60,41 @@ class Expectation:
 
 
 def with_interval(name: str, value: float, low: float, high: float) -> dict[str, float]:
-    """Return the three fields of an `Expectation` for a figure, none of them below 0."""
+    """Return the three fields of an `Expectation` for a metric. The low end is at least 0."""
     return {name: value, f"{name}_ci95_low": max(low, 0.0), f"{name}_ci95_high": high}
 
 
 def margin(values: Floats) -> float:
     """Return half the width of the 95 % confidence interval for the mean of the values."""
     freedom = values.size - 1
-    # This is Student's t to within 1 % from four values on, without the time to import scipy.
+    # Approximate Student's t (within 1 % for four or more values), because scipy is slow to import.
     t = 1.96 + 2.37 / freedom + 3.6 / freedom**2
     return t * float(values.std(ddof=1)) / math.sqrt(values.size)
 
 
-def failover_figures(of_trials: Sequence[Floats]) -> dict[str, float]:
+def failover_figures(times_by_trial: Sequence[Floats]) -> dict[str, float]:
     """Return the fields of an `Expectation` that describe the failover times of several trials.
 
     The failovers of one trial depend on each other, because the cluster remembers its leader and
     its timeouts. The intervals therefore come from the differences between trials.
     """
-    times_ms = np.concatenate(of_trials)
-    trial = np.repeat(np.arange(len(of_trials)), [len(times) for times in of_trials])
+    times_ms = np.concatenate(times_by_trial)
+    trial = np.repeat(np.arange(len(times_by_trial)), [len(times) for times in times_by_trial])
 
     def mean_and_margin(values: Floats) -> tuple[float, float]:
         mean = float(values.mean())
-        sums = np.bincount(trial, values - mean, len(of_trials))
-        return mean, margin(sums.astype(np.float64)) * len(of_trials) / values.size
+        sums = np.bincount(trial, values - mean, len(times_by_trial))
+        return mean, margin(sums.astype(np.float64)) * len(times_by_trial) / values.size
 
     start_ms, p99_ms = np.quantile(times_ms, (1 - TAIL, 0.99)).tolist()
     mean_ms, margin_ms = mean_and_margin(times_ms)
     tail_ms, tail_margin_ms = mean_and_margin(start_ms + np.maximum(times_ms - start_ms, 0) / TAIL)
-    _, share_margin = mean_and_margin(1.0 * (times_ms > p99_ms))
-    shares = max(0.99 - share_margin, 0), min(0.99 + share_margin, 1)
-    ends_ms = np.quantile(times_ms, shares).tolist()
-    tail_ends_ms = tail_ms - tail_margin_ms, tail_ms + tail_margin_ms
+    _, fraction_margin = mean_and_margin(1.0 * (times_ms > p99_ms))
+    quantiles = max(0.99 - fraction_margin, 0), min(0.99 + fraction_margin, 1)
+    p99_interval_ms = np.quantile(times_ms, quantiles).tolist()
+    tail_interval_ms = tail_ms - tail_margin_ms, tail_ms + tail_margin_ms
     return {
         **with_interval("failover_ms", mean_ms, mean_ms - margin_ms, mean_ms + margin_ms),
-        **with_interval("failover_tail_ms", tail_ms, *tail_ends_ms),
-        **with_interval("failover_p99_ms", p99_ms, *ends_ms),
+        **with_interval("failover_tail_ms", tail_ms, *tail_interval_ms),
+        **with_interval("failover_p99_ms", p99_ms, *p99_interval_ms),
     }

@@ -5,22 +5,22 @@ from __future__ import annotations
 from typing import NamedTuple
 
 ROUGH = 240
-"""The number of crashes and of months for rough figures."""
+"""The number of crashes and of months for rough estimates."""
 EXACT = 4000
-"""The number of crashes and of months for figures within about 2 %."""
+"""The number of crashes and of months for estimates within about 2 %."""
 
 
 class Precision(NamedTuple):
-    """Smaller values save time, and give rougher figures.
+    """The sample sizes. Smaller values save time, but give rougher estimates.
 
     Attributes:
         size: The number of crashes, unless the caller asks for another number.
-        trials_min: The fewest trials. Confidence intervals come from the trials' differences.
-        faults_max: The most crashes and long stalls in one trial.
-        episodes_max: The most simulated faults of any length in one trial.
-        episodes_per_crash: The most episodes to simulate for each crash that is asked for.
+        trials_min: The minimum number of trials. Intervals come from the variation between trials.
+        faults_max: The maximum number of crashes and long stalls in one trial.
+        episodes_max: The maximum number of simulated faults of any length in one trial.
+        episodes_per_crash: The maximum number of episodes to simulate for each requested crash.
         pilot_trials: The number of clusters in each step of the pilot.
-        bursts: The share of the usual number of bursts. With 0, rates omit their elections.
+        bursts: The fraction of the usual number of bursts. With 0, their elections are not counted.
     """
 
     size: int = EXACT

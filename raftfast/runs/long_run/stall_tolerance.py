@@ -26,7 +26,7 @@ _EPISODES = np.array(5 * [*[c.FAULT_PAUSE] * 4, c.FAULT_CRASH])
 _STALLS = _CLUSTERS * int((_EPISODES == c.FAULT_PAUSE).sum())
 _DEPOSED_MAX = _STALLS // 100
 _TIMEOUTS_TRIED = 4
-"""A leader that survives a stall of this many timeouts is taken to survive any stall."""
+"""A leader that survives a stall of this many timeouts is assumed to survive any stall."""
 _RESOLUTION = 0.02
 SHORTEST_MS = 1.0
 
@@ -70,9 +70,9 @@ def _is_tolerated(stall_ms: float, player: Player, seed: int) -> bool:
 
 
 def has_spikes(cluster: Simulated, tolerated_ms: float) -> bool:
-    """Return whether a month has any heartbeat that is late by half of the tolerated stall.
+    """Return whether a heartbeat is late by half the tolerated stall at least once a month.
 
-    Long runs simulate only some thousand heartbeats, so they miss the effect of rare delays.
+    Long runs simulate only a few thousand heartbeats, so they miss the effect of rare delays.
     """
     network = cluster.network
     delays = [network.latency_ms, cluster.node.process_ms]

@@ -24,11 +24,11 @@ from ...scenarios.schema import EVENTS, Event
 
 MONTH_MS = MONTH_DAYS * DAY_MS
 _STALLS = ("pause", "disk-stall", "isolate")
-_SOME_MS = 1e-6
+_EPSILON_MS = 1e-6
 """A tiny length in ms that every stall exceeds."""
 _GROUPS = 50  # The number of uniform parts in the mixture that approximates a distribution.
 _GRID = 500  # The number of points for an integral by the trapezoidal rule.
-_BENT = 0.004  # A line between two rates of a table is wrong by about half this share at most.
+_CURVATURE_MAX = 0.004  # The relative interpolation error is at most about half of this.
 _NEVER_PER_DAY = 1e-8  # No run is long enough to contain rarer stalls.
 
 Lengths = float | tuple[float, float] | Mapping[str, Any]
@@ -57,21 +57,24 @@ class StallRate:
 
     @cached_property
     def _table(self) -> tuple[Floats, Floats]:
-        """Ascending lengths and their rates, so close together that a line can connect them."""
+        """Ascending lengths and their rates, spaced closely enough for linear interpolation."""
         lengths_ms = [0.0, *np.geomspace(1e-3, MS_MAX, 41).tolist()]
-        ahead = [(ms, self.per_day(ms)) for ms in reversed(lengths_ms)]
-        table = [ahead.pop()]
-        while ahead:
-            low_ms, most = table[-1]
-            high_ms, least = ahead[-1]
+        pending = [(ms, self.per_day(ms)) for ms in reversed(lengths_ms)]
+        table = [pending.pop()]
+        while pending:
+            low_ms, high_rate = table[-1]
+            high_ms, low_rate = pending[-1]
             ms = (low_ms + high_ms) / 2
             rate = self.per_day(ms)
-            is_straight = abs(most + least - 2 * rate) <= _BENT * most and least >= most / 2
+            is_straight = (
+                abs(high_rate + low_rate - 2 * rate) <= _CURVATURE_MAX * high_rate
+                and low_rate >= high_rate / 2
+            )
             is_narrow = high_ms - low_ms < 1e-5 * high_ms + 1e-6
-            if is_straight or is_narrow or most < _NEVER_PER_DAY:
-                table.append(ahead.pop())
+            if is_straight or is_narrow or high_rate < _NEVER_PER_DAY:
+                table.append(pending.pop())
             else:
-                ahead.append((ms, rate))
+                pending.append((ms, rate))
         lengths, rates = np.array(table).T
         return lengths, np.minimum.accumulate(rates)
 
@@ -95,12 +98,14 @@ class StallRate:
         """
         grid = np.geomspace(max(low_ms, 1.0), high_ms, groups + 1)[1:].tolist()
         rounded = [float(f"{ms:.4g}") for ms in grid]
-        ends = [low_ms, *rounded]
-        rates = [self.per_day(ms) for ms in ends]
-        shares = -np.diff([*rates, 0.0]) / rates[0]
-        parts = zip(shares.tolist(), ends, [*ends[1:], high_ms], strict=True)
+        bounds_ms = [low_ms, *rounded]
+        rates = [self.per_day(ms) for ms in bounds_ms]
+        weights = -np.diff([*rates, 0.0]) / rates[0]
+        parts = zip(weights.tolist(), bounds_ms, [*bounds_ms[1:], high_ms], strict=True)
         mixture = [
-            [round(share, 12), {"uniform": [low, high]}] for share, low, high in parts if share > 0
+            [round(weight, 12), {"uniform": [low, high]}]
+            for weight, low, high in parts
+            if weight > 0
         ]
         return {"mixture": mixture}
 
@@ -111,7 +116,7 @@ def of_distribution(do: str, per_day: float, length: Distribution) -> StallRate:
 
 
 def _longer_per_day(per_day: float, length: Distribution, ms: float) -> float:
-    return per_day * share_above(length, max(ms, _SOME_MS))
+    return per_day * share_above(length, max(ms, _EPSILON_MS))
 
 
 def is_stall(event: Event) -> bool:
@@ -168,9 +173,9 @@ def with_stalls(scenario: Scenario, stalls: Stalls | Literal["own"]) -> Scenario
 
 
 def faultless_with_stalls(scenario: Scenario, stalls: Stalls | Literal["own"]) -> Scenario:
-    """Like `with_stalls`, but without the built-in fault, which must not last for years.
+    """Like `with_stalls`, but without the built-in scenario, whose faults must not last years.
 
-    If only that fault has stalls, they count as the scenario's own.
+    If only the built-in scenario has stalls, "own" refers to those stalls.
     """
     cluster = without_fault(scenario)
     if stalls == "own" and not any(map(is_stall, cluster.scenario.event)):

@@ -22,13 +22,15 @@ class Answer:
             voter was down) or "received". It may then become "ignored", "granted" or "refused",
             depending on what the voter did. "answer lost" means that the response was lost, and
             "answer ignored" that a rule of the candidate dropped it.
-        reason: Why the voter refused or ignored the request, or "" if that is unknown.
+        reason: Why the voter denied or ignored the request, or "" if that is unknown.
         counted: Whether the response has reached the candidate.
+        has_voted: Whether the voter denied the request because it had already voted in that term.
     """
 
     state: str = "sent"
     reason: str = ""
     counted: bool = False
+    has_voted: bool = False
 
 
 @dataclass
@@ -62,13 +64,15 @@ class _Request:
     """A vote request that a server has received.
 
     Attributes:
-        refusal: The reason to report if the server refuses the request.
-        protection: The reason to report if the server refuses in order to protect a leader.
+        refusal: The reason to report if the server denies the request.
+        protection: The reason to report if the server denies it in order to protect a leader.
+        has_voted: Whether the server had already voted for another candidate in that term.
     """
 
     term: int
     refusal: str
     protection: str
+    has_voted: bool
 
 
 @dataclass
@@ -83,23 +87,29 @@ class _TracedServer:
     alive: bool = True
     campaign: Campaign | None = None
     asked: dict[tuple[int, bool], _Request] = field(default_factory=dict)  # by (sender, is_pre)
-    handling: Answer | None = None  # The answer to the request that has just arrived.
+    handling: Answer | None = None  # The state of the request that has just arrived.
     pre_votes: dict[int, int] = field(default_factory=dict)  # the last term granted to each server
 
+    def has_voted(self, request: TraceEvent, is_pre: bool) -> bool:
+        """Return whether the server has voted for another candidate in a vote request's term."""
+        if is_pre or request.term != self.term:
+            return False
+        return self.voted_for not in (None, request.peer)
+
     def refusal(self, event: TraceEvent, is_pre: bool) -> str:
-        """Return why Raft's own rules refuse the request that has just arrived, or ""."""
+        """Return why Raft's own rules deny the request that has just arrived, or ""."""
         assert event.term is not None
         if event.term < self.term or (is_pre and event.term == self.term):
             return f"in term {self.term}"
-        if event.term == self.term and self.voted_for not in (None, event.peer):
-            own = self.voted_for == event.server
-            return "voted for itself" if own else f"voted for S{self.voted_for}"
+        if self.has_voted(event, is_pre):
+            is_self = self.voted_for == event.server
+            return "voted for itself" if is_self else f"voted for S{self.voted_for}"
         if event.longer_log:
             return "longer log"
         return ""
 
     def refusal_by_option(self, is_pre: bool, protocol: Protocol) -> str:
-        """Return why an option might refuse the request that has just arrived, or "" if unknown."""
+        """Return why an option might deny the request that has just arrived, or "" if unknown."""
         if is_pre and protocol.priority != "tie-break":
             return self.protection(is_pre)
         if "refuse-new-term" in protocol.quirks and self.role in ("candidate", "pre-candidate"):
@@ -107,10 +117,10 @@ class _TracedServer:
         return ""
 
     def protection(self, is_pre: bool) -> str:
-        """Return why the server would refuse votes to protect a leader, or "" if it would not."""
+        """Return why the server would deny votes to protect a leader, or "" if it would not."""
         if self.role == "leader":
             return "leading"
-        # A server can refuse a pre-vote even if the last leader it heard from had an older term.
+        # A server can deny a pre-vote even if the last leader it heard from had an older term.
         may_protect = is_pre or self.leader_term == self.term
         if self.role != "follower" or not may_protect:
             return ""
@@ -143,7 +153,7 @@ class _CampaignReader:
     def __init__(self, scenario: Scenario) -> None:
         self.protocol = scenario.protocol
         self.votes_needed = scenario.cluster.votes_needed
-        self.actions: Sequence[str] = ()  # those of a rule, for the event that is being read
+        self.actions: Sequence[str] = ()  # What a rule did for the current event.
         down = scenario.cluster.down
         self.servers = [_TracedServer(alive=i not in down) for i in range(scenario.cluster.nodes)]
         self.campaigns: list[Campaign] = []
@@ -168,10 +178,10 @@ class _CampaignReader:
         elif event.event == "adopt":
             server.term = event.term
             server.voted_for = None
-            self._will_answer(server)
+            self._will_respond(server)
         elif event.event == "vote":
             server.voted_for = event.peer
-            self._will_answer(server)
+            self._will_respond(server)
         elif event.event == "become":
             self._change_role(event, server)
         elif event.event == "crash":
@@ -223,7 +233,7 @@ class _CampaignReader:
             server.campaign.end_ms = at_ms
             server.campaign = None
 
-    # Requests and answers.
+    # Requests and responses.
 
     def _read_message(self, event: TraceEvent, server: _TracedServer) -> None:
         assert event.peer is not None and event.term is not None and event.message is not None
@@ -250,39 +260,40 @@ class _CampaignReader:
         if campaign is None or event.term < campaign.term:  # TCP can resend old requests.
             return
         campaign.term = event.term  # With priorities, the term can rise by more than 1.
-        answer = campaign.answers.setdefault(event.peer, Answer())
-        if answer.state in _ON_THE_WAY:
+        response = campaign.answers.setdefault(event.peer, Answer())
+        if response.state in _ON_THE_WAY:
             if event.event == "send":
-                answer.state = "sent"
+                response.state = "sent"
             else:
-                answer.state = "lost" if peer.alive else "down"
+                response.state = "lost" if peer.alive else "down"
 
     def _receive_request(
         self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
     ) -> None:
         assert event.peer is not None and event.term is not None
-        answer = _answer(campaign, event.server, event.term)
+        response = _find_response(campaign, event.server, event.term)
         if "ignore()" in self.actions:
-            if answer is not None and answer.state in _ON_THE_WAY:
-                answer.state = "ignored"
-                answer.reason = _BY_RULE
+            if response is not None and response.state in _ON_THE_WAY:
+                response.state = "ignored"
+                response.reason = _BY_RULE
             return
         refusal = server.refusal(event, is_pre)
         if "refuse()" in self.actions:
             refusal = refusal or _BY_RULE
         refusal = refusal or server.refusal_by_option(is_pre, self.protocol)
         protection = server.protection(is_pre)
-        server.asked[event.peer, is_pre] = _Request(event.term, refusal, protection)
-        server.handling = answer
-        if answer is not None and answer.state in _ON_THE_WAY:
+        has_voted = server.has_voted(event, is_pre)
+        server.asked[event.peer, is_pre] = _Request(event.term, refusal, protection, has_voted)
+        server.handling = response
+        if response is not None and response.state in _ON_THE_WAY:
             # This state is provisional. A response may follow at once, or after a disk write.
             reason = refusal if event.term < server.term else protection
             if reason and self.protocol.refusals == "silent":
-                answer.state = "ignored"
-                answer.reason = reason
+                response.state = "ignored"
+                response.reason = reason
             else:
-                answer.state = "received"
-                answer.reason = ""
+                response.state = "received"
+                response.reason = ""
 
     def _send_response(
         self, event: TraceEvent, server: _TracedServer, campaign: Campaign | None, is_pre: bool
@@ -292,22 +303,24 @@ class _CampaignReader:
         if request is None:
             return
         if not is_pre and event.term < request.term:
-            return  # It is the answer to an earlier request.
+            return  # This is the response to an earlier request.
         # A voter adopts a higher term unless it is protecting a leader.
         protects = not is_pre and server.term < request.term and request.protection
         if event.granted and is_pre:
             server.pre_votes[event.peer] = request.term
-        answer = _answer(campaign, event.server, request.term)
-        if answer is None or answer.counted:
+        response = _find_response(campaign, event.server, request.term)
+        if response is None or response.counted:
             return
-        answer.reason = ""
+        response.reason = ""
+        response.has_voted = False
         if event.event == "lose":
-            answer.state = "answer lost"
+            response.state = "answer lost"
         elif event.granted:
-            answer.state = "granted"
+            response.state = "granted"
         else:
-            answer.state = "refused"
-            answer.reason = request.protection if protects else request.refusal
+            response.state = "refused"
+            response.reason = request.protection if protects else request.refusal
+            response.has_voted = request.has_voted and not protects
 
     def _receive_response(
         self, event: TraceEvent, campaign: Campaign | None, peer: _TracedServer, is_pre: bool
@@ -315,21 +328,21 @@ class _CampaignReader:
         assert event.peer is not None and event.server is not None
         if campaign is None or event.peer not in campaign.answers:
             return
-        answer = campaign.answers[event.peer]
+        response = campaign.answers[event.peer]
         if "ignore()" in self.actions:
-            if not answer.counted:
-                answer.state = "answer ignored"
+            if not response.counted:
+                response.state = "answer ignored"
         elif event.granted:
             term = peer.pre_votes.get(event.server) if is_pre else event.term
             if term == campaign.term and event.peer not in campaign.votes:
                 campaign.votes.append(event.peer)
-                answer.state = "granted"
-                answer.reason = ""
-                answer.counted = True
-        elif answer.state == "refused":
-            answer.counted = True
+                response.state = "granted"
+                response.reason = ""
+                response.counted = True
+        elif response.state == "refused":
+            response.counted = True
 
-    def _will_answer(self, server: _TracedServer) -> None:
+    def _will_respond(self, server: _TracedServer) -> None:
         """Mark the current request as not ignored, since it changed the server's state.
 
         The server responds once the change has been written to disk.
@@ -347,8 +360,8 @@ def _current(candidate: _TracedServer, is_pre: bool) -> Campaign | None:
     return campaign
 
 
-def _answer(campaign: Campaign | None, voter: int | None, term: int) -> Answer | None:
-    """Return a voter's answer in a campaign, or None if the campaign is not for `term`."""
+def _find_response(campaign: Campaign | None, voter: int | None, term: int) -> Answer | None:
+    """Return a voter's response in a campaign, or None if the campaign is not for `term`."""
     if campaign is None or voter is None or campaign.term != term:
         return None
     return campaign.answers.get(voter)

@@ -60,7 +60,7 @@ _LINK_TEXTS = {
     "isolate end": "isolation of {} ends",
 }
 _REQUESTS = (constants.PACKET_VOTE_REQUEST, constants.PACKET_PRE_VOTE_REQUEST)
-_ANSWERS = (constants.PACKET_VOTE_RESPONSE, constants.PACKET_PRE_VOTE_RESPONSE)
+_RESPONSES = (constants.PACKET_VOTE_RESPONSE, constants.PACKET_PRE_VOTE_RESPONSE)
 
 Sides = tuple[tuple[int, ...], ...]
 
@@ -97,8 +97,8 @@ class TraceEvent:
         longer_log: For a received vote request or pre-vote request, whether the receiver's log is
             longer than the candidate's.
         action: What a rule has called, such as "refuse()" or "set_timer(150)".
-        sides: The sides that exist once a partition has begun or ended, given all cuts that are in
-            force. No message can pass between two sides.
+        sides: The sides that exist once a partition has begun or ended, given all cuts that are
+            active. No message can pass between two sides.
     """
 
     at_ms: float
@@ -158,8 +158,8 @@ class TraceEvent:
         return f"{verb} term {self.term}; its last heartbeat was sent at {self.broadcast_ms:.6f}"
 
     def _message_text(self) -> str:
-        answer = {None: "", True: " (granted)", False: " (refused)"}[self.granted]
-        text = f"{self.message}, term {self.term}{answer}"
+        verdict = {None: "", True: " (granted)", False: " (refused)"}[self.granted]
+        text = f"{self.message}, term {self.term}{verdict}"
         if self.event == "receive":
             return f"<- S{self.peer:<3} {text}"
         if self.event == "lose":
@@ -270,7 +270,7 @@ def _server_event(row: Sequence[int]) -> TraceEvent:
 def _message_event(name: str, row: Sequence[int], rules: RuleCaller | None) -> TraceEvent:
     """Return the event for a row in which a message is sent, lost or received."""
     at_ns, _, server, peer, kind, term, payload, arrival_ns = row
-    if rules and kind in (*_REQUESTS, *_ANSWERS):
+    if rules and kind in (*_REQUESTS, *_RESPONSES):
         payload = rules.unpack(payload).payload
     arrives_ms = repeated_ms = longer_log = None
     if name == "send":
@@ -278,9 +278,9 @@ def _message_event(name: str, row: Sequence[int], rules: RuleCaller | None) -> T
     elif name == "lose" and arrival_ns:
         repeated_ms = arrival_ns / NS_PER_MS
     elif name == "receive" and kind in _REQUESTS:
-        own_log = arrival_ns  # In these rows, the last column holds the receiver's log.
+        receiver_log = arrival_ns  # In these rows, the last column holds the receiver's log.
         candidate_log = payload & ~constants.TRANSFER_FLAG
-        longer_log = own_log > candidate_log
+        longer_log = receiver_log > candidate_log
     return TraceEvent(
         at_ns / NS_PER_MS,
         server,
@@ -288,7 +288,7 @@ def _message_event(name: str, row: Sequence[int], rules: RuleCaller | None) -> T
         term,
         peer=peer,
         message=constants.MESSAGES[kind],
-        granted=bool(payload) if kind in _ANSWERS else None,
+        granted=bool(payload) if kind in _RESPONSES else None,
         arrives_ms=arrives_ms,
         repeated_ms=repeated_ms,
         longer_log=longer_log,

@@ -16,6 +16,7 @@ from .events import Sides, TraceEvent, link_fault_text, servers_text
 
 _WIDTH = 80
 _TERM_COLUMN = 11
+_SPLIT_VOTE = "split vote"
 
 
 @dataclass(frozen=True)
@@ -38,8 +39,8 @@ class Term:
 
         It is infinite if a campaign was still running when the trial ended.
         """
-        ends = [campaign.end_ms for campaign in campaigns_in([self])]
-        return max(math.inf if end_ms is None else end_ms for end_ms in ends)
+        end_times_ms = [campaign.end_ms for campaign in campaigns_in([self])]
+        return max(math.inf if end_ms is None else end_ms for end_ms in end_times_ms)
 
     @property
     def winner(self) -> Campaign | None:
@@ -64,8 +65,8 @@ class Term:
             campaign.server for campaign in self.campaigns if len(campaign.votes) >= self.needed
         ]
         if waiting:  # `wait_for` requires more responses than a majority.
-            return f"{_all(waiting)} waited for further answers"
-        return "split vote" if self.is_split else "no majority"
+            return f"{_server_list(waiting)} waited for more responses"
+        return _SPLIT_VOTE if self.is_split else "no majority"
 
     def words(self) -> str:
         """Describe the term's candidates, their votes, and who won or why nobody did."""
@@ -95,7 +96,7 @@ class Term:
         others = [campaign for campaign in self.campaigns if campaign is not winner]
         if winner is not None:
             votes = servers_text(winner.votes)
-            yield f"S{winner.server} wins at {winner.end_ms:.1f} with votes of {votes}"
+            yield f"S{winner.server} wins at {winner.end_ms:.1f} with votes from {votes}"
             yield from (f"S{other.server} gets {_votes(other)}" for other in others)
             return
         votes = ", ".join(f"S{other.server} gets {_votes(other)}" for other in others)
@@ -114,12 +115,12 @@ class Term:
             if len(failures) == 1 and failures[0].end == "overtaken"
         ]
         if overtaken:
-            yield f"{_all(overtaken)} only pre-campaigned"
+            yield f"{_server_list(overtaken)} only pre-campaigned"
         for server, failures in failed.items():
             if server not in overtaken:
-                often = f" {len(failures)} times, last" if len(failures) > 1 else ""
+                repeats = f" {len(failures)} times, last" if len(failures) > 1 else ""
                 votes = f"{_votes(failures[-1])} of {self.needed}"
-                text = f"S{server} pre-campaigned{often} with {votes}"
+                text = f"S{server} pre-campaigned{repeats} with {votes}"
                 reasons = ", ".join(missing_votes(failures[-1:], False))
                 yield f"{text}: {reasons}" if reasons else text
 
@@ -158,10 +159,14 @@ def _rule_actions(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
         if event.action is not None:
             name, _, _ = event.action.partition("(")
             times_ms.setdefault((event.server, name), []).append(event.at_ms)
-    for (server, name), own_ms in times_ms.items():
-        often = f" {len(own_ms):,} times, last at {own_ms[-1]:.1f}" if len(own_ms) > 1 else ""
+    for (server, name), call_times_ms in times_ms.items():
+        repeats = (
+            f" {len(call_times_ms):,} times, last at {call_times_ms[-1]:.1f}"
+            if len(call_times_ms) > 1
+            else ""
+        )
         if name != "attach":  # A note alone changes nothing.
-            yield own_ms[0], f"S{server} calls {name}(){often}"
+            yield call_times_ms[0], f"S{server} calls {name}(){repeats}"
 
 
 def faults(events: Iterable[TraceEvent]) -> Iterator[tuple[float, str]]:
@@ -197,46 +202,53 @@ def _votes(campaign: Campaign) -> str:
     return f"{len(campaign.votes)} ({servers_text(campaign.votes)})"
 
 
-def _all(servers: Iterable[int]) -> str:
+def _server_list(servers: Iterable[int]) -> str:
     return joined([f"S{server}" for server in servers])
 
 
-def missing_votes(campaigns: Sequence[Campaign], is_split: bool = False) -> Iterator[str]:
+def missing_votes(
+    campaigns: Sequence[Campaign], is_split: bool = False, *, omit_down: bool = False
+) -> Iterator[str]:
     """Yield each reason why candidates did not get votes, naming the voters and candidates.
 
-    After a split vote, voters that chose another candidate or were down are not mentioned.
+    After a split vote, voters that chose another candidate or were down are not mentioned. With
+    `omit_down`, voters that were down are never mentioned.
     """
     candidates: dict[tuple[str, tuple[int, ...]], list[int]] = {}
     for campaign in campaigns:
         voters: dict[str, list[int]] = {}
-        for server, answer in campaign.answers.items():
-            explained = answer.state == "down" or answer.reason.startswith("voted for")
-            if server not in campaign.votes and not (is_split and explained):
-                voters.setdefault(_reason(campaign, answer), []).append(server)
+        for server, response in campaign.answers.items():
+            if server in campaign.votes:
+                continue
+            if response.state == "down" and (is_split or omit_down):
+                continue
+            if response.has_voted and is_split:
+                continue
+            voters.setdefault(_reason(campaign, response), []).append(server)
         for reason, missing in voters.items():
             candidates.setdefault((reason, tuple(missing)), []).append(campaign.server)
     alone = len(campaigns) == 1
     for (reason, servers), asking in candidates.items():
         yield reason.format(
-            voters=_all(servers),
-            candidate="it" if alone else _all(asking),
-            requests="its requests" if alone else f"requests of {_all(asking)}",
+            voters=_server_list(servers),
+            candidate="it" if alone else _server_list(asking),
+            requests="its requests" if alone else f"requests from {_server_list(asking)}",
         )
 
 
-def _reason(campaign: Campaign, answer: Answer) -> str:
+def _reason(campaign: Campaign, response: Answer) -> str:
     """Return why a voter's vote is missing, as a template with fields for voters and candidate."""
-    because = f" ({answer.reason})" if answer.reason else ""
+    because = f" ({response.reason})" if response.reason else ""
     texts = {
         "refused": "{voters} refused {candidate}" + because,
         "ignored": "{voters} ignored {candidate}" + because,
         "down": "{voters} down",
         "lost": "{requests} to {voters} lost",
-        "answer lost": "answers of {voters} to {candidate} lost",
-        "answer ignored": "{candidate} ignored the answers of {voters}",
+        "answer lost": "responses from {voters} to {candidate} lost",
+        "answer ignored": "{candidate} ignored the responses from {voters}",
     }
-    if answer.state in texts:
-        return texts[answer.state]
+    if response.state in texts:
+        return texts[response.state]
     until = {
         "": "the trial ended",
         "crashed": "{candidate} crashed",
@@ -244,13 +256,13 @@ def _reason(campaign: Campaign, answer: Answer) -> str:
         "repeated": "{candidate} campaigned again",
         "stopped": "{candidate} gave up",
     }[campaign.end]
-    return until + " before {voters} answered"
+    return until + " before {voters} responded"
 
 
 def _campaign_dict(campaign: Campaign) -> dict[str, Any]:
     no_votes = [
-        {"server": server, "state": answer.state, "reason": answer.reason or None}
-        for server, answer in campaign.answers.items()
+        {"server": server, "state": response.state, "reason": response.reason or None}
+        for server, response in campaign.answers.items()
         if server not in campaign.votes
     ]
     return {
@@ -269,7 +281,7 @@ def caption(term: Term) -> str:
     if term.winner is not None:
         result = f"S{term.winner.server} wins with {counted(len(term.winner.votes), 'vote')}"
         first = _first_campaign([term])
-        return result if first.end == "won" else f"{_in_vain(first)}; then {result}"
+        return result if first.end == "won" else f"{_failure_text(first)}; then {result}"
     if not term.campaigns:
         return term.words()
     votes = (f"{len(campaign.votes)} for S{campaign.server}" for campaign in term.campaigns)
@@ -286,31 +298,31 @@ def finding(
     `from_ms`, or None.
     """
     # A rule may have ignored expired timers.
-    quiet = "no server campaigned" if has_rules else "no election timer expired"
+    inactivity = "no server campaigned" if has_rules else "no election timer expired"
     winner = next((term.winner for term in reversed(terms) if term.winner is not None), None)
     took_ms = to_ms - from_ms
     if winner is not None and winner.end_ms is not None:
         took_ms = winner.end_ms - from_ms
         result = f"S{winner.server} became leader after {took_ms:,.0f} ms"
     elif leader is not None:
-        result = f"S{leader} led all the time"
+        result = f"S{leader} led throughout"
     else:
         result = f"No leader within {took_ms:,.0f} ms"
     reasons = _failure_reasons(terms)
     if reasons:
         return f"{result}: {'; '.join(reasons)}."
     if not terms:
-        return f"{result}." if leader is not None else f"{result}: {quiet}."
+        return f"{result}." if leader is not None else f"{result}: {inactivity}."
     first = _first_campaign(terms)
     waited_ms = first.at_ms - from_ms
     voted_ms = took_ms - waited_ms
     is_quick = winner is not None and voted_ms < 0.1 * took_ms
     if first.end != "won" and not is_quick:
-        return f"{result}. {_in_vain(first)}."
+        return f"{result}. {_failure_text(first)}."
     if waited_ms <= 0:
         return f"{result}."
     slowness = "" if is_quick else f", and voting took {voted_ms:,.0f} ms"
-    return f"{result}: {quiet} for {waited_ms:,.0f} ms{slowness}."
+    return f"{result}: {inactivity} for {waited_ms:,.0f} ms{slowness}."
 
 
 def _failure_reasons(terms: Iterable[Term]) -> list[str]:
@@ -321,8 +333,9 @@ def _failure_reasons(terms: Iterable[Term]) -> list[str]:
             failures.setdefault(term.failure, []).append(str(term.number))
     reasons = []
     for failure, numbers in failures.items():
-        why = failure if len(numbers) == 1 else failure.replace("vote", "votes")
-        reasons.append(f"{why} in {_terms(numbers)}")
+        is_plural = failure == _SPLIT_VOTE and len(numbers) > 1
+        reason = "split votes" if is_plural else failure
+        reasons.append(f"{reason} in {_terms(numbers)}")
     return reasons
 
 
@@ -337,11 +350,11 @@ def _first_campaign(terms: Iterable[Term]) -> Campaign:
     return min(campaigns_in(terms), key=lambda campaign: campaign.at_ms)
 
 
-def _in_vain(campaign: Campaign) -> str:
+def _failure_text(campaign: Campaign) -> str:
     """Return a description of why a campaign or pre-campaign failed."""
-    reasons = [text for text in missing_votes([campaign]) if not text.endswith(" down")]
+    reasons = list(missing_votes([campaign], omit_down=True))
     because = f": {', '.join(reasons)}" if reasons else ""
-    return f"S{campaign.server} campaigned in vain{because}"
+    return f"S{campaign.server} campaigned unsuccessfully{because}"
 
 
 def _terms(numbers: Sequence[str]) -> str:

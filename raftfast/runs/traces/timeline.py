@@ -110,7 +110,7 @@ def timeline(transcript: Transcript) -> Timeline:
         Caption(max(term.at_ms, from_ms), f"Term {term.number}", caption(term)) for term in shown
     ]
     captions += [Caption(at_ms, "", text) for at_ms, text in faults(transcript.events)]
-    # After a failure, a server that still takes itself for the leader has not led all the time.
+    # After a failure, a server that still believes it is the leader has not led throughout.
     leader = None
     if transcript.final_leader and not failed_ms:
         leader, _ = transcript.final_leader
@@ -121,7 +121,7 @@ def timeline(transcript: Transcript) -> Timeline:
         from_ms,
         to_ms,
         list(_roles(transcript)),
-        list(_troubles(transcript.events)),
+        list(_fault_periods(transcript.events)),
         list(_timers(transcript)),
         list(_messages(transcript)),
         sorted(captions, key=lambda caption: caption.at_ms),
@@ -200,13 +200,13 @@ def _roles(transcript: Transcript) -> Iterator[Stretch]:
         yield Stretch(server, role, since_ms, math.inf)
 
 
-def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
+def _fault_periods(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
     """Yield the periods in which servers were paused, cut off or busy with a slow write."""
     began: dict[tuple[int, str], float] = {}
     separated: set[int] = set()
     for (at_ms, name), group in groupby(events, lambda event: (event.at_ms, event.event)):
-        troubles = list(group)
-        if sides := troubles[-1].sides:
+        fault_events = list(group)
+        if sides := fault_events[-1].sides:
             before = separated
             separated = set().union(*sorted(sides, key=len)[:-1])
             for server in before - separated:
@@ -215,15 +215,15 @@ def _troubles(events: Iterable[TraceEvent]) -> Iterator[Stretch]:
             for server in separated:
                 began.setdefault((server, "cut off"), at_ms)
         elif name in _BEGINS:
-            for server in _affected(troubles):
+            for server in _affected(fault_events):
                 began.setdefault((server, _BEGINS[name]), at_ms)
         elif name in _ENDS:
-            servers = {server for server, _ in began} if name == "heal" else _affected(troubles)
+            servers = {server for server, _ in began} if name == "heal" else _affected(fault_events)
             ending = {(server, _ENDS[name]) for server in servers}
             for server, state in ending & began.keys():
                 yield Stretch(server, state, began.pop((server, state)), at_ms)
         elif name == "write":
-            for event in troubles:
+            for event in fault_events:
                 assert event.server is not None and event.written_ms is not None
                 yield Stretch(event.server, "writing", at_ms, event.written_ms)
     for (server, state), since_ms in began.items():
@@ -260,13 +260,13 @@ def _messages(transcript: Transcript) -> Iterator[Arrow]:
     """Yield an arrow for each vote request, vote response and heartbeat."""
     # There is one campaign for each event in which a server becomes a candidate or pre-candidate.
     campaigning = iter(campaigns(transcript.scenario, transcript.events))
-    answers: dict[int, dict[int, Answer]] = {}
+    responses: dict[int, dict[int, Answer]] = {}
     # A message that reaches a crashed server also appears as a loss. Do not draw it twice.
     arrivals = {(event.server, event.peer, event.arrives_ms) for event in transcript.events}
     for event, states in server_states(transcript):
         if event.event == "become" and event.role in ("candidate", "pre-candidate"):
             campaign = next(campaigning)
-            answers[campaign.server] = campaign.answers
+            responses[campaign.server] = campaign.answers
         kind = (event.message or "").replace("append request", "heartbeat")
         is_drawn = "vote" in kind or kind == "heartbeat"
         if event.event == "receive" or not is_drawn:
@@ -279,8 +279,8 @@ def _messages(transcript: Transcript) -> Iterator[Arrow]:
             if (event.server, event.peer, event.at_ms) not in arrivals:
                 yield Arrow(event.server, event.peer, kind, "lost", event.at_ms, event.at_ms)
         else:
-            answer = answers[event.server].get(event.peer) if "request" in kind else None
-            is_ignored = answer is not None and answer.state == "ignored"
+            response = responses[event.server].get(event.peer) if "request" in kind else None
+            is_ignored = response is not None and response.state == "ignored"
             fate = "ignored" if is_ignored else "arrived"
             yield Arrow(event.server, event.peer, kind, fate, event.at_ms, event.arrives_ms)
 

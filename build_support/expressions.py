@@ -1,4 +1,4 @@
-"""The expressions that the core may use, and their types. Any other expression is refused."""
+"""The expressions that the core may use, and their types. Any other expression is rejected."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ _BUILT_INS = {
     "set": OBJECT,
     "type": OBJECT,
 }
-"""The results of the functions that only methods with Python objects may call."""
+"""The result types of the functions that only methods with Python objects may call."""
 
 _SPREADING = ("earlier", "every", "later", "pick", "scatter", "store_lanes")
 """The functions of vectors.h that also accept a plain integer in place of `Ints`."""
@@ -103,12 +103,12 @@ class Expressions:
                 kind = self._python_object(node)
         return kind
 
-    def expect(self, node: ast.expr, wanted: Type) -> None:
+    def expect(self, node: ast.expr, expected: Type) -> None:
         self.type_of(node)
-        self.operators.require(node, wanted)
+        self.operators.require(node, expected)
 
     def condition(self, node: ast.expr) -> None:
-        """Check an expression of which only the truth matters, so that its types may be mixed."""
+        """Check an expression that is used only for its truth value, and so may mix types."""
         if isinstance(node, ast.BoolOp):
             for value in node.values:
                 self.condition(value)
@@ -119,7 +119,7 @@ class Expressions:
 
     def loop_item(self, node: ast.expr) -> Type:
         """Return the type of the variable of a loop over a Python collection."""
-        _refuse_repeated_list(node)
+        _reject_repeated_list(node)
         if isinstance(node, ast.Tuple | ast.List | ast.Set) and node.elts:
             self._choice(node.elts)  # Cython puts the items into a C array.
         return self._item_of(node)
@@ -175,12 +175,12 @@ class Expressions:
         if isinstance(index, ast.Slice):
             if isinstance(kind, Array):
                 raise RefusalError(node, "an array has no slices in C: loop over its items")
-            places = [place for place in (index.lower, index.upper, index.step) if place]
+            indices = [position for position in (index.lower, index.upper, index.step) if position]
         else:
-            places = [index]
-        for place in places:
-            self.expect(place, INT if isinstance(kind, Array) else OBJECT)
-            if (self.program.constant(place) or 0) < 0:
+            indices = [index]
+        for position in indices:
+            self.expect(position, INT if isinstance(kind, Array) else OBJECT)
+            if (self.program.constant(position) or 0) < 0:
                 raise RefusalError(node, "a negative index does not count from the end in C")
         if not isinstance(kind, Items):
             return OBJECT
@@ -201,7 +201,7 @@ class Expressions:
                     return BOOL
         operands = [node.left, *node.comparators]
         for operand in operands:
-            _refuse_repeated_list(operand)
+            _reject_repeated_list(operand)
             self.type_of(operand)
         kinds = [
             self.operators.comparison(left, op, right)
@@ -283,10 +283,10 @@ class Expressions:
     def _apply(self, node: ast.Call, signature: Signature, *, spreads: bool = False) -> Type:
         if len(node.args) != len(signature.parameters):
             raise RefusalError(node, f"the number of arguments must be {len(signature.parameters)}")
-        for argument, wanted in zip(node.args, signature.parameters, strict=True):
-            given = self.type_of(argument)
-            if not (spreads and wanted == INTS and given in SIGNED):
-                self.operators.require(argument, wanted)
+        for argument, expected in zip(node.args, signature.parameters, strict=True):
+            actual = self.type_of(argument)
+            if not (spreads and expected == INTS and actual in SIGNED):
+                self.operators.require(argument, expected)
         return signature.result
 
     def _python_object(self, node: ast.expr) -> Type:
@@ -312,7 +312,7 @@ class Expressions:
         raise RefusalError(node, f"the core has no expressions such as `{ast.unparse(node)}`")
 
 
-def _refuse_repeated_list(node: ast.expr) -> None:
+def _reject_repeated_list(node: ast.expr) -> None:
     match node:
         case ast.BinOp(left, ast.Mult(), right):
             if any(isinstance(side, ast.List | ast.Tuple) for side in (left, right)):

@@ -1,4 +1,4 @@
-"""Refuses integer arithmetic for which C would have too few bits.
+"""Rejects integer arithmetic that C would compute with too few bits.
 
 C computes in 32 bits if all operands are literals, flags or items of narrow arrays. Unsigned
 integers wrap around. An overflow of a signed 64-bit integer is left to the debug build.
@@ -54,7 +54,7 @@ class _Magnitudes:
             if abs(self.constant(node) or 0) >= _NARROW_END:
                 raise RefusalError(node, "a literal has only 32 bits: define it in constants.py")
             return
-        is_too_large = (self._of(node) or 0) >= _NARROW_END
+        is_too_large = (self._bound(node) or 0) >= _NARROW_END
         match node:
             # If `items[i] += 1` does not fit the item, Python raises an error.
             case ast.BinOp(ast.Subscript(ctx=ast.Store()), ast.Add() | ast.Sub()):
@@ -64,8 +64,8 @@ class _Magnitudes:
             case ast.BinOp() | ast.UnaryOp() if is_too_large:
                 raise RefusalError(node, _TOO_NARROW)
 
-    def _of(self, node: ast.expr) -> int | None:
-        """Return the bound of an expression, or None if C has 64 bits for it."""
+    def _bound(self, node: ast.expr) -> int | None:
+        """Return the bound of an expression, or None if C computes it in 64 bits."""
         kind = self.types[node]
         if kind != INT:
             return 1 if kind == BOOL else None
@@ -76,24 +76,24 @@ class _Magnitudes:
                 array = self.types[items]
                 bound = 1 << array.bits if isinstance(array, View) and array.bits < 64 else None
             case ast.UnaryOp(operand=operand):
-                bound = self._of(operand)
+                bound = self._bound(operand)
                 bound = None if bound is None else bound + 1
             case ast.BinOp():
-                bound = self._of_operation(node)
+                bound = self._operation_bound(node)
             case ast.IfExp(body=first, orelse=second):
-                bound = self._largest([first, second])
+                bound = self._largest_bound([first, second])
             case ast.BoolOp(values=values) | ast.Call(ast.Name("min" | "max" | "int"), values):
-                bound = self._largest(values)
+                bound = self._largest_bound(values)
             case _:
                 bound = None
         return bound
 
-    def _largest(self, nodes: list[ast.expr]) -> int | None:
-        bounds = [bound for bound in map(self._of, nodes) if bound is not None]
+    def _largest_bound(self, nodes: list[ast.expr]) -> int | None:
+        bounds = [bound for bound in map(self._bound, nodes) if bound is not None]
         return max(bounds) if len(bounds) == len(nodes) else None
 
-    def _of_operation(self, node: ast.BinOp) -> int | None:
-        left, right = self._of(node.left), self._of(node.right)
+    def _operation_bound(self, node: ast.BinOp) -> int | None:
+        left, right = self._bound(node.left), self._bound(node.right)
         if left is not None and isinstance(node.op, ast.LShift | ast.RShift):
             right = right or self.constant(node.right)
             if right is None or not 0 <= right < 32:

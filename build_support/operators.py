@@ -30,7 +30,7 @@ _LOGIC = (ast.BitAnd, ast.BitOr, ast.BitXor)
 _SHIFTS = (ast.LShift, ast.RShift)
 _RING = (ast.Add, ast.Sub, ast.Mult)
 _EXACT_MAX = 1 << 53  # A double holds every integer up to this one.
-_MASK_IS_NO_NUMBER = "a mask is -1 in C where it is 1 in Python: use &, |, ones() or negated()"
+_MASK_IS_NOT_A_NUMBER = "a mask is -1 in C where it is 1 in Python: use &, |, ones() or negated()"
 _CONVERSIONS = {
     (FLOAT, INT): "C would cut off the fraction: use to_int(...), or a float throughout",
     (INT, FLOAT): "C would round a large integer: use to_float(...), or a number such as 0.0",
@@ -45,7 +45,7 @@ _CONVERSIONS = {
 
 
 class Operators:
-    """Finds the type of an operation from the `types` of its operands, or refuses it."""
+    """Finds the type of an operation from the `types` of its operands, or rejects it."""
 
     def __init__(self, program: Program, types: Mapping[ast.AST, Type]) -> None:
         self.constant = program.constant
@@ -54,7 +54,7 @@ class Operators:
     def unary(self, node: ast.UnaryOp) -> Type:
         kind = self.types[node.operand]
         if kind == MASK:
-            raise RefusalError(node, _MASK_IS_NO_NUMBER)
+            raise RefusalError(node, _MASK_IS_NOT_A_NUMBER)
         allowed = (INT, UINT) if isinstance(node.op, ast.Invert) else (INT, UINT, FLOAT)
         if kind != OBJECT and LANE_TYPES.get(kind, kind) not in allowed:
             raise RefusalError(node, f"the core has no {type(node.op).__name__} for {kind}")
@@ -71,12 +71,12 @@ class Operators:
             return kinds[0] if isinstance(kinds[0], Items) and keeps_items else OBJECT
         if MASK in kinds:
             if kinds != (MASK, MASK) or not isinstance(op, ast.BitAnd | ast.BitOr):
-                raise RefusalError(left, _MASK_IS_NO_NUMBER)
+                raise RefusalError(left, _MASK_IS_NOT_A_NUMBER)
             return MASK
-        vector = self._vector(left, right)
+        vector = self._vector_type(left, right)
         if vector and isinstance(op, ast.Div | ast.FloorDiv | ast.Mod):
             raise RefusalError(left, "vectors are divided by ratios() or quotients()")
-        result = self._of_numbers(left, op, right)
+        result = self._arithmetic_type(left, op, right)
         if vector and result != LANE_TYPES[vector]:
             raise RefusalError(left, f"the result does not fit {vector}: convert the vector first")
         return vector or result
@@ -89,13 +89,13 @@ class Operators:
         if isinstance(op, ast.Is | ast.IsNot):
             raise RefusalError(left, "numbers have no identity in C: compare them with == or !=")
         if MASK in (self.types[left], self.types[right]):
-            raise RefusalError(left, _MASK_IS_NO_NUMBER)
+            raise RefusalError(left, _MASK_IS_NOT_A_NUMBER)
         for one, other in ((left, right), (right, left)):
-            if self._number(one) == FLOAT and not self._fits_float(other):
+            if self._number_type(one) == FLOAT and not self._fits_float(other):
                 raise RefusalError(left, "C would round a large integer: apply to_float(...)")
-            if self._number(one) == UINT and not self._fits_unsigned(other):
+            if self._number_type(one) == UINT and not self._fits_unsigned(other):
                 raise RefusalError(left, "C would compare a signed integer as if it were unsigned")
-        return MASK if self._vector(left, right) else BOOL
+        return MASK if self._vector_type(left, right) else BOOL
 
     def choice(self, values: Sequence[ast.expr]) -> Type:
         """Return the type of an expression that yields one of `values`, such as `min` or `or`."""
@@ -114,29 +114,29 @@ class Operators:
         names = " and ".join(sorted(map(str, kinds)))
         raise RefusalError(values[0], f"C needs numbers of one type to choose from, not {names}")
 
-    def require(self, value: ast.expr, wanted: Type) -> None:
-        """Refuse a value that would change if it were stored or passed as the `wanted` type."""
-        given = self.types[value]
-        if isinstance(given, FixedList):
-            if wanted != fixed_list_of(given.item):
+    def require(self, value: ast.expr, expected: Type) -> None:
+        """Reject a value that would change if it were stored or passed as the `expected` type."""
+        actual = self.types[value]
+        if isinstance(actual, FixedList):
+            if expected != fixed_list_of(actual.item):
                 raise RefusalError(value, f"C would copy {ast.unparse(value)}: use its items")
             return
-        if given == wanted or (given, wanted) == (BOOL, INT):
+        if actual == expected or (actual, expected) == (BOOL, INT):
             return
-        if wanted == OBJECT and (given in NUMBERS or is_python_object(given)):
+        if expected == OBJECT and (actual in NUMBERS or is_python_object(actual)):
             return
-        if wanted == UINT and self._fits_unsigned(value) and given in SIGNED:
+        if expected == UINT and self._fits_unsigned(value) and actual in SIGNED:
             return
-        if (given, wanted) == (UINT, INT) and self._fits_signed(value):
+        if (actual, expected) == (UINT, INT) and self._fits_signed(value):
             return
         advice = "convert it, or use the same type for both"
-        if wanted in LANE_TYPES:
+        if expected in LANE_TYPES:
             advice = "see every() and the conversions in vectors.py"
-        advice = _CONVERSIONS.get((given, wanted), advice)
-        raise RefusalError(value, f"{wanted} is needed, but the value is {given}; {advice}")
+        advice = _CONVERSIONS.get((actual, expected), advice)
+        raise RefusalError(value, f"{expected} is needed, but the value is {actual}; {advice}")
 
-    def _of_numbers(self, left: ast.expr, op: ast.operator, right: ast.expr) -> Type:
-        kinds = self._number(left), self._number(right)
+    def _arithmetic_type(self, left: ast.expr, op: ast.operator, right: ast.expr) -> Type:
+        kinds = self._number_type(left), self._number_type(right)
         if FLOAT in kinds:
             if not isinstance(op, (*_RING, ast.Div)):
                 raise RefusalError(left, "the only operators for floats are +, -, * and /")
@@ -153,14 +153,14 @@ class Operators:
             raise RefusalError(left, _CONVERSIONS[INT, UINT])
         return UINT
 
-    def _number(self, node: ast.expr) -> Type:
+    def _number_type(self, node: ast.expr) -> Type:
         """Return the type of a number, or of one lane of a vector."""
         kind = LANE_TYPES.get(self.types[node], self.types[node])
         if kind not in NUMBERS:
             raise RefusalError(node, f"a number is needed, but the value is {kind}")
         return kind
 
-    def _vector(self, left: ast.expr, right: ast.expr) -> Type | None:
+    def _vector_type(self, left: ast.expr, right: ast.expr) -> Type | None:
         vectors = {self.types[left], self.types[right]} & LANE_TYPES.keys()
         if len(vectors) > 1:
             raise RefusalError(left, "the vectors have different types: convert one of them")
@@ -172,10 +172,10 @@ class Operators:
 
     def _fits_float(self, node: ast.expr) -> bool:
         is_small = self._is_constant_in(node, -_EXACT_MAX, _EXACT_MAX)
-        return is_small or self._number(node) in (BOOL, FLOAT)
+        return is_small or self._number_type(node) in (BOOL, FLOAT)
 
     def _fits_unsigned(self, node: ast.expr) -> bool:
-        return self._number(node) in (BOOL, UINT) or self._is_constant_in(node, 0, 1 << 63)
+        return self._number_type(node) in (BOOL, UINT) or self._is_constant_in(node, 0, 1 << 63)
 
     def _fits_signed(self, node: ast.expr) -> bool:
         match node:

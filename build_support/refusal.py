@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 REFUSED = 3
-"""The exit code of a translation that has refused the code."""
+"""The exit code of a translation that has rejected the code."""
 
 
 class RefusalError(Exception):
@@ -23,7 +23,7 @@ class RefusalError(Exception):
 
 @contextmanager
 def refusals_in(path: Path) -> Iterator[None]:
-    """Give the refusals that this block raises their file."""
+    """Attach `path` to any RefusalError that this block raises."""
     try:
         yield
     except RefusalError as refusal:

@@ -1,6 +1,6 @@
 """Keeps the last build, so that installing unchanged code again compiles nothing.
 
-File dates cannot show what has changed, because pip installs Cython anew for every build, and
+File dates cannot show what has changed, because pip reinstalls Cython for every build, and
 compiles in a new folder. The name of each kept file therefore contains a hash of its inputs.
 """
 
@@ -37,14 +37,14 @@ def source_path(name: str, inputs: list[object]) -> Path:
 
 
 def keep_source(path: Path, code: str) -> None:
-    """Replace all that is kept of an extension with a new source."""
+    """Replace an extension's cached files with a new source."""
     shutil.rmtree(path.parent, ignore_errors=True)
     path.parent.mkdir(parents=True, exist_ok=True)
-    _write_whole(path, code.encode())
+    _write_atomically(path, code.encode())
 
 
-def _write_whole(path: Path, content: bytes) -> None:
-    """An interrupted build must not leave half a file for the next build to reuse."""
+def _write_atomically(path: Path, content: bytes) -> None:
+    """Write through a temporary file, so that an interrupted build leaves nothing half-written."""
     partial = path.with_name("partial")
     partial.write_bytes(content)
     partial.replace(path)
@@ -56,11 +56,11 @@ class BuildOnce(build_ext):
     def build_extension(self, ext: Extension) -> None:
         target = Path(self.get_ext_fullpath(ext.name))
         kept = Path(ext.sources[0]).with_name(target.name)
-        target.unlink(missing_ok=True)  # Otherwise setuptools would judge it by its date.
+        target.unlink(missing_ok=True)  # Otherwise, setuptools may skip the build by file date.
         if kept.exists() and not self.force:
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(kept, target)
             target.chmod(0o755)
         else:
             super().build_extension(ext)
-            _write_whole(kept, target.read_bytes())
+            _write_atomically(kept, target.read_bytes())

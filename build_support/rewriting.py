@@ -1,4 +1,4 @@
-"""Adapts the syntax tree of a class to its C declarations. These are all changes to the code."""
+"""Adapts the syntax tree of a class to its C declarations. No other step changes the code."""
 
 from __future__ import annotations
 

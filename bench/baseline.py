@@ -59,7 +59,7 @@ def _table(values: Mapping[str, Any]) -> str:
 class Row:
     """A workload compared with the baseline.
 
-    why: the reason if the two cannot be compared, else "".
+    why: the reason if the counts are not comparable, otherwise "".
     differs: whether that reason is a difference between the environments.
     """
 
@@ -83,7 +83,7 @@ class Row:
         return 100.0 * (self.now.instructions / self.before.instructions - 1.0)
 
     def verdict(self, threshold_percent: float) -> str:
-        """ "more", "fewer" or "same", or why the two cannot be compared."""
+        """Return "more", "fewer" or "same", or the reason why the counts are not comparable."""
         if self.why:
             return self.why
         if abs(self.percent) <= threshold_percent:
@@ -92,9 +92,9 @@ class Row:
 
 
 def compare(before: Counts, now: Counts, depends_on: Mapping[str, Sequence[str]]) -> list[Row]:
-    """Compare every workload of either side, those of `now` first.
+    """Compare every workload of either side, starting with the workloads in `now`.
 
-    `depends_on` names for each workload the keys of the environment that must be equal.
+    `depends_on` maps each workload to the environment keys that must be equal.
     """
     rows = []
     for name, count in now.workloads.items():

@@ -1,4 +1,4 @@
-"""Makes workloads of Python calls and of whole commands.
+"""Builds workloads from Python calls and from whole commands.
 
 Earlier versions of raftfast run this module too, so each function imports only what it needs.
 """
@@ -22,7 +22,7 @@ Tables = Mapping[str, Any]
 Run = Callable[[int], object]
 
 MEAN_MS = 180.8
-"""The mean time to a first leader, which every program must reproduce: all have the same model."""
+"""The mean time to a first leader. All programs share one model, so each must reproduce it."""
 
 _SWEEP = """
 import multiprocessing, os, sys, time
@@ -112,18 +112,18 @@ def command(line: str, tables: Tables | None = None) -> Workload:
 
 
 def program(
-    words: Sequence[str], tables: Tables | None = None, read: Callable[[str], object] = str
+    arguments: Sequence[str], tables: Tables | None = None, read: Callable[[str], object] = str
 ) -> Workload:
-    """A whole process in an empty folder. `read` may take a CpuTime from its output."""
+    """A whole process in an empty folder. `read` may parse a CpuTime from its output."""
     from raftfast._util import toml
 
     text = "\n".join(toml.pairs(tables or {}))
-    return Workload("start", 1, prepare=partial(_program, words, text, read), rounds=1)
+    return Workload("start", 1, prepare=partial(_program, arguments, text, read), rounds=1)
 
 
-def _program(words: Sequence[str], text: str, read: Callable[[str], object]) -> Run:
+def _program(arguments: Sequence[str], text: str, read: Callable[[str], object]) -> Run:
     environment = variables(Path(raftfast.__file__).parents[1])
-    return lambda _: read(output_of(words, environment, text))
+    return lambda _: read(output_of(arguments, environment, text))
 
 
 def time_of_sweep(output: str) -> CpuTime:

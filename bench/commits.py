@@ -13,7 +13,7 @@ from bench.processes import BENCH, BenchError, output_of
 
 
 def last_commit(path: Path) -> str:
-    """The commit that last changed a file. Raises BenchError if git cannot tell."""
+    """The commit that last changed a file. Raises BenchError if git cannot find it."""
     folder, name = path.resolve().parent, path.name
     if _git(folder, "status", "--porcelain", "--", name):
         raise BenchError(f"{path} has uncommitted changes")

@@ -30,9 +30,9 @@ def pytest_configure(config):
         engine.name()
     except RaftfastError as error:  # The build is outdated.
         raise pytest.UsageError(str(error)) from None
-    given = [x for x in config.invocation_params.args if x.startswith("--benchmark-")]
-    if config.option.against is not None and given:
-        raise pytest.UsageError(f"{given[0]} cannot be combined with --against")
+    benchmark_options = [x for x in config.invocation_params.args if x.startswith("--benchmark-")]
+    if config.option.against is not None and benchmark_options:
+        raise pytest.UsageError(f"{benchmark_options[0]} cannot be combined with --against")
 
 
 def pytest_collection_modifyitems(config, items):
@@ -42,7 +42,7 @@ def pytest_collection_modifyitems(config, items):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtestloop(session):
-    """Measure all workloads before the first verdict, so that the runs of each lie far apart."""
+    """Measure all workloads before the first verdict, to spread each one's runs over time."""
     config, commit = session.config, session.config.option.against
     if commit is None or config.option.collectonly or not session.items:
         return
@@ -66,7 +66,9 @@ def pytest_terminal_summary(terminalreporter, config):
     if gate := config.stash.get(_GATE, None):
         table = benchmark_table(map(gate.row, [*gate.new.errors, *gate.new.runs]), detail="runs")
         items = [table, f"The tolerance is {100 * TOLERANCE:g} %."]
-        items += (f"The old version cannot run {x}: {y}" for x, y in gate.old.errors.items())
+        items += (
+            f"The old version cannot run {name}: {error}" for name, error in gate.old.errors.items()
+        )
     elif timed := {x.params["name"]: x["min"] for x in config._benchmarksession.benchmarks if x}:
         rows = (BenchmarkRow(x, None, 1000 * timed[x] / ALL[x].size, "") for x in timed)
         items = [benchmark_table(rows, ("", "time"))]

@@ -34,8 +34,8 @@ _FIXED = {
     "LC_ALL": "C.UTF-8",
 }
 _KEPT = ("PATH", "HOME", "TMPDIR", "PYTHONPATH", "VIRTUAL_ENV", "LD_LIBRARY_PATH", "VALGRIND_LIB")
-# Runs in the environment that is counted, which may differ from that of this process.
-_ASK = """
+# This script runs in the measured environment, which may differ from this process's environment.
+_ENVIRONMENT_SCRIPT = """
 import importlib.metadata, json, os, platform, sys, sysconfig
 import raftfast._compiled.simulator as simulator
 root = os.path.dirname(os.path.dirname(os.path.dirname(simulator.__file__)))
@@ -53,7 +53,7 @@ print(json.dumps({
 
 
 def environment(path: Path | None = None) -> dict[str, str]:
-    """What the counts depend on: machine, Python, compiler, Cython, and packages.
+    """Return what the counts depend on: machine, Python, compiler, Cython, and packages.
 
     `path` is the folder to import raftfast from, by default the installed one. Raises BenchError if
     the extension is not built.
@@ -64,11 +64,11 @@ def environment(path: Path | None = None) -> dict[str, str]:
 
 
 def _environment_facts(path: Path | None) -> dict[str, Any]:
-    return json.loads(output_of([sys.executable, "-c", _ASK], _variables(path)))
+    return json.loads(output_of([sys.executable, "-c", _ENVIRONMENT_SCRIPT], _variables(path)))
 
 
 def built_by(extension: bytes) -> dict[str, str]:
-    """The compilers and the Cython version that the binary of an extension contains."""
+    """The compilers and the Cython version that an extension's binary names."""
     compilers = sorted({match.decode().strip() for match in _COMPILER.findall(extension)})
     cython = _CYTHON.search(extension)
     return {
@@ -89,10 +89,10 @@ def count(names: Sequence[str], jobs: int, path: Path | None = None) -> dict[str
     for command in (_WORKLOADS, *map(_command, starts)):
         output_of(command, variables)
     with ThreadPoolExecutor(jobs) as pool:
-        shares = [forked[job::jobs] for job in range(min(jobs, len(forked)))]
-        futures = [pool.submit(_count_forked, share, variables) for share in shares]
+        groups = [forked[job::jobs] for job in range(min(jobs, len(forked)))]
+        futures = [pool.submit(_count_forked, group, variables) for group in groups]
         futures += [pool.submit(_count_start, name, variables) for name in starts]
-        counts = {name: one for future in futures for name, one in future.result().items()}
+        counts = {name: result for future in futures for name, result in future.result().items()}
     return {name: counts[name] for name in names}
 
 
@@ -122,11 +122,11 @@ def _count_forked(names: Sequence[str], variables: Mapping[str, str]) -> dict[st
 def _under_valgrind(
     command: Sequence[str], variables: Mapping[str, str]
 ) -> tuple[dict[int, int], str]:
-    """Return the instructions by the id of each process, and the output."""
+    """Return the instruction counts by process id, and the output."""
     with tempfile.TemporaryDirectory() as folder:
         output = output_of([*COUNTER, f"--log-file={folder}/%p", *command], variables)
         logs = {int(log.name): log.read_text(encoding="utf-8") for log in Path(folder).iterdir()}
-    # A process that goes on to run another program is not counted.
+    # A process that executes another program is not counted.
     counted = {pid: log for pid, log in logs.items() if _COUNTED.search(log)} or logs
     return {pid: instructions_of(log) for pid, log in counted.items()}, output
 

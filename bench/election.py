@@ -40,16 +40,16 @@ def server(
                 if peer != me:
                     send(peer, "request")
             continue
-        kind, sender, its_term = message.value
-        if its_term > term:
-            term, votes, has_voted = its_term, 0, False
+        kind, sender, message_term = message.value
+        if message_term > term:
+            term, votes, has_voted = message_term, 0, False
         if kind == "request":
-            is_granted = its_term == term and not has_voted
+            is_granted = message_term == term and not has_voted
             if is_granted:
                 has_voted = True
                 deadline = env.now + random.uniform(150, 300)
             send(sender, "granted" if is_granted else "refused")
-        elif kind == "granted" and its_term == term:
+        elif kind == "granted" and message_term == term:
             votes += 1
             if votes > SERVERS // 2:
                 elected.succeed()
@@ -57,7 +57,7 @@ def server(
 
 
 def elect() -> float:
-    """Start the servers and return when the first leader is elected, in ms."""
+    """Start the servers and return the time at which the first leader is elected, in ms."""
     env = simpy.Environment()
     elected = env.event()
     inboxes = [simpy.Store(env) for _ in range(SERVERS)]

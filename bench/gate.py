@@ -15,7 +15,7 @@ from raftfast.statistics.benchmark_runs import RUNS, TOLERANCE, UNDECIDED, RunCh
 
 RUNS_MAX = 12
 SUSPICIOUS = 0.1
-"""A workload gets more runs for as long as it seems this much slower."""
+"""A workload gets more runs while it seems slower by more than this fraction."""
 
 
 class Gate:
@@ -32,7 +32,7 @@ class Gate:
                     sys.exit(f"{name}: {self.new.errors[name]}")
 
     def measure(self, workloads: Mapping[str, Workload]) -> None:
-        # More rounds make the runs of a suspect agree better. A whole command keeps its one round.
+        # Suspects get more rounds, which reduces the noise. A whole command keeps its one round.
         longer = {name: x._replace(rounds=3 * x.rounds - 2) for name, x in workloads.items()}
         chosen = workloads
         for run in range(1, RUNS_MAX + 1):

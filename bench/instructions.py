@@ -2,13 +2,26 @@
 
 python bench/instructions.py                                      count and print
 python bench/instructions.py --against bench/instructions.json    the gate
-python bench/instructions.py --save bench/instructions.json       renew the baseline
+python bench/instructions.py --save bench/instructions.json       update the baseline
 
-Exit codes: 0 success, 1 a workload could not be counted, 2 usage error, 3 a workload needs more
-instructions than the threshold allows, 4 valgrind or the baseline is missing, or some workloads are
-not comparable because the compiler, Python or a package differs. With --rebuild, these workloads
-and those that need more are compared with the commit that saved the baseline, which is built and
-counted here. See bench/README.md.
+Instructions are counted per unit of work: a trial, a sweep point or a program start. Python runs
+under cachegrind, with a fixed hash seed and one BLAS thread. To exclude start-up and imports, the
+count of an idle forked process is subtracted, or for a program start the count of `python -c pass`.
+
+Valgrind supports AVX2 but not AVX-512, so lanes are counted on the avx2 path. If the build lacks
+that path, or lanes fall back to one trial at a time, these workloads far exceed the threshold.
+
+Counts are comparable only in the same environment: the architecture, Python, the compiler, Cython,
+and the packages that the workload uses. The stored baseline comes from Debian 12's Python. If the
+environment differs or a workload seems to have regressed, --rebuild builds and counts the commit
+that last changed the baseline. This takes about a minute, and needs the repository's history.
+
+Exit codes:
+  0  success
+  1  a workload could not be counted
+  2  usage error
+  3  a workload needs more instructions than the threshold allows
+  4  valgrind or the baseline is missing, the baseline lacks a workload, or the environment differs
 """
 
 from __future__ import annotations
@@ -27,6 +40,7 @@ from bench.counting import COUNTER, count, environment
 from bench.processes import BenchError
 from bench.workloads import WORKLOADS
 from raftfast._util import cores
+from raftfast._util.wording import counted
 
 THRESHOLD_PERCENT = 5.0
 DEPENDS_ON = {name: workload.depends_on for name, workload in WORKLOADS.items()}
@@ -36,17 +50,17 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command line; return the exit code."""
     options = _parser().parse_args(arguments)
     if shutil.which(COUNTER[0]) is None:
-        return _say(NOT_COMPARABLE, "SKIPPED: valgrind is not installed")
+        return _report(NOT_COMPARABLE, "SKIPPED: valgrind is not installed")
     try:
         if options.against is not None:
             return _gate(options.against, options.threshold, options.jobs, options.rebuild)
         now = _counted(list(WORKLOADS), options.jobs)
     except BenchError as error:
-        return _say(FAILED, str(error))
-    _show([Row(name, None, counted) for name, counted in now.workloads.items()])
+        return _report(FAILED, str(error))
+    _show([Row(name, None, result) for name, result in now.workloads.items()])
     if options.save is not None:
         options.save.write_text(now.to_json(), encoding="utf-8")
-        _say(FINE, f"saved to {options.save}")
+        _report(FINE, f"saved to {options.save}")
     return FINE
 
 
@@ -88,31 +102,34 @@ def _gate(path: Path, threshold_percent: float, jobs: int, rebuild: bool) -> int
     try:
         before = Counts.from_json(path.read_text(encoding="utf-8"))
     except FileNotFoundError:
-        return _say(NOT_COMPARABLE, f"SKIPPED: no baseline {path}; create it with --save {path}")
+        return _report(NOT_COMPARABLE, f"SKIPPED: no baseline {path}; create it with --save {path}")
     except ValueError as error:
-        return _say(NOT_COMPARABLE, f"SKIPPED: {path}: {error}; create one with --save {path}")
+        return _report(NOT_COMPARABLE, f"SKIPPED: {path}: {error}; create one with --save {path}")
     now = _counted(list(WORKLOADS), jobs)
     rows = compare(before, now, DEPENDS_ON)
-    # Two machines with the same versions of everything have counted twice as many for `--help`.
-    doubtful = [row for row in rows if row.differs or row.verdict(threshold_percent) == "more"]
-    if rebuild and doubtful:
-        rows = _rebuilt(rows, doubtful, now, path, jobs)
+    # Recount regressions too: even with equal versions, `--help` varies twofold across machines.
+    suspects = [row for row in rows if row.differs or row.verdict(threshold_percent) == "more"]
+    if rebuild and suspects:
+        rows = _rebuilt(rows, suspects, now, path, jobs)
     _show(rows)
     return _verdict(rows, threshold_percent, path)
 
 
 def _rebuilt(
-    rows: Sequence[Row], doubtful: Sequence[Row], now: Counts, path: Path, jobs: int
+    rows: Sequence[Row], suspects: Sequence[Row], now: Counts, path: Path, jobs: int
 ) -> list[Row]:
-    """Replace the `doubtful` rows by comparisons with the baseline's commit."""
-    again = [row.name for row in doubtful]
-    _say(FINE, doubtful[0].why or f"more than in the baseline: {', '.join(again)}")
+    """Replace the rows in `suspects` by comparing with the baseline's commit."""
+    again = [row.name for row in suspects]
+    _report(FINE, suspects[0].why or f"more instructions than the baseline: {', '.join(again)}")
     try:
         commit = last_commit(path)
-        _say(FINE, f"comparing {len(again)} workloads with commit {commit[:12]}, built here")
+        _report(
+            FINE,
+            f"comparing {counted(len(again), 'workload')} with commit {commit[:12]}, built here",
+        )
         before = _counted(again, jobs, build_commit(commit))
     except BenchError as error:
-        _say(FINE, f"cannot count the commit of the baseline: {error}")
+        _report(FINE, f"cannot count the commit of the baseline: {error}")
         return list(rows)
     compared = {row.name: row for row in compare(before, now, DEPENDS_ON) if row.name in again}
     return [compared.get(row.name, row) for row in rows]
@@ -138,23 +155,26 @@ def _verdict(rows: Sequence[Row], threshold_percent: float, path: Path) -> int:
     skipped = [row.name for row in rows if row.why]
     changed = [row.name for row in rows if row.events_differ]
     if changed:
-        _say(code, f"events per unit differ from the baseline: {', '.join(changed)}")
+        _report(code, f"events per unit differ from the baseline: {', '.join(changed)}")
     if fewer:
-        _say(code, f"fewer than the baseline: {', '.join(fewer)}; update it with --save {path}")
+        _report(
+            code,
+            f"below the baseline: {', '.join(fewer)}; update it with --save {path}",
+        )
     if skipped:
         extent = "SKIPPED" if len(skipped) == len(rows) else "SKIPPED IN PART"
         reasons = "; ".join(dict.fromkeys(row.why for row in rows if row.why))
-        _say(code, f"{extent}: {', '.join(skipped)}: {reasons}")
+        _report(code, f"{extent}: {', '.join(skipped)}: {reasons}")
     if more:
         allowed = f"more than {threshold_percent:g} % above the baseline: {', '.join(more)}"
-        return _say(code, f"REGRESSION: {allowed}; if this is intended, use --save {path}")
+        return _report(code, f"REGRESSION: {allowed}; if this is intended, use --save {path}")
     if len(skipped) < len(rows):
-        count_of = len(rows) - len(skipped)
-        _say(code, f"{count_of} workloads compared, none more than {threshold_percent:g} % above")
+        compared = counted(len(rows) - len(skipped), "workload")
+        _report(code, f"{compared} compared, none over {threshold_percent:g} % above the baseline")
     return code
 
 
-def _say(code: int, line: str) -> int:
+def _report(code: int, line: str) -> int:
     """Print a line, to stderr if `code` is not 0; return `code`."""
     print(f"instructions: {line}", file=sys.stderr if code else sys.stdout, flush=True)
     return code

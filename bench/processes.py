@@ -11,7 +11,7 @@ from pathlib import Path
 BENCH = Path(__file__).resolve().parent
 
 PYTHON = (sys.executable, "-S")
-"""Without -S, an editable installation imports more, even the modules that an old version lacks."""
+"""-S disables an editable installation, which would supply modules that an old version lacks."""
 
 
 class BenchError(Exception):
@@ -32,7 +32,7 @@ def output_of(
             raise BenchError(f"{command[0]} is not installed") from None
     if done.returncode:
         program = Path(command[0]).name
-        raise BenchError(f"{program} ended with {done.returncode}: {last_line(done.stderr)}")
+        raise BenchError(f"{program} exited with code {done.returncode}: {last_line(done.stderr)}")
     return done.stdout.strip()
 
 

@@ -31,7 +31,7 @@ _VARIANTS = {
 }
 _STRATEGIES = ("slots", "exponential-backoff", "adaptive", "escape", "priority")
 
-# Short trials need to be many, or the start of the run would dominate.
+# Run many short trials, so that the start of the run does not dominate.
 _FAULTS = {name: 3000 for name in builtin.names() if name != "leader-crash"}
 _FAULTS |= {"flaky-link": 500, "slow-member": 1000, "slow-disk": 50_000, "site-loss": 20_000}
 

@@ -1,4 +1,4 @@
-"""Measures the CPU time of a point in each kind of sweep, and the share of the main process.
+"""Measures the CPU time per point in each kind of sweep, and the main process's fraction of it.
 
     python bench/sweeps.py --save
 
@@ -21,7 +21,7 @@ from bench.gate import Gate
 from bench.speed import DOCUMENT
 from bench.workloads import POINT_TRIALS, sweeps
 
-FIGURES = re.compile(r"(?<=<!-- by bench/sweeps.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
+GENERATED_TABLE = re.compile(r"(?<=<!-- by bench/sweeps.py -->\n).*?(?=<!-- end -->)", re.DOTALL)
 
 
 def main() -> None:
@@ -29,7 +29,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     action = parser.add_mutually_exclusive_group()
     action.add_argument("--against", metavar="COMMIT", help="compare with an earlier commit")
-    action.add_argument("--save", action="store_true", help="renew the table in the documents")
+    action.add_argument("--save", action="store_true", help="update the table in the documents")
     parser.add_argument("--points", type=int, default=20_000, metavar="N")
     parser.add_argument("--rounds", type=int, default=3, metavar="N")
     options = parser.parse_args()
@@ -53,7 +53,9 @@ def main() -> None:
     print(*lines, sep="\n")
     if options.save:
         text = "\n".join([*lines, ""])
-        DOCUMENT.write_text(FIGURES.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8")
+        DOCUMENT.write_text(
+            GENERATED_TABLE.sub(lambda _: text, DOCUMENT.read_text("utf-8")), "utf-8"
+        )
 
 
 if __name__ == "__main__":

@@ -19,7 +19,7 @@ MESSAGES, WATCHED_S = 100, 10
 
 
 def extra_ms(latency_ms: float) -> float:
-    """Return the median time by which a message over TCP is later than the latency."""
+    """Return the median delay of a TCP message beyond the configured latency."""
     with closing(SwitchedNetwork(2, (latency_ms, latency_ms))) as network:
         server = network.open_socket(2)
         server.bind(address := ("127.0.0.1", network.port(2, "port")))
@@ -40,7 +40,7 @@ def cpu_s(pid: int) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def share_of_a_core(servers: int) -> float:
+def core_fraction(servers: int) -> float:
     method = Method(servers=servers, latency_ms=(75, 75))
     with (
         closing(ProcessGroups()) as processes,
@@ -58,4 +58,4 @@ if __name__ == "__main__":
     for latency in (0, 10, 75):
         print(f"latency {latency} ms: the median message is {extra_ms(latency):.2f} ms late")
     for size in (3, 5):
-        print(f"{size} etcd servers: the switch takes {share_of_a_core(size):.1%} of a core")
+        print(f"{size} etcd servers: the switch takes {core_fraction(size):.1%} of a core")

@@ -23,7 +23,7 @@ from bench.workloads import Workload
 
 
 class CpuTime(NamedTuple):
-    """A workload may return this, if only a part of its work counts."""
+    """The CPU time that a workload reports itself, if only part of its work counts."""
 
     total_s: float
     main_s: float = 0.0
@@ -38,13 +38,13 @@ def cpu_s() -> float:
 def variables(package: Path) -> dict[str, str]:
     """The environment in which PYTHON imports raftfast from the folder `package`."""
     path = os.pathsep.join(dict.fromkeys([str(package), str(BENCH.parent), *sys.path]))
-    # The idle threads of OpenBLAS would count as CPU time, and so would compiling the modules.
+    # Keep idle OpenBLAS threads and bytecode compilation out of the CPU time.
     fixed = {"OPENBLAS_NUM_THREADS": "1", "PYTHONDONTWRITEBYTECODE": ""}
     return {**os.environ, **fixed, "PYTHONPATH": path}
 
 
 class Version:
-    """A version of raftfast, with the fastest round of each run, or the error, of each workload."""
+    """A version of raftfast. For each workload, it holds each run's fastest round or an error."""
 
     def __init__(self, package: Path = BENCH.parent) -> None:
         self.package = package

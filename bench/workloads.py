@@ -77,7 +77,7 @@ REALISTIC: Mapping[str, Mapping[str, Any]] = {
     },
     "etcd in three regions": {"preset": "etcd-3.5", "network": {"latency_ms": 0.5, "link": _LINKS}},
 }
-"""Leader crashes as users describe them. Together with Consul, they reach every part of lanes."""
+"""Realistic leader crashes. Together with Consul, they cover every part of lanes."""
 
 LATER_TERMS: Mapping[str, Mapping[str, Any]] = {
     "split votes": {"preset": "paper", "timeouts": {"election_ms": [150, 160]}},
@@ -88,7 +88,7 @@ LATER_TERMS: Mapping[str, Mapping[str, Any]] = {
     },
     "kafka": {"preset": "kafka"},
 }
-"""Elections that need several terms, which rounds compute."""
+"""Elections that need several terms, which the shortcut in rounds.py computes."""
 
 _HOUR = {"scenario.kind": "steady", "stop.duration_ms": 3_600_000}
 _STALL = {"every_ms": 600_000, "do": "pause", "who": "leader", "for_ms": {"uniform": [200, 2000]}}
@@ -102,7 +102,7 @@ HOURS: Mapping[str, Mapping[str, Any]] = {
         "scenario.event": [_STALL],
     },
 }
-"""Quiet time with TCP, with datagrams and with a formula."""
+"""Heartbeat skipping with TCP, with datagrams and with a formula."""
 
 
 def _ten_minutes(preset: str, do: str, for_ms: int) -> dict[str, Any]:
@@ -122,7 +122,7 @@ TEN_MINUTES: Mapping[str, Mapping[str, Any]] = {
         "scenario.writes_per_s": 50,
     },
 }
-"""Quiet time while heartbeats are in flight, and beside a paused server."""
+"""Heartbeat skipping while heartbeats are in flight, and while a server is paused."""
 
 _FLAKY = {
     **_HOUR,
@@ -254,7 +254,7 @@ def _summaries() -> Callable[[int], int]:
 
 
 def _interpreted_histograms() -> Callable[[int], int]:
-    """Counting trials with the interpreted backend, which it does in every run."""
+    """Counting trials into histograms, as the interpreted backend does in every run."""
     import numpy as np
 
     from raftfast.statistics.histograms.histograms import count_block, new_builder
@@ -272,7 +272,7 @@ def _interpreted_histograms() -> Callable[[int], int]:
 # The start of a process varies by about 600,000 instructions, so each workload has over 35 million.
 WORKLOADS: Mapping[str, Workload] = {
     "c0": _trials(100_000, {}),
-    # Valgrind offers AVX2 but not AVX-512. Without vectors, these take about three times as many.
+    # Valgrind offers AVX2 but not AVX-512. Without vectors, the counts roughly triple.
     **{name: _trials(100_000, tables) for name, tables in REALISTIC.items()},
     "consul": _trials(100_000, {"preset": "consul"}),
     "leader crash, 51 servers": _trials(

@@ -1,4 +1,4 @@
-"""Tries `raftfast tune` on imagined clusters: python validation/advice.py [--clusters 100]
+"""Tests `raftfast tune` on synthetic clusters: python validation/advice.py [--clusters 100]
 
 Stability: a cluster with the default settings gives 30 days of logs or metrics to `tune`, restarts
 with the recommended timeout, has the same stalls for another 30 days, and gives all 60 days to
@@ -70,7 +70,7 @@ def is_stable(before_ms: int, after_ms: int) -> bool:
 def blamed(
     seed: int, folder: Path, shares: Sequence[float], stalls: Sequence[int] | None = None
 ) -> set[int]:
-    """Return the members that are named for any reason, if they lead for these shares of the time.
+    """Return the members that are named for any reason, given their leadership fractions.
 
     stalls: how many each member has; by default, all have the same random rate.
     """
@@ -91,7 +91,7 @@ def blamed(
 
 
 def main() -> None:
-    """Print the shares of stable advice and of blamed members."""
+    """Print the fractions of stable advice and of blamed members."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

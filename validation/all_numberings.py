@@ -2,7 +2,8 @@
 
     python validation/all_numberings.py
 
-The setting is about the best in the rack of `raftfast rank paper --suite`. This takes two minutes.
+The parameters are close to the best for the rack environment of `raftfast rank paper --suite`. This
+takes two minutes.
 """
 
 from itertools import chain
@@ -17,7 +18,7 @@ SETTING = {
     "timeouts.parameters.share": 0.1,
     "timeouts.scale": 1.357,
 }
-SUSPICIOUS = 0.4  # The share of time without a leader from which a fault gets a full verdict.
+SUSPICIOUS = 0.4  # A fault gets a full verdict at this fraction of leaderless time.
 
 if __name__ == "__main__":
     for strategy in ("uniform", "rotating-slots", "rotating-followers"):

@@ -1,4 +1,4 @@
-"""Writes the logs and metrics of an imagined etcd cluster, whose true history is known."""
+"""Writes the logs and metrics of a synthetic etcd cluster, whose true history is known."""
 
 from __future__ import annotations
 
@@ -158,10 +158,12 @@ class History:
         """Write a log for each member, which begins at 0 and ends after some days."""
         paths, usual = [], "compact tree index" if has_info else "apply request took too long"
         for member in MEMBERS:
-            ends = [(at_s, usual, {}) for at_s in (0.0, days * DAY_S)]
-            own = [line[1:] for line in self._lines if line[0] == member]
-            own = [line for line in own if has_info or line[1].endswith(_WARNINGS)]
-            lines = sorted([*ends, *own], key=lambda line: line[0])
+            first_and_last = [(at_s, usual, {}) for at_s in (0.0, days * DAY_S)]
+            member_lines = [line[1:] for line in self._lines if line[0] == member]
+            member_lines = [
+                line for line in member_lines if has_info or line[1].endswith(_WARNINGS)
+            ]
+            lines = sorted([*first_and_last, *member_lines], key=lambda line: line[0])
             path = folder / f"m{member}.log"
             path.write_text("".join(_line(form, f"m{member}", *line) for line in lines))
             paths.append(str(path))
@@ -215,7 +217,7 @@ class History:
         return paths
 
     def write_prometheus(self, folder: Path, days: float) -> list[str]:
-        """Write what a Prometheus answers to a query for the whole time."""
+        """Write Prometheus's response to a query for the whole period."""
         at_s = np.arange(_SCRAPE_S, days * DAY_S, _SCRAPE_S)
         times = (START_S + at_s).astype(int).tolist()
         result = [
@@ -226,8 +228,8 @@ class History:
             for member in MEMBERS
             for name, labels, values in self._metrics(member, at_s, 2)
         ]
-        answer = {"status": "success", "data": {"resultType": "matrix", "result": result}}
-        (path := folder / "prometheus.json").write_text(json.dumps(answer))
+        response = {"status": "success", "data": {"resultType": "matrix", "result": result}}
+        (path := folder / "prometheus.json").write_text(json.dumps(response))
         return [str(path)]
 
 

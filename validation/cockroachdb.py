@@ -1,4 +1,4 @@
-"""Prints the longest outage of nine crashes of CockroachDB, which its developers' tests report.
+"""Simulates the longest outage in nine CockroachDB crashes, which its developers' tests report.
 
 python validation/cockroachdb.py
 """

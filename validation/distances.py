@@ -1,4 +1,9 @@
-"""Prints the table of measured systems in docs/background/validation.md."""
+"""Compares the recorded failovers of real systems with their presets.
+
+It prints the table in docs/background/validation.md from the times in tests/data/measured/. Each
+system ran with three members on loopback, and its leader was killed or paused repeatedly. A
+failover ends when another member logs that it leads. A "library" ran alone, in a small program.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +19,7 @@ from validation.simulated import after_crashes
 
 MEASURED = Path(__file__).resolve().parents[1] / "tests" / "data" / "measured"
 QUEUES = 12
-"""Each crash of RabbitMQ has up to so many values, one after the other, which are alike."""
+"""RabbitMQ's queues fail together, so one crash gives up to this many similar times in a row."""
 
 SYSTEMS: dict[str, tuple[str, str, dict[str, Any]]] = {
     "consul": ("Consul 1.7", "consul-1.19", {}),
@@ -34,7 +39,7 @@ SYSTEMS: dict[str, tuple[str, str, dict[str, Any]]] = {
     "pysyncobj": ("library: PySyncObj 0.3.17", "pysyncobj", {}),
     "ratis": ("library: Ratis 3.2", "ratis", {}),
 }  # fmt: skip
-"""For each file: what was measured, the preset, and what was special about the cluster."""
+"""For each file: what was measured, the preset, and the keys that override the preset."""
 
 
 def fit(file: str) -> MeasuredComparison:

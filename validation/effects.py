@@ -38,10 +38,10 @@ def effects(scenario: Any, vary: dict[str, Any], **options: Any) -> dict[str, Ef
         }
 
 
-def coverage(intervals: list[Any], truth: Any, nothing: float) -> str:
-    closed = [ends for ends in intervals if None not in ends]
+def coverage(intervals: list[Any], truth: Any, no_effect: float) -> str:
+    closed = [interval for interval in intervals if None not in interval]
     covered = sum(low <= truth <= high for low, high in closed)
-    decided = sum(low > nothing for low, _ in closed)
+    decided = sum(low > no_effect for low, _ in closed)
     return f"{covered} of {len(closed)} cover, {decided} decided"
 
 
@@ -50,13 +50,13 @@ def main(seeds: int = 200) -> None:
         truths = effects(scenario, vary, trials=many, seed=seeds)
         for trials, samples in ((sizes[0], True), *((size, False) for size in sizes)):
             options = {"trials": trials, "samples": samples}
-            found = [effects(scenario, vary, seed=seed, **options) for seed in range(seeds)]
+            by_seed = [effects(scenario, vary, seed=seed, **options) for seed in range(seeds)]
             for metric, truth in truths.items():
-                own = [x[metric] for x in found]
-                ratios = [x.relative.ci95 for x in own if x.relative]
+                estimates = [x[metric] for x in by_seed]
+                ratios = [x.relative.ci95 for x in estimates if x.relative]
                 print(
                     f"{name}, {trials} trials{' with samples' if samples else ''}, {metric}:",
-                    f"differences {coverage([x.ci95 for x in own], truth.difference, 0)};",
+                    f"differences {coverage([x.ci95 for x in estimates], truth.difference, 0)};",
                     f"ratios {coverage(ratios, truth.relative and truth.relative.ratio, 1)}",
                     flush=True,
                 )

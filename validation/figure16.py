@@ -2,7 +2,14 @@
 
     python validation/figure16.py
 
-It prints the table of docs/background/validation.md, which takes about a minute.
+It prints the table in docs/background/validation.md, which takes about a minute. The figure is in
+section 9.3 of the extended paper. The paper does not state the disk latency, the network latency or
+the timer jitter, so the disk and the network were fitted to 150-300 ms, and jitter to 150-150 ms.
+
+With 150-150 ms, the servers campaign in lockstep until jitter has separated their timers, which
+takes hundreds of rounds. LogCabin starts a candidate's timer before it writes the vote
+(node.candidacy = "timer-first"). With raftfast's default, the disk separates the timers, and the
+median is 0.6 s.
 """
 
 from __future__ import annotations

@@ -2,7 +2,11 @@
 
     python validation/first_write.py FOLDER
 
-FOLDER receives the files of times. Files that are already there are not measured again.
+For each latency, the script kills the leader of three servers 100 times, and starts `etcdctl put`
+every 100 ms on each survivor. The simulation has no disk, and assumes 0.1 ms on loopback. The
+preset was not fitted to the results.
+
+The measured times are saved in FOLDER. Files that are already there are not measured again.
 The etcdctl on PATH should be the program itself, because a wrapper in Python is slow to start.
 """
 
@@ -59,8 +63,8 @@ def main(folder: Path) -> None:
     print("latency (ms), source, then the gap's minimum, p10, median, p90 and maximum (ms)")
     for latency_ms, path in paths.items():
         gaps_ms = {"measured": measured_gaps_ms(path), "simulated": simulated_gaps_ms(latency_ms)}
-        for source, own in gaps_ms.items():
-            print(latency_ms, source, *np.percentile(own, (0, 10, 50, 90, 100)).round(1))
+        for source, source_gaps_ms in gaps_ms.items():
+            print(latency_ms, source, *np.percentile(source_gaps_ms, (0, 10, 50, 90, 100)).round(1))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""How often `check` and `compare` report a slowdown of measured times, if there is one or none.
+"""Measures the false alarms and the power of `check` and `compare` on measured times.
 
     python validation/gate_power.py [REPETITIONS]
 
@@ -21,14 +21,14 @@ POPULATION = 200_000
 
 def populations():
     rng = np.random.default_rng(1)
-    plain, chance = rng.uniform(150, 300, POPULATION), rng.random(POPULATION)
+    uniform, chance = rng.uniform(150, 300, POPULATION), rng.random(POPULATION)
     return {
         "etcd": raftfast.run("etcd", POPULATION, nodes=3).samples["election_ms"],
-        "uniform": plain,
+        "uniform": uniform,
         "ticks": 100.0 * rng.choice([2, 3, 4], POPULATION, p=[0.7, 0.2, 0.1]),
-        "two humps": 150 + plain / 10 + 1000 * (chance < 0.5),
-        "rare hump": plain + 2000 * (chance < 0.03),
-        "5 % failed": np.where(chance < 0.05, np.inf, plain),
+        "two humps": 150 + uniform / 10 + 1000 * (chance < 0.5),
+        "rare hump": uniform + 2000 * (chance < 0.03),
+        "5 % failed": np.where(chance < 0.05, np.inf, uniform),
     }
 
 

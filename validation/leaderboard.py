@@ -25,7 +25,7 @@ def main() -> None:
         arguments = [sys.executable, "-m", *command]
         output = subprocess.run(arguments, check=True, stdout=subprocess.PIPE, text=True).stdout
         start = f"```text\n$ {' '.join(command)}\n"
-        setup, _answer, ranking, *_ = output.split("\n\n")
+        setup, _summary, ranking, *_ = output.split("\n\n")
         result = f"{setup}\n\n...\n\n{ranking}\n"
         before, after = re.split(f"{re.escape(start)}.*?```", page.read_text("utf-8"), flags=re.S)
         page.write_text(f"{before}{start}{result}```{after}", "utf-8")

@@ -1,4 +1,4 @@
-"""Kills the leaders of a real etcd cluster while somebody holds a lease there.
+"""Kills the leaders of a real etcd cluster while a client holds a lease.
 
     python validation/lease_holders.py --election-timeout 7500 --crashes 40 --restarts 10
     python validation/lease_holders.py --lease pd --heartbeat-interval 500 --election-timeout 3000
@@ -38,7 +38,7 @@ from raftfast.readers.method import Method
 
 MEMBERS = range(1, 4)
 PORTS: dict[int, int] = {}
-"""The port on which each member answers clients."""
+"""The port on which each member serves clients."""
 LEASE_S, RETRY_S, REQUEST_S = 15.0, 2.0, 5.0
 PD_LEASE_S = 5
 PROBE_S = 0.1
@@ -103,18 +103,18 @@ class Controller(threading.Thread):
         value = base64.b64encode(record.encode()).decode()
         compare = {"key": KEY, "target": "MOD", "mod_revision": self.revision}
         put = {"request_put": {"key": KEY, "value": value}}
-        answer = call("kv/txn", {"compare": [compare], "success": [put]}, until)
-        if not answer or not answer.get("succeeded"):
+        response = call("kv/txn", {"compare": [compare], "success": [put]}, until)
+        if not response or not response.get("succeeded"):
             return False
         self.record, self.seen_s = record, time.monotonic()
-        self.revision = int(answer["header"]["revision"])
+        self.revision = int(response["header"]["revision"])
         return True
 
 
 class Probe:
     """Writes to each member all the time, and keeps the longest time in which none answered.
 
-    It hardly waits for an answer: it would measure its own timeout, not the cluster.
+    It waits only briefly for a response, or it would measure its timeout instead of the cluster.
     """
 
     def __init__(self) -> None:
@@ -137,7 +137,7 @@ class Probe:
 def call(
     what: str, body: object, until: float = math.inf, members: Sequence[int] = MEMBERS
 ) -> dict[str, Any] | None:
-    """Ask any member that listens, as the client of an API server does; None without an answer."""
+    """Call any listening member, as an API server's client does. Return None if none responds."""
     until = min(until, time.monotonic() + REQUEST_S)
     for i in random.sample(members, len(members)):
         left_s = until - time.monotonic()
@@ -146,9 +146,9 @@ def call(
         link = HTTPConnection("127.0.0.1", PORTS[i], timeout=left_s)
         try:
             link.request("POST", f"/v3/{what}", json.dumps(body))
-            answer = link.getresponse()
-            text = answer.read()
-            if answer.status == 200:
+            response = link.getresponse()
+            text = response.read()
+            if response.status == 200:
                 found: dict[str, Any] = json.loads(text)
                 return found
         except (OSError, HTTPException, ValueError):
@@ -169,8 +169,8 @@ def wait(condition: Callable[[], Any], limit_s: float, what: str) -> Any:
     """Wait until `condition` returns something true, and return it. Raises TimeoutError."""
     end = time.monotonic() + limit_s
     while time.monotonic() < end:
-        if answer := condition():
-            return answer
+        if result := condition():
+            return result
         time.sleep(0.1)
     raise TimeoutError(f"no {what} within {limit_s:g} s")
 

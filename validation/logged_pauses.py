@@ -1,4 +1,4 @@
-"""Pauses the leader of a real Nomad, and compares with the stalls that `raftfast tune` reads.
+"""Pauses the leader of a real Nomad, and compares the pauses with the stalls that `tune` finds.
 
     python validation/logged_pauses.py
 

@@ -1,13 +1,14 @@
-"""Compares the needless elections that `raftfast tune` expects with plain long simulations.
+"""Compares the needless elections that `raftfast tune` predicts with full simulations.
 
     python validation/needless.py [--elections 1000] [PRESET...]
 
-`raftfast tune` leaves out the quiet time between stalls, and the stalls that are too short to
-matter. This program simulates the same clusters for years, with all stalls, and counts:
-for each system that can be tuned, with its default settings, three and five members, and each kind
-of stall. The table has the elections a month by `tune`, and by how much they differ, with the
-standard error of the difference. Without a difference, there were hardly any elections, or one that
-never ended. PySyncObj takes minutes, as its quiet time cannot be skipped.
+`raftfast tune` leaves out the time between stalls, and the stalls that are too short to matter.
+This program simulates the same clusters for years, with all stalls. It covers each system that can
+be tuned, with its default settings, three and five members, and each kind of stall.
+
+The table shows the predicted elections per month, their relative difference from the simulation,
+and its standard error. The difference is missing if there were hardly any elections, or if an
+election never ended. PySyncObj takes minutes, because its heartbeats cannot be skipped.
 """
 
 from __future__ import annotations
@@ -66,23 +67,23 @@ def cluster(name: str, members: int, do: str) -> Scenario:
 
 
 def compare(scenario: Scenario, elections: int) -> tuple[float, float, float]:
-    """Return the elections a month by `tune`, its relative difference, and the error of that."""
-    figures = LongTrials(scenario, of_scenario(scenario), crashes_per_month=0).expectation()
-    expected = figures.needless_per_month
+    """Return the predicted elections a month, their relative error, and its standard error."""
+    estimate = LongTrials(scenario, of_scenario(scenario), crashes_per_month=0).expectation()
+    expected = estimate.needless_per_month
     try:
         result = raftfast.run(scenario, TRIALS)
     except raftfast.RunError:  # openraft can vote for years without an end.
         return expected, math.nan, math.nan
-    while (found := result.samples["leader_changes"].sum()) < elections:
-        if result.trials == TRIALS_MAX or found == expected == 0:
+    while (observed := result.samples["leader_changes"].sum()) < elections:
+        if result.trials == TRIALS_MAX or observed == expected == 0:
             return expected, math.nan, math.nan
-        wanted = math.ceil(1.2 * result.trials * elections / max(found, 1))
+        wanted = math.ceil(1.2 * result.trials * elections / max(observed, 1))
         result = result.extended(min(wanted, 10 * result.trials, TRIALS_MAX))
     changes = result.samples["leader_changes"]
     counted = changes.mean() / TRIAL_MONTHS
     error = changes.std() / changes.mean() / math.sqrt(changes.size)
-    own_error = (figures.needless_per_month_ci95_high - expected) / 1.96 / counted
-    return expected, expected / counted - 1, math.hypot(error, own_error)
+    estimate_error = (estimate.needless_per_month_ci95_high - expected) / 1.96 / counted
+    return expected, expected / counted - 1, math.hypot(error, estimate_error)
 
 
 def rows(

@@ -3,6 +3,10 @@
 The numbers, sources and allowed deviations are those of the tests
 (tests/support/published_rows.py). A number in brackets is not printed in its source but follows
 from a formula there.
+
+The formulas are checked for several cluster sizes and latencies. They include the rate at which
+lost or late heartbeats make followers time out. The mean election time has no formula, so it is
+compared with a separate simulation.
 """
 
 from __future__ import annotations

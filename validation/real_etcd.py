@@ -10,9 +10,10 @@ these happens to a leader, for a random time:
     cut     all packets from and to it are dropped, so that TCP backs off
     kill    the process is killed, and started again
 
-The table at the end has the share of them that cost the leadership, by length, beside what raftfast
-simulates. The servers run in the network of `raftfast measure`, which needs Linux with user
-namespaces. The hazard `disk` also needs `strace`, and the right to trace the servers.
+The final table shows the measured and simulated fraction of faults that depose the leader, by fault
+length. The servers run in the network of `raftfast measure`, which needs Linux with user
+namespaces. The script starts them itself, because it also writes to them and delays their disk
+writes. The hazard `disk` also needs `strace`, and the right to trace the servers.
 """
 
 from __future__ import annotations
@@ -98,7 +99,7 @@ def simulated_share(
 
 
 class Server:
-    """An etcd server in a network namespace of its own."""
+    """An etcd server in its own network namespace."""
 
     def __init__(
         self, name: str, number: int, network: SwitchedNetwork, processes: ProcessGroups
@@ -129,9 +130,9 @@ class Server:
             "election-timeout": election_ms,
         }
         flags = (f"--{name}={value}" for name, value in options.items())
-        words = [*self.network.prefix(self.number), str(ETCD), *flags]
+        command = [*self.network.prefix(self.number), str(ETCD), *flags]
         with self.log.open("ab") as log:
-            self.process = self.processes.start(words, self.folder, {}, log.fileno())
+            self.process = self.processes.start(command, self.folder, {}, log.fileno())
 
     def request(self, path: str, body: str | None = None, limit_s: float = 1) -> bytes:
         """Return the response to a GET, or to a POST if there is a body."""
@@ -142,7 +143,7 @@ class Server:
             return connection.getresponse().read()
 
     def post(self, path: str, body: dict[str, str]) -> dict[str, Any]:
-        """Calls etcd's JSON gateway. Raises OSError if the server does not answer."""
+        """Calls etcd's JSON gateway. Raises OSError if the server does not respond."""
         try:
             return dict(json.loads(self.request(path, json.dumps(body))))
         except (http.client.HTTPException, ValueError) as error:
@@ -203,11 +204,11 @@ class Cluster:
         while time.monotonic() < deadline:
             time.sleep(0.02)
             with contextlib.suppress(OSError, KeyError):
-                answers = [s.post("/v3/maintenance/status", {}) for s in self.servers]
-                for server, answer in zip(self.servers, answers, strict=True):
-                    server.id = answer["header"]["member_id"]
-                if len({(answer["leader"], answer["raftTerm"]) for answer in answers}) == 1:
-                    return next(s for s in self.servers if s.id == answers[0]["leader"])
+                responses = [s.post("/v3/maintenance/status", {}) for s in self.servers]
+                for server, response in zip(self.servers, responses, strict=True):
+                    server.id = response["header"]["member_id"]
+                if len({(response["leader"], response["raftTerm"]) for response in responses}) == 1:
+                    return next(s for s in self.servers if s.id == responses[0]["leader"])
         raise TimeoutError("a cluster has no leader for 30 s")
 
     def trial(self, hazard: str) -> Trial:

@@ -1,12 +1,12 @@
-"""Stalls the leaders of real etcd clusters at random, and checks what `raftfast tune` says of them.
+"""Stalls the leaders of real etcd clusters at random, and checks the predictions of `tune`.
 
     pip install -e '.[real]' && python validation/real_stalls.py
 
 starts a cluster of three etcd servers for each election timeout. For 15 minutes, it stops
 the process of the current leader at random, and continues it later. Then it prints two tables:
 
-- how many elections that cost, and how many `raftfast tune` predicts for such stalls, with the 99 %
-  interval for this number of minutes;
+- how many elections that caused, and how many `raftfast tune` predicts for such stalls, with the
+  99 % interval for this number of minutes;
 - what `raftfast tune` reads from the logs and metrics of these clusters, beside what was done.
 
 It needs what validation/real_etcd.py needs.
@@ -78,8 +78,8 @@ def find_leader(servers: list[Server]) -> Server | None:
     """Return the one that leads now, if any."""
     for server in servers:
         with contextlib.suppress(OSError, KeyError):
-            answer = server.post("/v3/maintenance/status", {})
-            if answer["leader"] == answer["header"]["member_id"]:
+            status = server.post("/v3/maintenance/status", {})
+            if status["leader"] == status["header"]["member_id"]:
                 return server
     return None
 

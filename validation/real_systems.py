@@ -1,10 +1,15 @@
 """Kills or pauses the leaders of real clusters, and compares with the simulation.
 
-    python validation/real_systems.py nomad vault
+    pip install -e '.[real]'
+    micromamba create -y -p ./systems -c conda-forge nomad vault
+    PATH=$PWD/systems/bin:$PATH python validation/real_systems.py nomad vault
+
+conda-forge also has consul, etcd, mongodb and rabbitmq-server. An option such as
+`-p raft_multiplier=2` changes a setting in both the real system and the preset.
 
 This runs `raftfast.measure` with the files in validation/systems/, in namespaces in which the
 servers can reach only loopback. It needs Linux, the programs `unshare` and `ip`, and root or the
-right to create user namespaces. docs/background/validation.md says how to install the systems.
+right to create user namespaces.
 """
 
 from __future__ import annotations
@@ -31,7 +36,7 @@ SYSTEMS = sorted([*FILES, *system.names()])
 
 
 def enter_namespaces() -> None:
-    """Start this program again as the first process of its own namespaces, unless it is that."""
+    """Restart this program as the first process in new namespaces, unless that has been done."""
     if os.getpid() != 1:
         user = ["--map-root-user"] if os.geteuid() else []
         spaces = ["--net", "--pid", "--mount-proc", "--fork", "--kill-child"]

@@ -2,10 +2,9 @@
 
     pip install -e '.[real]' && python validation/sample_data.py raftfast/clusters/sample
 
-runs three etcd servers for some minutes and pauses the current leader many times. So that the
-data are those of a month, the dates in the logs are changed: the quiet times between the pauses
-become longer, and the counters in the metrics grow accordingly. Everything else is as etcd wrote
-it.
+runs three etcd servers for some minutes and pauses the current leader many times. To make the data
+span a month, the script stretches the gaps between the pauses in the logs, and scales the counters
+in the metrics accordingly. Everything else is as etcd wrote it.
 
 It needs what validation/real_etcd.py needs.
 """
@@ -64,7 +63,7 @@ def pause_leaders(cluster: Cluster) -> list[float]:
 
 
 class Calendar:
-    """Lengthens quiet times at random, so that all of it takes `DAYS`."""
+    """Stretches the gaps between pauses at random, so that the whole recording takes `DAYS`."""
 
     def __init__(self, quiet_s: list[float], random_: random.Random) -> None:
         lengths = [random_.expovariate(1) for _ in quiet_s]

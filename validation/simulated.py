@@ -1,4 +1,4 @@
-"""What raftfast says of the crashes and pauses that were measured with real systems."""
+"""Simulates the crashes and pauses that were measured with real systems."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
     pip install pysyncobj && python validation/staggered_timeouts.py [CRASHES]
 
 Each strategy is measured after crashes of the leader, and under a lasting fault: server 0 is down,
-and server 1 reaches only server 4. The simulated figures are printed beside the measured ones.
+and server 1 reaches only server 4. The simulated values are printed beside the measured ones.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Simulates what each entry of `raftfast strategies` costs, and writes the table that it shows.
+"""Simulates the trade-off of each entry of `raftfast strategies`, and writes the table it shows.
 
     python validation/strategy_prices.py > raftfast/scenarios/strategy_prices.toml
 
-All have the same five servers, timeouts and stalls, so that only the strategies differ.
+All entries have the same five servers, timeouts and stalls, so that only the strategies differ.
 """
 
 from __future__ import annotations
@@ -31,16 +31,16 @@ STALLS = (1.0, (200.0, 5000.0))
 CRASHES = 1500
 
 
-def price(scenario: Scenario) -> tuple[float, float]:
+def trade_off(scenario: Scenario) -> tuple[float, float]:
     stalling = with_stalls(scenario, STALLS)
     # A detector needs every heartbeat, so a full sample would take many minutes.
     size = CRASHES if scenario.timeouts.detector == "none" else ROUGH
-    figures = LongTrials(stalling, of_scenario(stalling)).expectation(size)
-    return figures.failover_ms, figures.needless_per_month
+    estimate = LongTrials(stalling, of_scenario(stalling)).expectation(size)
+    return estimate.failover_ms, estimate.needless_per_month
 
 
 def prices(place: str, names: Collection[str] = ()) -> dict[str, tuple[float, float]]:
-    """What the strategies with these names cost in one of SITUATIONS; all by default."""
+    """Return the trade-offs of these strategies (by default, all) in one of SITUATIONS."""
     situation = SITUATIONS[place]
     sides = {"default": Scenario.from_dict({}).replace(**COMMON, **TIMEOUTS, **situation)}
     for entry in strategy_catalog.entries():
@@ -48,15 +48,18 @@ def prices(place: str, names: Collection[str] = ()) -> dict[str, tuple[float, fl
         timeouts = {} if entry.key == "timeouts.detector" else TIMEOUTS
         scenario = Scenario.from_dict(tomllib.loads(entry.toml))
         sides[entry.name] = scenario.replace(**COMMON, **timeouts, **situation)
-    return {name: price(side) for name, side in sides.items() if name in (names or sides)}
+    return {name: trade_off(side) for name, side in sides.items() if name in (names or sides)}
 
 
 def main() -> None:
     """Print the table."""
-    found = [prices(place) for place in SITUATIONS]
+    by_situation = [prices(place) for place in SITUATIONS]
     print(f"{HEAD}\nsituations = {json.dumps([*SITUATIONS])}\n\n[prices]")
-    for name in found[0]:
-        costs = [[round(there[name][0]), round(there[name][1], 1)] for there in found]
+    for name in by_situation[0]:
+        costs = [
+            [round(situation_prices[name][0]), round(situation_prices[name][1], 1)]
+            for situation_prices in by_situation
+        ]
         print(f"{json.dumps(name)} = {costs}")
 
 

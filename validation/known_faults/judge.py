@@ -1,4 +1,4 @@
-"""Compares the changes of leader that `raftfast tune` reads from recorded logs with the truth.
+"""Compares the leader changes that `raftfast tune` reads from recorded logs with the truth.
 
     python -m validation.known_faults.judge [FOLDER]
 
@@ -60,7 +60,10 @@ def named_changes(files: Sequence[Path]) -> list[Change]:
 
 
 def paired(
-    episode: int, true: Sequence[Change], named: Sequence[Change], witnesses: Collection[int]
+    episode: int,
+    true: Sequence[Change],
+    named: Sequence[Change],
+    members_with_logs: Collection[int],
 ) -> Iterator[Judgement]:
     """Pair the changes of one episode, in tune's favour."""
     true, named = [*true], [*named]
@@ -75,7 +78,7 @@ def paired(
         verdict = "right" if claim.cause in RIGHT[change.cause] else otherwise
         yield Judgement(episode, change.cause, claim.cause, verdict)
     for change in true:  # Only the winner's log is certain to show an election.
-        verdict = "wrong count" if change.winner in witnesses else "unseen"
+        verdict = "wrong count" if change.winner in members_with_logs else "unseen"
         yield Judgement(episode, change.cause, "nothing", verdict)
     for claim in named:
         yield Judgement(episode, "no change", claim.cause, "wrong count")
@@ -89,21 +92,21 @@ def judged(
     starts_s = [recording.starts_s[number - 1] + shifts[number] for number in numbers]
     named = named_changes(files)
     # Only the logs of all members can show that the cluster had no leader before its start.
-    if 0 in shifts and set(view) == set(MEMBERS) and recording.has_plain_start:
+    if 0 in shifts and set(view) == set(MEMBERS) and recording.has_clean_start:
         at_start = [change for change in named if change.at_s < starts_s[0]]
         yield from paired(0, [], at_start, view)
     for place, number in enumerate(numbers, 1):
         true, episode = recording.changes[number], recording.episodes[number]
         if true is None:
             continue
-        own = [
+        claimed = [
             Change(x.cause, x.at_s - shifts[number])
             for x in named
             if bisect_right(starts_s, x.at_s) == place
         ]
         # An excerpt that begins with its members' start shows no earlier leader.
         is_opening = 0 not in shifts and "kill" in episode["fault"] and {*view} <= {*episode["who"]}
-        yield from paired(number, true, own, () if is_opening else view)
+        yield from paired(number, true, claimed, () if is_opening else view)
 
 
 def is_harmful(recording: Recording, files: Sequence[Path]) -> bool:
@@ -114,7 +117,7 @@ def is_harmful(recording: Recording, files: Sequence[Path]) -> bool:
 
 
 def report(recordings: Sequence[Recording], scratch: Path) -> bool:
-    """Print each wrong answer and a Markdown table. Return whether no answer was wrong."""
+    """Print each mistake and a Markdown table. Return whether there were no mistakes."""
     totals: defaultdict[str, Counter[str]] = defaultdict(Counter)
     harmful = []
     for recording in recordings:

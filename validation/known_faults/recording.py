@@ -41,7 +41,7 @@ class Recording:
         self.changes = {x: self.true_changes(x) for x in self.episodes}
         # Vault elects its first member during the initialisation, and again after unsealing.
         is_initialised = self.truth["system"] == "vault" and self.truth.get("is_new", False)
-        self.has_plain_start = len(self.winners(0)) == (2 if is_initialised else 1)
+        self.has_clean_start = len(self.winners(0)) == (2 if is_initialised else 1)
 
     def read(self, path: Path) -> Iterator[tuple[int, str]]:
         """Yield each line with its episode, last first. An undated line goes with the next one."""
@@ -52,7 +52,7 @@ class Recording:
             yield number, line
 
     def true_changes(self, number: int) -> list[Change] | None:
-        """Return the elections of an episode, or None if the truth is in doubt."""
+        """Return the elections of an episode, or None if they are ambiguous."""
         episode, changes = self.episodes[number], []
         fault = episode["fault"]
         for term in self.truth["terms"]:

@@ -12,7 +12,7 @@ follow        becomes a follower, or enters a new term as a follower
 vote          grants a vote
 heard         accepts a heartbeat, and its response is not lost
 unheard       accepts a heartbeat, and its response is lost
-transfer      refuses entries during a transfer, for at most one timeout
+transfer      rejects entries during a transfer, for at most one timeout
 abandon       accepts entries again before that
 
 A driver omits a repeated "heard" or "unheard". Notes before time 0 describe the initial state.
@@ -76,10 +76,10 @@ class Cluster:
                 self.cuts[frozenset((server, term_or_peer))] += 1 if what == "cut" else -1
 
     def working_times(self) -> Iterator[tuple[float, float]]:
-        """Yield from when and until when each leader works, if nothing else happens."""
+        """Yield the period in which each leader works, if nothing else happens."""
         needed = self.nodes // 2
         for leader in self.leads_from.keys() - self.stopped:
-            ends = sorted(
+            support_ends = sorted(
                 self.supports_until[voter]
                 for voter in range(self.nodes)
                 if voter != leader
@@ -87,8 +87,8 @@ class Cluster:
                 and self.terms[voter] <= self.terms[leader]
                 and not self.cuts[frozenset((leader, voter))]
             )
-            if len(ends) >= needed:
-                yield self.leads_from[leader], ends[-needed]
+            if len(support_ends) >= needed:
+                yield self.leads_from[leader], support_ends[-needed]
 
 
 def measure(script: Script, histories: Iterable[Sequence[Note]]) -> Columns:

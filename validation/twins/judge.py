@@ -35,7 +35,7 @@ class Summary(Struct, frozen=True):
 
 
 class Gap(NamedTuple):
-    """A figure of both sides. `errors` counts standard errors, and is 0 within the tolerance."""
+    """A metric on both sides. `errors` counts standard errors, and is 0 within the tolerance."""
 
     name: str
     library: float
@@ -87,7 +87,7 @@ def _means(library: Summary, model: Columns) -> Iterator[Gap]:
 
 
 def _distributions(library: Summary, model: Columns) -> Iterator[Gap]:
-    """Compare the shares of trials below each of the library's percentiles, give or take 3 %."""
+    """Compare the fractions of trials below each of the library's percentiles, give or take 3 %."""
     for name, times_ms in library.percentiles.items():
         values = model[name]
         for percent, time_ms in zip(PERCENTILES, times_ms, strict=True):

@@ -21,7 +21,7 @@ DURATION_MS = 8000
 _LATEST_FAULT_MS = 3000
 _FAULT_DURATIONS_MS = ((5, 100), (100, 1000), (500, 2000), (1000, 3000), (2000, 5000))
 _PERMANENT_SHARE = 0.15
-_FIRST_LEADER_SHARE = 0.25  # This share of the faults hits server 0, in addition to its fair share.
+_FIRST_LEADER_SHARE = 0.25  # The extra fraction of faults that hit server 0.
 _LATENCIES_MS = ((1, 5), (1, 5), (20, 45), (60, 150))
 
 

@@ -29,7 +29,7 @@ def checked(folder, sources, visible=()):
 
 def compiled(folder, program, flags=()):
     """Build a program, and return its classes by name."""
-    name = folder.name  # An extension cannot be unloaded, so that each needs its own name.
+    name = folder.name  # An extension cannot be unloaded, so each needs its own name.
     source, library = folder / f"{name}.c", folder / f"{name}.so"
     run_cython(join(program, folder / f"{name}.py", {}, is_debug=False), folder, source)
     compiler, *linking = shlex.split(sysconfig.get_config_var("LDSHARED"))

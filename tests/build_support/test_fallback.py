@@ -27,12 +27,12 @@ def clone(tmp_path):
     return tmp_path
 
 
-def python(folder, *words, **variables):
-    plain = {name: x for name, x in os.environ.items() if not name.startswith("RAFTFAST_")}
+def python(folder, *arguments, **variables):
+    inherited = {name: x for name, x in os.environ.items() if not name.startswith("RAFTFAST_")}
     return subprocess.run(
-        [sys.executable, *words],
+        [sys.executable, *arguments],
         cwd=folder,
-        env=plain | variables,
+        env=inherited | variables,
         capture_output=True,
         text=True,
         check=False,

@@ -287,7 +287,7 @@ def test_a_workload_runs_the_requested_units(name, both):
 
 
 def test_a_trial_has_as_many_events_as_in_the_stored_baseline(both):
-    """If this fails, the simulation has changed, and the baseline must be renewed."""
+    """If this fails, the simulation has changed, and the baseline must be updated."""
     text = (counting.BENCH / "instructions.json").read_text(encoding="utf-8")
     workload = workloads.WORKLOADS["c0"]
     events = workload.prepare()(workload.size) / workload.size

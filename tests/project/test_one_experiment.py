@@ -99,10 +99,10 @@ class Question:
     def arguments(self):
         return {"under": self.under, "strategy": self.strategy, **self.keys, "trials": TRIALS}
 
-    def words(self, strategy="--strategy={}"):
-        words = [self.start, f"-n{TRIALS}", *(f"-p{x}={inline(y)}" for x, y in self.keys.items())]
-        words += [f"--scenario={self.under}"] if self.under else []
-        return words + ([strategy.format(self.strategy)] if self.strategy else [])
+    def argv(self, strategy="--strategy={}"):
+        argv = [self.start, f"-n{TRIALS}", *(f"-p{x}={inline(y)}" for x, y in self.keys.items())]
+        argv += [f"--scenario={self.under}"] if self.under else []
+        return argv + ([strategy.format(self.strategy)] if self.strategy else [])
 
     @property
     def table(self):
@@ -116,8 +116,8 @@ def write(path, table, before="", after=""):
     return path
 
 
-def shell(*words):
-    done = command(*words, "-j1", "--json", cwd=Path.cwd())
+def shell(*argv):
+    done = command(*argv, "-j1", "--json", cwd=Path.cwd())
     if done.returncode == InputError.exit_code:
         raise InputError(done.stderr)
     return json.loads(done.stdout)
@@ -127,8 +127,8 @@ def of_run(result):
     return {"scenario": identity(result.scenario), "digest": result.digest}
 
 
-def run_in_shell(*words):
-    summary = shell("run", *words)
+def run_in_shell(*argv):
+    summary = shell("run", *argv)
     scenario = identity(Scenario.from_dict(summary["scenario"]))
     return {"scenario": scenario, "digest": summary["digest"]}
 
@@ -144,8 +144,8 @@ def stored_point(ask):
         return {"scenario": identity(points.scenario(0)), "digest": points["digest"][0]}
 
 
-def sweep_in_shell(*words):
-    return stored_point(partial(shell, "sweep", *words, "-or.db", "--executor=threads"))
+def sweep_in_shell(*argv):
+    return stored_point(partial(shell, "sweep", *argv, "-or.db", "--executor=threads"))
 
 
 def sweep_in_python(start, **arguments):
@@ -153,9 +153,9 @@ def sweep_in_python(start, **arguments):
     return stored_point(lambda: ask().close())
 
 
-def saved(ask, *words, **arguments):
+def saved(ask, *argv, **arguments):
     Path("b.json").unlink(missing_ok=True)
-    ask(*words, **arguments)
+    ask(*argv, **arguments)
     (record,) = json.loads(Path("b.json").read_bytes())["scenarios"].values()
     return {"scenario": record["scenario"], "digest": record["digest"]}
 
@@ -164,23 +164,23 @@ def ways(q):
     """Each function returns what it can show of the scenario, the digest and the first trial."""
     top, axis = f"trials = {TRIALS}", f'[sweep]\n"{AXIS}" = [0]'
     sweep_file = write("sweep.toml", q.table, f"{top}\n[base]", axis)
-    plain_sweep = write("plain.toml", dict([*q.table.items()][:1]), "[base]", axis)
+    bare_sweep = write("plain.toml", dict([*q.table.items()][:1]), "[base]", axis)
     check_file = write("check.toml", q.table, f'{top}\n[[scenario]]\nname = "x"')
     check_in_shell = partial(saved, shell, "check", "--save=b.json")
     return {
-        "run": lambda: run_in_shell(*q.words()),
-        "run -p strategy": lambda: run_in_shell(*q.words("-pstrategy={}")),
+        "run": lambda: run_in_shell(*q.argv()),
+        "run -p strategy": lambda: run_in_shell(*q.argv("-pstrategy={}")),
         "run()": lambda: of_run(raftfast.run(q.start, **q.arguments)),
-        "trace": lambda: {"outcome": shell("trace", *q.words(), "--trial=0")["outcome"]},
+        "trace": lambda: {"outcome": shell("trace", *q.argv(), "--trial=0")["outcome"]},
         "trace()": lambda: of_trace(raftfast.trace(q.start, **q.arguments)),
         "compare": lambda: {
-            "digest": shell("compare", *q.words(), f"-L{AXIS}=0,0.1")["sides"][0]["digest"]
+            "digest": shell("compare", *q.argv(), f"-L{AXIS}=0,0.1")["sides"][0]["digest"]
         },
         "compare()": lambda: of_run(
             raftfast.compare(*[q.start] * 2, **q.arguments).sides[0].result
         ),
-        "sweep": lambda: sweep_in_shell(*q.words(), f"-L{AXIS}=0"),
-        "sweep -L strategy": lambda: sweep_in_shell(*q.words("-Lstrategy={}"), f"-L{AXIS}=0"),
+        "sweep": lambda: sweep_in_shell(*q.argv(), f"-L{AXIS}=0"),
+        "sweep -L strategy": lambda: sweep_in_shell(*q.argv("-Lstrategy={}"), f"-L{AXIS}=0"),
         "sweep of fields": lambda: sweep_in_python(
             q.start,
             vary={AXIS: [0], **{x: [q.keys[x]] for x in FIELDS if x in q.keys}},
@@ -188,8 +188,8 @@ def ways(q):
         ),
         "sweep FILE": lambda: sweep_in_shell(sweep_file),
         "sweep()": lambda: sweep_in_python(q.start, vary={AXIS: [0]}, **q.arguments),
-        "sweep(FILE)": lambda: sweep_in_python(plain_sweep, **q.arguments),
-        "check": lambda: check_in_shell(*q.words()),
+        "sweep(FILE)": lambda: sweep_in_python(bare_sweep, **q.arguments),
+        "check": lambda: check_in_shell(*q.argv()),
         "check FILE": lambda: check_in_shell(check_file),
         "check()": lambda: saved(raftfast.check, q.start, save="b.json", **q.arguments),
     }
@@ -203,23 +203,25 @@ def test_all_entry_points_simulate_the_same_experiment(seed, tmp_path, monkeypat
     agreed, refusals, every = {}, {}, ways(question)
     for name, ask in every.items():
         try:
-            answer = ask()
+            result = ask()
         except InputError as error:
             refusals[name] = str(error)
         else:
-            for part, value in answer.items():
+            for part, value in result.items():
                 assert value == agreed.setdefault(part, value), (name, question)
     assert len(refusals) in (0, len(every)), (question, refusals)
 
 
-def answer(*words):
-    done = command(*words, cwd=Path.cwd())
+def run_command(*argv):
+    done = command(*argv, cwd=Path.cwd())
     return done.returncode, " ".join(done.stdout.split())
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rule", get_args(get_type_hints(Stop)["on"]))
-def test_every_command_reports_a_tripled_main_time(rule, tmp_path, monkeypatch, untimed_checks):
+def test_every_command_reports_a_tripled_primary_metric(
+    rule, tmp_path, monkeypatch, untimed_checks
+):
     monkeypatch.chdir(tmp_path)
     key, values = "timeouts.scale", (1, 3)
     keys = ["paper", "-n", "400", "-p", f"stop.on={rule}"]
@@ -229,22 +231,22 @@ def test_every_command_reports_a_tripled_main_time(rule, tmp_path, monkeypatch, 
     main_time = Scenario.of("paper", **{"stop.on": rule}).stop.main_time
     listed = f"{key}={values[0]},{values[1]}"
 
-    _, text = answer("compare", *keys, "-L", listed, "--format", "json")
+    _, text = run_command("compare", *keys, "-L", listed, "--format", "json")
     rows = json.loads(text)["comparisons"]
     assert any(x["metric"] == f"{main_time}.mean" and x["verdict"] == "higher" for x in rows)
 
-    answer("check", *fast, "--save", "fast.json")
-    answer("check", *slow, "--save", "slow.json")
-    code, text = answer("check", *slow, "--against", "fast.json", "--allow-changed")
+    run_command("check", *fast, "--save", "fast.json")
+    run_command("check", *slow, "--save", "slow.json")
+    code, text = run_command("check", *slow, "--against", "fast.json", "--allow-changed")
     assert code == 3
     assert f"breached {main_time}.mean" in text
-    assert "rose by" in answer("history", "fast.json", "slow.json")[1]
+    assert "rose by" in run_command("history", "fast.json", "slow.json")[1]
     trends = raftfast.history("fast.json", "slow.json").trends
     assert f"{main_time}.mean" in [trend.metric for trend in trends if trend.steps]
 
-    _, text = answer("sweep", *keys, "-L", listed, "-o", "s.db")
+    _, text = run_command("sweep", *keys, "-L", listed, "-o", "s.db")
     assert ("election time" if main_time == "election_ms" else main_time) in text
-    best, worst = json.loads(answer("top", "s.db", "--format", "json")[1])
+    best, worst = json.loads(run_command("top", "s.db", "--format", "json")[1])
     ranked_by = next(name for name in best if name.startswith(main_time))
     assert worst[ranked_by] > 2 * best[ranked_by]
 
@@ -259,8 +261,8 @@ def test_every_command_reports_a_tripled_measured_time(column, tmp_path, monkeyp
     np.savetxt("fast.csv", times_ms, "%.1f", ",", header=header, comments="")
     times_ms[:, columns.index(column) :] *= 3
     np.savetxt("slow.csv", times_ms, "%.1f", ",", header=header, comments="")
-    assert answer("check", "--measured", "slow.csv", "--against", "fast.csv")[0] == 3
-    assert "rose by" in answer("history", "fast.csv", "slow.csv")[1]
+    assert run_command("check", "--measured", "slow.csv", "--against", "fast.csv")[0] == 3
+    assert "rose by" in run_command("history", "fast.csv", "slow.csv")[1]
     trends = raftfast.history("fast.csv", "slow.csv").trends
     assert f"{column}.p50" in [trend.metric for trend in trends if trend.steps]
     rows = raftfast.compare("fast.csv", "slow.csv").rows()
@@ -286,12 +288,12 @@ def test_a_failover_is_said_to_end_with_the_election(rule, tmp_path, monkeypatch
     varied = [*keys, "-L", "election-timeout=1000,2000", "-n", "100"]
     frontier = ["top", "s.db", "--by", "failover_ms", "--frontier", "needless_per_month"]
     ranking = ["rank", *keys, "--strategy", "uniform", "--fixed-parameters", "--no-verify"]
-    for words in ["sweep", *varied, "-o", "s.db"], frontier, ["compare", *varied], ranking:
-        done = command(*words, cwd=tmp_path)
+    for argv in ["sweep", *varied, "-o", "s.db"], frontier, ["compare", *varied], ranking:
+        done = command(*argv, cwd=tmp_path)
         text = " ".join((done.stdout + done.stderr).split())
         assert done.returncode == 0
-        assert ("ends with the election" in text) == (rule == "committed"), words[0]
-    answer(*frontier, "--plot", "f.svg")
+        assert ("ends with the election" in text) == (rule == "committed"), argv[0]
+    run_command(*frontier, "--plot", "f.svg")
     plot = Path("f.svg").read_text("utf-8")
     assert "30 stalls a month" in plot
     assert "trials per point" not in plot

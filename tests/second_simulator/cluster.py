@@ -150,8 +150,8 @@ class Model:
         quorum = self.cluster["quorum"]
         self.quorum: int = quorums.get(quorum, quorum)
         self.tick = round(self.timeouts["tick_ms"] * NS)
-        own = {entry["id"]: entry for entry in self.timeouts["server"]}
-        self.ranges = [Ranges(self, own.get(i, {})) for i in range(self.n)]
+        overrides = {entry["id"]: entry for entry in self.timeouts["server"]}
+        self.ranges = [Ranges(self, overrides.get(i, {})) for i in range(self.n)]
         self.priorities: list[float] = self.protocol["priorities"] or list(range(self.n, 0, -1))
         self.top = max(self.priorities[i] for i in self.voters)
         self.forgets: bool = self.node["persistence"] == "none"
@@ -199,18 +199,18 @@ class Model:
 
 
 class Ranges:
-    """The timeout ranges of a server in ms; `own` is its entry of timeouts.server."""
+    """The timeout ranges of a server in ms; `overrides` is its entry of timeouts.server."""
 
-    def __init__(self, model: Model, own: Mapping[str, Any]) -> None:
+    def __init__(self, model: Model, overrides: Mapping[str, Any]) -> None:
         of = model.timeouts
-        self.low, self.high = pair(own.get("election_ms", of["election_ms"]))
+        self.low, self.high = pair(overrides.get("election_ms", of["election_ms"]))
         self.follower = (self.low, self.high)
         if of["timer"] == "fixed":
             longest = self.high
             if model.tick:
                 longest = max(model.ticks(self.low, self.high)) * model.tick / NS
             self.follower = (longest, longest)
-        candidate = own.get("candidate_ms", of["candidate_ms"])
+        candidate = overrides.get("candidate_ms", of["candidate_ms"])
         self.apart = candidate is not None
         self.candidate = pair(candidate) if self.apart else self.follower
 
@@ -235,7 +235,8 @@ def read_links(network: Mapping[str, Any], n: int) -> dict[tuple[int, int], Link
         links[a, b] = Link(sampler(latency), network["loss"], network["duplicate"])
     for entry in network["link"]:
         senders, receivers = (
-            [ends] if isinstance(ends, int) else ends for ends in (entry["from"], entry["to"])
+            [servers] if isinstance(servers, int) else servers
+            for servers in (entry["from"], entry["to"])
         )
         pairs = list(itertools.product(senders, receivers))
         if not entry.get("one_way", False):
@@ -298,7 +299,7 @@ class Server:
     heard: int = 0
     votes: set[int] = field(default_factory=set)
     refusals: set[int] = field(default_factory=set)
-    answers: dict[int, int] = field(default_factory=dict)
+    responded_at: dict[int, int] = field(default_factory=dict)
     # Whether its timer expired, and how many responses it lost, since it supported a leader.
     gave_up: bool = False
     lost_responses: int = 0

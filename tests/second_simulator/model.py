@@ -8,10 +8,16 @@ engine does:
 - after a leader crash, the timer of a follower starts when the last heartbeat arrives, and nobody
   responds to that heartbeat;
 - a candidate whose own vote is enough asks nobody;
-- a server that refuses votes because of a leader also refuses pre-votes.
+- a server that denies votes because of a leader also denies pre-votes.
 
 Where the engine deviates from the document, this model follows the document, and no scenario covers
 the difference.
+
+The tests compare cold starts, crashes, running clusters, timers, voting rules, events, formulas and
+`timeouts.scale`. This model omits the timer `redraw-each-tick`, the detectors, the priority rule
+`escape`, most quirks, the variables `rtt_ms`, `previous_ms`, `campaign_ms` and `gap_ms`, and the
+keys `restart_on`, `redraw_on`, `overhead_ms`, `polled_by`, `outdated_wait_ms`, `start_factor`,
+`recheck_ms` and `catch_up_ms`.
 """
 
 from __future__ import annotations

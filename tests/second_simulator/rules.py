@@ -48,20 +48,20 @@ def _learning(trials: int, learners: list[int], **tables: Tables) -> tuple[int, 
 
 
 # Servers 0 and 1 have a longer lease, and server 2 a shorter one.
-OWN = [
+SERVER_RANGES = [
     {"id": 0, "election_ms": [140, 200], "candidate_ms": [40, 90]},
     {"id": 1, "election_ms": [100, 180]},
     {"id": 2, "election_ms": [40, 80]},
 ]
 
 
-def _owning(trials: int, **keys: Any) -> tuple[int, Tables]:
-    """The same with three servers that have their own timeout ranges."""
-    return _protocol(trials, {**CONTESTED, "server": OWN}, **keys)
+def _with_server_ranges(trials: int, **keys: Any) -> tuple[int, Tables]:
+    """Like `_protocol`, with three servers that have their own timeout ranges."""
+    return _protocol(trials, {**CONTESTED, "server": SERVER_RANGES}, **keys)
 
 
 RULES: dict[str, tuple[int, Tables]] = {
-    # Leases of voters, and their answers.
+    # Leases of voters, and their responses.
     "sticky, min": _protocol(400, sticky="min"),
     "sticky, max, silent": _protocol(400, sticky="max", refusals="silent"),
     "sticky, until its own timer": _protocol(400, sticky="until-own-timer"),
@@ -244,17 +244,19 @@ RULES: dict[str, tuple[int, Tables]] = {
               "node": {"process_ms": {"exponential": 4}, "persist_ms": {"uniform": [0, 10]}}},
     ),
     # Leases depend on each server's own range.
-    "own ranges, pre-vote": _owning(400, pre_vote="on"),
-    "own ranges, sticky, min": _owning(400, sticky="min"),
-    "own ranges, sticky, max, silent": _owning(400, sticky="max", refusals="silent"),
+    "own ranges, pre-vote": _with_server_ranges(400, pre_vote="on"),
+    "own ranges, sticky, min": _with_server_ranges(400, sticky="min"),
+    "own ranges, sticky, max, silent": _with_server_ranges(400, sticky="max", refusals="silent"),
     "own ranges, sticky, max, pre-vote, drift": (
-        300, {**_owning(1, sticky="max", pre_vote="on")[1], "node": {"drift_ppm": 300_000}},
+        300, {**_with_server_ranges(1, sticky="max", pre_vote="on")[1],
+              "node": {"drift_ppm": 300_000}},
     ),
     "own ranges, sticky, a number, ticks": (
-        300, {**_owning(1, sticky=55, pre_vote="on")[1],
-              "timeouts": {**CONTESTED, "election_ms": [60, 100], "tick_ms": 20, "server": OWN}},
+        300, {**_with_server_ranges(1, sticky=55, pre_vote="on")[1],
+              "timeouts": {**CONTESTED, "election_ms": [60, 100], "tick_ms": 20,
+                           "server": SERVER_RANGES}},
     ),
-    "own ranges, check-quorum": _owning(400, check_quorum=True),
+    "own ranges, check-quorum": _with_server_ranges(400, check_quorum=True),
 }  # fmt: skip
 
 

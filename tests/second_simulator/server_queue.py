@@ -77,8 +77,8 @@ class World(Network):
 
     def respond(self, server: Server, request: Message, granted: bool, term: int) -> None:
         kind = request.kind.replace("request", "response")
-        answer = Message(kind, server.id, term, granted=granted, about=request.term)
-        server.outbox.append((request.sender, answer))
+        response = Message(kind, server.id, term, granted=granted, about=request.term)
+        server.outbox.append((request.sender, response))
 
     # -- a server's queue, and its writes --------------------------------------------------------
 

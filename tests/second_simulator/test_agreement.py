@@ -1,7 +1,7 @@
 """Compares the engine with the reference model, which shares no code with it.
 
 Both simulate every scenario with fixed seeds. What the model says is stored; results.py
-writes it. For each column, the means and the shares of missing values must agree within 4.5
+writes it. For each column, the means and the fractions of missing values must agree within 4.5
 standard errors of the difference (from the pooled variance); constant columns must be equal. The
 Kolmogorov-Smirnov distance of `election_ms` must be below its critical value at 1e-5. There are
 some 2200 means, each with a false alarm rate of 1 in 150,000, and 160 distances, so a correct
@@ -97,7 +97,7 @@ def _disagreements(model: Mapping[str, Summary], engine: dict[str, Values]) -> I
         spread = [math.sqrt(share * (1 - share)) for share in shares]
         z = _deviation(counts, shares, (spread[0], spread[1]))
         if z > WIDTH:
-            yield f"{name}: share of missing values, {z:.1f} standard errors"
+            yield f"{name}: fraction of missing values, {z:.1f} standard errors"
         sizes = (expected.count - expected.missing, values.size)
         if not all(sizes):
             continue

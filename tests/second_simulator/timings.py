@@ -14,7 +14,10 @@ REPLACED = {
     "event": [{"do": "crash", "every_ms": 50, "who": "random", "for_ms": 5}],
 }
 WINDOW = {"election_ms": [60, 110], "heartbeat_ms": 15, "timer": "jitter"}
-OWN = [{"id": 0, "election_ms": 50}, {"id": 1, "election_ms": [120, 140], "candidate_ms": [30, 60]}]
+SERVER_RANGES = [
+    {"id": 0, "election_ms": 50},
+    {"id": 1, "election_ms": [120, 140], "candidate_ms": [30, 60]},
+]
 
 
 def _class(timer: str, **keys: object) -> Tables:
@@ -118,10 +121,11 @@ TIMINGS: dict[str, tuple[int, Tables]] = {
               "stop": lasting(400)},
     ),
     "servers that differ": (
-        400, {"timeouts": {**CONTESTED, "server": OWN}, "network": LOSSY, "stop": lasting(400)},
+        400, {"timeouts": {**CONTESTED, "server": SERVER_RANGES}, "network": LOSSY,
+              "stop": lasting(400)},
     ),
     "servers that differ, fixed, crash": (
-        400, {"timeouts": _class("fixed", server=OWN, candidate_ms=[30, 50]), "network": LOSSY,
-              "scenario": CRASH, "stop": lasting(400)},
+        400, {"timeouts": _class("fixed", server=SERVER_RANGES, candidate_ms=[30, 50]),
+              "network": LOSSY, "scenario": CRASH, "stop": lasting(400)},
     ),
 }  # fmt: skip

@@ -47,12 +47,12 @@ class Voting(Timers):
             self.give_up(server)
 
     def rank_again(self, server: Server) -> int:
-        """Count the rivals with a longer log. Returns how much longer the timeout becomes."""
+        """Count the competitors with a longer log. Returns how much longer the timeout becomes."""
         model = self.model
         if not (model.timeouts["rank_ms"] and (model.rule == "duration" or model.start["event"])):
             return 0
-        rivals = (x for x in self.servers.values() if x.up and x.role != LEADER)
-        ahead = (x for x in rivals if x.id in model.voters and x.log > server.log)
+        competitors = (x for x in self.servers.values() if x.up and x.role != LEADER)
+        ahead = (x for x in competitors if x.id in model.voters and x.log > server.log)
         return self.set_rank(server, sum(self.reaches(x, server) for x in ahead))
 
     def set_rank(self, server: Server, rank: int) -> int:
@@ -65,7 +65,7 @@ class Voting(Timers):
         server.gave_up, self.served = True, None
         server.leader = None
         if server.role in (CANDIDATE, PRE_CANDIDATE) and len(server.votes) >= self.model.quorum:
-            # It has a quorum and only waited for more answers.
+            # It has a quorum and only waited for more responses.
             self.win(server)
             return
         if server.id not in self.model.voters:
@@ -131,7 +131,7 @@ class Voting(Timers):
             self.campaign(server)
 
     def ask(self, server: Server, again: bool) -> None:
-        """Ask for votes or pre-votes; if `again`, only servers that did not answer or refused."""
+        """Ask for votes or pre-votes; if `again`, ask only servers that have not granted one."""
         forced = server.handed == server.term
         request = Message("vote-request", server.id, server.term, server.log, forced=forced)
         if server.role == PRE_CANDIDATE:
@@ -157,7 +157,7 @@ class Voting(Timers):
         server.repolls_next = False
         server.backing_off = False
 
-    # -- answers ---------------------------------------------------------------------------------
+    # -- responses -------------------------------------------------------------------------------
 
     def count_vote(self, server: Server, sender: int) -> None:
         server.votes.add(sender)
@@ -183,7 +183,7 @@ class Voting(Timers):
             self.restart_timer(server, fresh=True)
 
     def count(self, server: Server) -> None:
-        """Win if there are enough votes and answers."""
+        """Win if there are enough votes and responses."""
         answered = len(server.votes | server.refusals)
         waits = self.model.protocol["wait_for"] == "all" and answered < len(self.model.voters)
         if len(server.votes) >= self.model.quorum and not waits:
@@ -220,12 +220,12 @@ class Voting(Timers):
                 self.copy_log(server, message)
                 self.campaign(server, handed=True)
         else:
-            self.handle_answer(server, message)
+            self.count_response(server, message)
 
-    def handle_answer(self, server: Server, message: Message) -> None:
+    def count_response(self, server: Server, message: Message) -> None:
         if message.kind == "append-response":
             if message.granted and message.term == server.term:
-                server.answers[message.sender] = self.now
+                server.responded_at[message.sender] = self.now
         elif message.kind == "vote-response":
             if server.role == CANDIDATE and message.about == server.term:
                 count = self.count_vote if message.granted else self.count_refusal
@@ -362,8 +362,8 @@ class Voting(Timers):
     def start_leading(self, server: Server) -> None:
         server.role, server.gave_up, server.lost_responses = LEADER, False, 0
         server.leader = server.id
-        server.answers = dict.fromkeys(range(self.model.n), self.now)
-        # It needs new answers until the first periodic check.
+        server.responded_at = dict.fromkeys(range(self.model.n), self.now)
+        # It needs new responses until the first periodic check.
         server.beats, server.checked_at = 0, self.now + 1
         server.counts["election"] += 1
         self.leading += 1
@@ -422,7 +422,7 @@ class Voting(Timers):
             if server.beats < self.beats_to_check(server):
                 return True
             server.beats, since, server.checked_at = 0, server.checked_at, self.now
-        recent = [i for i in self.model.voters if server.answers[i] >= since]
+        recent = [i for i in self.model.voters if server.responded_at[i] >= since]
         return len({server.id, *recent}) >= self.model.quorum
 
     def quorum_time(self, server: Server) -> int:

@@ -1,7 +1,7 @@
 """Finds the messages in the source that name an option or a command.
 
 Each such message needs a row in tests/cli/test_advice.py, a test with the mark
-`follows("words of the message")`, or a reason in NOT_FOLLOWED.
+`follows("part of the message")`, or a reason in NOT_FOLLOWED.
 """
 
 import ast

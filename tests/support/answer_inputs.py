@@ -1,4 +1,4 @@
-"""The small inputs of the pinned answers. Python's `random` gives them the same values for ever."""
+"""The small inputs for the pinned outputs. Python's `random` keeps their values stable."""
 
 import math
 import random
@@ -16,21 +16,21 @@ def chances(count, seed):
     return np.array([generator.random() for _ in range(count)])
 
 
-def plain_ms(count, seed, factor=1.0):
+def elections_ms(count, seed, factor=1.0):
     """Return the earlier of two timeouts from 1 to 2 s, for each election."""
     return np.round(factor * (2000 - 1000 * np.sqrt(chances(count, seed))), 1)
 
 
 def polled_ms(count, seed, factor=1.0):
-    return 100 * np.ceil(plain_ms(count, seed, factor) / 100)
+    return 100 * np.ceil(elections_ms(count, seed, factor) / 100)
 
 
 def two_humps_ms(count, seed, share):
-    return plain_ms(count, seed) + 3000 * (chances(count, seed + 100) < share)
+    return elections_ms(count, seed) + 3000 * (chances(count, seed + 100) < share)
 
 
 def failing_ms(count, seed, share, factor=1.0):
-    return np.where(chances(count, seed + 100) < share, math.inf, plain_ms(count, seed, factor))
+    return np.where(chances(count, seed + 100) < share, math.inf, elections_ms(count, seed, factor))
 
 
 def first_timeouts_ms(count, seed, servers, limit_ms=math.inf):
@@ -40,33 +40,33 @@ def first_timeouts_ms(count, seed, servers, limit_ms=math.inf):
 
 
 def time_step(factor):
-    return [plain_ms(30, 20 + i, 1.0 if i < 4 else factor) for i in range(7)]
+    return [elections_ms(30, 20 + i, 1.0 if i < 4 else factor) for i in range(7)]
 
 
 def slow_elections(count, slow_ms):
     """Return four versions, in which the number of slow elections rises from 20 to `count`."""
-    versions = [plain_ms(400, 70 + i) for i in range(4)]
+    versions = [elections_ms(400, 70 + i) for i in range(4)]
     for times_ms, slow in zip(versions, (20, 20, count, count), strict=True):
         times_ms[times_ms.argsort()[-slow:]] += slow_ms
     return versions
 
 
 TIMES_MS = {
-    "old-80.txt": plain_ms(80, 1),
-    "same-80.txt": plain_ms(80, 2),
-    "slow-80.txt": plain_ms(80, 3, 1.15),
-    "slow-30.txt": plain_ms(30, 4, 1.06),
-    "fast-30.txt": plain_ms(30, 5, 0.8),
-    "old-400.txt": plain_ms(400, 6),
-    "slow-400.txt": plain_ms(400, 7, 1.03),
-    "old-5.txt": plain_ms(5, 8),
-    "slow-6.txt": plain_ms(6, 9, 1.6),
+    "old-80.txt": elections_ms(80, 1),
+    "same-80.txt": elections_ms(80, 2),
+    "slow-80.txt": elections_ms(80, 3, 1.15),
+    "slow-30.txt": elections_ms(30, 4, 1.06),
+    "fast-30.txt": elections_ms(30, 5, 0.8),
+    "old-400.txt": elections_ms(400, 6),
+    "slow-400.txt": elections_ms(400, 7, 1.03),
+    "old-5.txt": elections_ms(5, 8),
+    "slow-6.txt": elections_ms(6, 9, 1.6),
     "old-2.txt": [1000, 1010],
     "old-1.txt": [1000],
     "steady-4.txt": [1500, 1510, 1520, 1530],
     "constant-6.txt": [1000] * 6,
     "constant-slow-6.txt": [1100] * 6,
-    "outlier-30.txt": [*plain_ms(29, 10, 1.3), 90_000],
+    "outlier-30.txt": [*elections_ms(29, 10, 1.3), 90_000],
     "polled-60.txt": polled_ms(60, 11),
     "polled-slow-40.txt": polled_ms(40, 12, 1.1),
     "humps-100.txt": two_humps_ms(100, 13, 0.1),
@@ -74,7 +74,7 @@ TIMES_MS = {
     "failing-60.txt": failing_ms(60, 15, 0.1),
     "more-failing-50.txt": failing_ms(50, 16, 0.4),
     "mostly-failing-40.txt": failing_ms(40, 17, 0.8),
-    "once-failing-10.txt": [*plain_ms(9, 18), math.inf],
+    "once-failing-10.txt": [*elections_ms(9, 18), math.inf],
     "all-failing-5.txt": [math.inf] * 5,
     "constant-5.txt": [2000] * 5,
     "equal-mean-3.txt": [990, 1005, 1020],
@@ -84,13 +84,15 @@ TIMES_MS = {
 }
 
 SERIES_MS = {
-    "step": [plain_ms(40 + 5 * i, i, 1.0 if i < 4 else 1.2) for i in range(8)],
+    "step": [elections_ms(40 + 5 * i, i, 1.0 if i < 4 else 1.2) for i in range(8)],
     "time-step-missed": time_step(1.27),
     "time-step-found": time_step(1.272),
-    "up-and-down": [plain_ms(40, 30 + i, 1.3 if 3 <= i < 6 else 1.0) for i in range(9)],
-    "drift": [plain_ms(60, 40 + i, 1 + 0.05 * i) for i in range(10)],
-    "two-steps": [plain_ms(60, 50 + i, 1 + 0.2 * (i // 3)) for i in range(9)],
-    "noise": [plain_ms(60, 60 + i, x) for i, x in enumerate((1, 1.1, 0.95, 1.08, 0.97, 1.1, 1))],
+    "up-and-down": [elections_ms(40, 30 + i, 1.3 if 3 <= i < 6 else 1.0) for i in range(9)],
+    "drift": [elections_ms(60, 40 + i, 1 + 0.05 * i) for i in range(10)],
+    "two-steps": [elections_ms(60, 50 + i, 1 + 0.2 * (i // 3)) for i in range(9)],
+    "noise": [
+        elections_ms(60, 60 + i, x) for i, x in enumerate((1, 1.1, 0.95, 1.08, 0.97, 1.1, 1))
+    ],
     "tail-step-missed": slow_elections(47, 5000),
     "tail-step-found": slow_elections(48, 5000),
     "failures": [failing_ms(40, 80 + i, x) for i, x in enumerate((0, 0, 0.05, 0.6, 0.6, 1))],
@@ -133,9 +135,9 @@ def write_stalls(name, seed, timeout_ms):
 
 
 def write_failovers(name, seed, later_ms, burst):
-    """Write a file of `measure` in which each 20 rows begin with a burst of unplanned elections."""
+    """Write a `measure` file with a burst of unplanned elections at the start of every 20 rows."""
     lines = ["election_ms,failover_ms,followed_ms,unplanned"]
-    for row, time_ms in enumerate(plain_ms(60, seed)):
+    for row, time_ms in enumerate(elections_ms(60, seed)):
         lines.append(f"{time_ms},{time_ms},{time_ms + later_ms:.1f},{int(row % 20 < burst)}")
     Path(name).write_text(f"{MEASURE_HEADER}# fault: kill\n" + "\n".join(lines), "utf-8")
 
@@ -206,17 +208,17 @@ WRITERS = {
 }
 
 
-def prepared(words):
-    """Write the inputs that a command line names, and return its words without patterns."""
+def prepared(arguments):
+    """Write the inputs that a command line names, and return its expanded arguments."""
     expanded = []
-    for word in words:
-        if (series := word.removesuffix("/*")) in SERIES_MS:
+    for argument in arguments:
+        if (series := argument.removesuffix("/*")) in SERIES_MS:
             for version, times_ms in enumerate(SERIES_MS[series]):
                 expanded.append(f"{series}/{version}.txt")
                 write_times(expanded[-1], times_ms)
             continue
-        name = Path(word).parent.as_posix() if word.endswith(".out") else word
+        name = Path(argument).parent.as_posix() if argument.endswith(".out") else argument
         if name in WRITERS:
             WRITERS[name](name)
-        expanded.append(word)
+        expanded.append(argument)
     return expanded

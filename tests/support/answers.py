@@ -1,8 +1,8 @@
-"""Pins the figures and verdicts that commands give for small inputs.
+"""Pins the values and verdicts that commands give for small inputs.
 
-Each file in tests/data/answers has comments, command lines after "$ ", and one line for each figure
+Each file in tests/data/answers has comments, command lines after "$ ", and one line for each value
 of the last command. Null is left out. The commands can name the inputs in answer_inputs.py. To add
-a case, write its comment and its commands. Then renew all files, and read their diff:
+a case, write its comment and its commands. Then update all files, and read their diff:
 
     RAFTFAST_REWRITE=1 pytest -k pinned_answers
 """
@@ -31,7 +31,7 @@ _LEFT_OUT = {"raftfast", "read", "notes", "source", "date", "subject", "digest",
 _SENTENCES = {"words", "problem", "extra"}
 """Only the numbers in these sentences are pinned."""
 _LABELS = ("benchmark", "scenario", "name", "metric", "threshold", "index", "point")
-"""The fields that identify an item of a list. They appear in the paths of its figures."""
+"""The fields that identify an item of a list. They appear in the paths of its values."""
 _NUMBER = re.compile(r"(?<![\w.])[-+]?\d[\d,]*(?:\.\d+)?(?:e[-+]?\d+)?")
 
 
@@ -42,21 +42,21 @@ def cases(command):
 
 
 def assert_pinned(path):
-    """Run a case in the current folder, and compare its figures with the stored figures."""
+    """Run a case in the current folder, and compare its values with the stored values."""
     lines = path.read_text("utf-8").splitlines()
     head = [line for line in lines if line.startswith(("#", "$ "))]
-    figures = answer_of([line[2:] for line in head if line.startswith("$ ")])
+    values = output_values([line[2:] for line in head if line.startswith("$ ")])
     stored = stored_figures(path)
     if os.environ.get("RAFTFAST_REWRITE"):
-        # Keep the stored digits of an equal figure, so that the diff shows only real changes.
-        kept = {name: old for name, old in stored.items() if _is_close(figures.get(name), old)}
-        body = [f"{name} = {json.dumps(kept.get(name, new))}" for name, new in figures.items()]
+        # Keep the stored digits of an equal value, so that the diff shows only real changes.
+        kept = {name: old for name, old in stored.items() if _is_close(values.get(name), old)}
+        body = [f"{name} = {json.dumps(kept.get(name, new))}" for name, new in values.items()]
         path.write_text("\n".join([*head, "", *body, ""]), "utf-8")
         return
     differences = {
-        name: (stored.get(name), figures.get(name))
-        for name in stored | figures
-        if not _is_close(figures.get(name), stored.get(name))
+        name: (stored.get(name), values.get(name))
+        for name in stored | values
+        if not _is_close(values.get(name), stored.get(name))
     }
     assert not differences
 
@@ -75,21 +75,21 @@ def _is_close(value, stored):
     return value == stored
 
 
-def answer_of(commands):
-    """Run the commands, and return the exit code and the figures of the last command."""
+def output_values(commands):
+    """Run the commands, and return the exit code and the values of the last command."""
     *preparations, last = (answer_inputs.prepared(shlex.split(line)[1:]) for line in commands)
-    for words in preparations:
-        done = raftfast(*words, cwd=Path.cwd())
+    for arguments in preparations:
+        done = raftfast(*arguments, cwd=Path.cwd())
         assert done.returncode in (0, 3), done.stderr
     done = raftfast(*last, "--format=json", cwd=Path.cwd())
     assert done.stdout, done.stderr
-    answer = json.loads(done.stdout)
+    output = json.loads(done.stdout)
     if last[0] == "check":
-        answer = _of_check(answer, raftfast(*last, "--format=csv", cwd=Path.cwd()).stdout)
-    return {"exit code": done.returncode, **dict(_figures(answer, ""))}
+        output = _with_csv_verdicts(output, raftfast(*last, "--format=csv", cwd=Path.cwd()).stdout)
+    return {"exit code": done.returncode, **dict(_values(output, ""))}
 
 
-def _of_check(charted, csv_text):
+def _with_csv_verdicts(charted, csv_text):
     """The JSON of `check` is made for charts, so its verdicts are taken from the CSV."""
     results = []
     for row in csv.DictReader(io.StringIO(csv_text)):
@@ -109,17 +109,17 @@ def _number(text):
     return text
 
 
-def _figures(value, path):
-    """Yield the path and the value of each figure in a JSON value."""
+def _values(value, path):
+    """Yield the path and the value of each leaf in a JSON document."""
     if isinstance(value, dict):
         for name, part in value.items():
             if name in _SENTENCES:
                 numbers = [_number(text) for text in _NUMBER.findall(str(part))]
-                yield from _figures(numbers, f"{path}.{name}")
+                yield from _values(numbers, f"{path}.{name}")
             elif name not in _LEFT_OUT:
-                yield from _figures(part, f"{path}.{name}".lstrip("."))
+                yield from _values(part, f"{path}.{name}".lstrip("."))
     elif isinstance(value, list) and any(isinstance(item, dict | list) for item in value):
-        yield from _figures_of_items(value, path)
+        yield from _item_values(value, path)
     elif isinstance(value, list):
         if any(item is not None for item in value):
             yield path, [_rounded(item) for item in value]
@@ -127,15 +127,15 @@ def _figures(value, path):
         yield path, _rounded(value)
 
 
-def _figures_of_items(items, path):
+def _item_values(items, path):
     labels = [_label(item) for item in items]
     has_labels = all(labels) and len(set(labels)) == len(labels)
     for place, item in enumerate(items):
         if has_labels:
             rest = {name: part for name, part in item.items() if name not in _LABELS}
-            yield from _figures(rest, f"{path}[{labels[place]}]")
+            yield from _values(rest, f"{path}[{labels[place]}]")
         else:
-            yield from _figures(item, f"{path}[{place}]")
+            yield from _values(item, f"{path}[{place}]")
 
 
 def _label(item):

@@ -58,7 +58,7 @@ def run(
     kill_leader_every_s: float | None = None,
     seed: int = 1,
 ) -> tuple[dict[str, Any], list[str]]:
-    """What `live` returns, and the lines it wrote."""
+    """Return the result of `live`, and the lines that it wrote."""
     lines: list[str] = []
     result = live(scenario, duration_s, kill_leader_every_s, lines.append, seed=seed, engine=engine)
     assert all(LINE.match(line) for line in lines)
@@ -76,9 +76,9 @@ def at_ms(line: str) -> int:
     return round((int(hours) * 60 + int(minutes)) * 60_000 + float(seconds) * 1000)
 
 
-def when(lines: list[str], words: str) -> list[int]:
-    return [at_ms(line) for line in lines if words in line]
+def when(lines: list[str], fragment: str) -> list[int]:
+    return [at_ms(line) for line in lines if fragment in line]
 
 
-def said(lines: list[str], words: str) -> int:
-    return sum(words in line for line in lines)
+def said(lines: list[str], fragment: str) -> int:
+    return sum(fragment in line for line in lines)

@@ -1,4 +1,4 @@
-"""Columns of trials, as an engine would write them, for the tests of what reads them."""
+"""Columns of trials, as an engine would write them, for testing the code that reads them."""
 
 from __future__ import annotations
 
@@ -28,12 +28,15 @@ _KINDS: dict[str, Callable[[np.random.Generator, int], np.ndarray]] = {
     "weeks": lambda rng, n: 2**51 - rng.integers(1, 3, n),
     "top": lambda rng, n: TOP - rng.integers(0, 2, n),
 }
-"""Values of a column, drawn: whole numbers from -1 to TOP."""
+"""Functions that draw a column's values, which are integers from -1 to TOP."""
 
 
 def draw(kinds: list[str], seed: int, count: int, share: float, again: float = 0.0) -> np.ndarray:
-    """int64 of COLUMNS x count: each column of its kind, a share of the trials censored, and in a
-    share of the first trials, `again`, the unavailable time that of the election."""
+    """Return an int64 array of COLUMNS x count, with each column drawn according to its kind.
+
+    `share` is the fraction of censored trials. `again` is the fraction of trials, at the start,
+    whose unavailable time equals the election time.
+    """
     rng = np.random.default_rng(seed)
     rows = [np.minimum(_KINDS[kind](rng, count).astype(np.int64), TOP) for kind in kinds]
     values = np.array(rows)
@@ -46,7 +49,7 @@ def draw(kinds: list[str], seed: int, count: int, share: float, again: float = 0
 def columns(
     most: int = 400, shares: tuple[float, ...] = (0.0, 0.3, 1.0)
 ) -> st.SearchStrategy[np.ndarray]:
-    """Columns of up to so many trials, of all kinds, of which such a share is censored."""
+    """Draw columns of all kinds, with a bounded number of trials of which some may be censored."""
     kind = st.sampled_from(sorted(_KINDS))
     kinds = st.lists(kind, min_size=len(COLUMNS), max_size=len(COLUMNS))
     seeds = st.integers(0, 2**32 - 1)
@@ -55,7 +58,7 @@ def columns(
 
 
 def samples(values: np.ndarray) -> dict[str, np.ndarray]:
-    """What `Result.samples` says of such columns: float64, times in ms, nan if missing."""
+    """Convert columns to the form of `Result.samples`: float64, times in ms, nan if missing."""
     found = {}
     for name, row in zip(COLUMNS, values, strict=True):
         sample = np.where(row < 0, np.nan, row.astype(np.float64))

@@ -1,4 +1,4 @@
-"""The command line, in this process or in one of its own."""
+"""Runs the command line, in this process or in a subprocess."""
 
 from __future__ import annotations
 
@@ -27,15 +27,14 @@ _ADVICE = re.compile(r"raftfast: this is the interpreted backend.*\r?\n")
 
 
 def environment(changes: Mapping[str, str] = _NOTHING) -> dict[str, str]:
-    """The environment of this process without variables that change the output, then `changes`."""
+    """Return the environment without the variables that change the output, plus `changes`."""
     env = {key: value for key, value in os.environ.items() if key not in _UNSET}
     path = os.pathsep.join(filter(None, [str(ROOT), env.get("PYTHONPATH")]))
     return {**env, "PYTHONPATH": path, "PYTHONUTF8": "1", **changes}
 
 
 def in_own_process(test):
-    """Run a test that sends itself a signal in a new interpreter, where no other test can get
-    it."""
+    """Run a test in a new interpreter, so that its signals cannot reach other tests."""
 
     def run_alone():
         code = f"from {test.__module__} import {test.__name__} as test; test.__wrapped__()"
@@ -57,7 +56,7 @@ def raftfast(
     """The exit code and the output of `raftfast ARGUMENTS`.
 
     It runs in this process, which saves 0.5 s of imports, unless `env` changes the environment. On
-    stderr, the advice to install the compiled backend is left out unless `env` asks for the other.
+    stderr, the advice to install the compiled backend is left out unless `env` selects pure Python.
     """
     if sys.platform == "win32" and arguments[:1] == ("measure",) and "--help" not in arguments:
         import pytest

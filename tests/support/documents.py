@@ -33,7 +33,7 @@ class Session:
         self.python = code.InteractiveConsole({"__name__": "docs"})
 
     def renew(self, block: re.Match[str]) -> str:
-        """The block with the output that its commands have now."""
+        """Return the block with the current output of its commands."""
         name, language, body = block.groups()
         if name:
             Path(name).write_text(body, encoding="utf-8")
@@ -42,20 +42,20 @@ class Session:
         elif language == "sh":
             for line in re.split(r"\n| && ", body.replace("\\\n", "")):
                 if line.startswith("raftfast ") and "://" not in line:
-                    words = shlex.split(line, comments=True)[1:]
-                    files = ([*map(str, SAMPLE.glob(x))] if x[0] == "*" else [x] for x in words)
+                    arguments = shlex.split(line, comments=True)[1:]
+                    files = ([*map(str, SAMPLE.glob(x))] if x[0] == "*" else [x] for x in arguments)
                     with pytest.MonkeyPatch.context() as patch:
-                        if "--plot" not in words:  # Nothing compares the figures.
+                        if "--plot" not in arguments:  # The output is not compared.
                             roughen(patch)
                         done = run(*chain(*files), cwd=Path())
                     assert done.returncode == 0, (line, done.stderr)
         elif language in ("console", "pycon"):
             _, *parts = INPUT.split(body)
-            renewed = "".join(
+            updated = "".join(
                 typed + shown(self.output_of(typed), output)
                 for typed, output in zip(parts[::2], parts[1::2], strict=True)
             )
-            return block[0].replace(body, renewed)
+            return block[0].replace(body, updated)
         return block[0]
 
     def output_of(self, typed: str) -> str:
@@ -73,7 +73,7 @@ class Session:
 def _output_of_command(line: str) -> str:
     output, (command, _, filters) = "", line.partition(" | ")
     if command.startswith("raftfast "):
-        # In this process, which saves 0.3 s of imports.
+        # Run it in this process, which saves 0.3 s of imports.
         command, is_redirected, rest = command.partition(" > ")
         done = run(*shlex.split(command)[1:], cwd=Path())
         if is_redirected:  # The shell gets a stand-in with the same output and exit code.
@@ -99,7 +99,7 @@ def _output_of_command(line: str) -> str:
 
 
 def shown(output: str, before: str) -> str:
-    """The output, shortened where it was, and with the old times if nothing else changed."""
+    """Return the output, abridged like `before`. Lines that differ only in timings are kept."""
     parts, old = output.rstrip().split("\n\n"), before.rstrip().split("\n\n")
     if "..." in old:
         head, tail = old.index("..."), len(old) - old.index("...") - 1

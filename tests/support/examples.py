@@ -1,7 +1,7 @@
 """How many random examples the tests try, and from which seeds.
 
 RAFTFAST_TEST_FACTOR multiplies every count, and RAFTFAST_TEST_SEED selects other examples. By
-default, every run tries the same examples, or a change would be blamed for a rare failure.
+default, every run tries the same examples, so that no change is blamed for a rare failure.
 """
 
 import os

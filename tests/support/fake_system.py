@@ -1,4 +1,4 @@
-"""A system file for fake_server.py, and the processes that it leaves."""
+"""A system file for fake_server.py, and the processes that it leaves behind."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ SERVER = Path(__file__).with_name("fake_server.py")
 
 
 def write_system(folder, name="fake.toml", **keys):
-    """Every server has `folder` among its arguments, by which `servers_of` finds it."""
+    """Write a system file. Each server gets `folder` as an argument, so `servers_of` finds it."""
     table = {
         "command": f"{{python}} -S {SERVER} {{id}} {{delay_ms}} {{habit}} {{here}}",
         "leads": "became leader",
@@ -27,11 +27,11 @@ def write_system(folder, name="fake.toml", **keys):
 
 
 def servers_of(folder):
-    """The ids of the living processes that `write_system(folder)` has started."""
+    """The ids of the running processes that `write_system(folder)` has started."""
     found = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         with suppress(OSError):
-            words = path.read_bytes().decode(errors="replace").split("\0")
-            if str(SERVER) in words and str(folder) in words:
+            arguments = path.read_bytes().decode(errors="replace").split("\0")
+            if str(SERVER) in arguments and str(folder) in arguments:
                 found.append(int(path.parent.name))
     return found

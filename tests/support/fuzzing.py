@@ -59,8 +59,10 @@ _TOKEN = re.compile(rb'"[^"\n]*"|[-+.\w]+|[^\s\w]')
 
 @dataclass(frozen=True)
 class Ended:
-    """The result of a command. `code` is the exit code or minus the signal, `memory` the peak in
-    bytes."""
+    """The result of a command.
+
+    `code` is the exit code or the negated signal number, and `memory` is the peak in bytes.
+    """
 
     code: int
     stdout: str
@@ -69,7 +71,7 @@ class Ended:
 
     @property
     def problem(self) -> str | None:
-        """What is wrong with this result, whatever the command read; None if nothing is."""
+        """Return a problem that no input could justify, or None."""
         lines = without_advice(self.stderr).splitlines()
         if self.code in (-signal.SIGXCPU, -signal.SIGALRM):
             return f"took more than {SECONDS} s of CPU time, or hung"
@@ -104,20 +106,22 @@ def fuzz(path: Path, content: str | bytes, *arguments: str, count: int = 3) -> N
     """
     if isinstance(content, str):
         content = content.encode()
-    words = [word.replace("{}", str(path)) for word in arguments]
+    command_line = [word.replace("{}", str(path)) for word in arguments]
     path.write_bytes(content)
-    ended = raftfast(*words, cwd=path.parent)
+    ended = raftfast(*command_line, cwd=path.parent)
     assert ended.code in {0, 3}, ended  # The original file must be valid.
     failures = []
     for number in seeds(count):
         changed = mutated(content, random.Random(f"{path.name} {number}"))
         path.write_bytes(changed)
-        ended = raftfast(*words, cwd=path.parent)
+        ended = raftfast(*command_line, cwd=path.parent)
         if ended.problem:
             kept = path.with_name(f"{number}-{path.name}")
             kept.write_bytes(changed)
             failures.append(f"{kept}: {ended.problem}: {ended.stderr[-200:]!r}")
-    assert not failures, f"{len(failures)} of raftfast {' '.join(words)}\n" + "\n".join(failures)
+    assert not failures, f"{len(failures)} of raftfast {' '.join(command_line)}\n" + "\n".join(
+        failures
+    )
 
 
 def mutated(data: bytes, rng: random.Random) -> bytes:
@@ -194,7 +198,7 @@ _MUTATIONS: tuple[Callable[[bytes, random.Random], bytes], ...] = (
 
 @functools.cache
 def _server() -> subprocess.Popen[str]:
-    """A process that answers each line, [folder, argument, ...], with an Ended, as JSON."""
+    """Start a process that responds to each line [folder, argument, ...] with an Ended in JSON."""
     server = subprocess.Popen(
         [sys.executable, "-m", "tests.support.fuzzing"],
         stdin=subprocess.PIPE,

@@ -1,7 +1,7 @@
 """Inputs of `raftfast check` that depend on one number.
 
-Each function writes its files into the current folder, and returns the words that name the old side
-and the words that name the new side.
+Each function writes its files into the current folder, and returns the arguments for the old side
+and the arguments for the new side.
 """
 
 import math
@@ -28,7 +28,7 @@ def loss(share):
 
 
 def censored(factor):
-    """A few of the baseline's trials reach their limit."""
+    """A few of the baseline's trials reach the time limit."""
     scenario = f"{PAPER} -p limit_ms=300"
     return scenario, f"{scenario} -p scale={factor}"
 
@@ -43,13 +43,13 @@ def site_loss(latency_ms):
 
 
 def longer_trial(duration_ms):
-    """The same outage is a smaller share of a longer trial."""
+    """The same outage is a smaller fraction of a longer trial."""
     scenario = "paper -n 200 -p kind=leader-crash -p stop.on=duration"
     return f"{scenario} -p duration_ms=2000", f"{scenario} -p duration_ms={duration_ms}"
 
 
 def false_alarms(share):
-    """Lost heartbeats cause rare changes of leader."""
+    """Lost heartbeats cause rare leader changes."""
     scenario = "paper -n 200 -p kind=steady -p duration_ms=1000"
     return f"{scenario} -p loss=0.05", f"{scenario} -p loss={share}"
 
@@ -111,7 +111,7 @@ def failures(count):
 
 
 def stalls(count):
-    """In the baseline, 30 of 100 stalls cost the leadership."""
+    """In the baseline, 30 of 100 stalls depose the leader."""
     for name, changes in ("old.csv", 30), ("new.csv", count):
         rows = "".join(f"500,{changed:d}\n" for changed in _spread_evenly(changes).tolist())
         facts = "# fault: pause\n# stall_ms: 500..500\n"
@@ -162,7 +162,7 @@ def runs(factor):
 
 
 def many_runs(factor):
-    """The sides have different sizes, and the fastest run of each is a fluke."""
+    """The sides have different sizes, and the fastest run of each is an outlier."""
     return _folder("old", np.linspace(1, 1.3, 16)), _folder("new", factor * np.linspace(1, 1.3, 9))
 
 

@@ -1,6 +1,8 @@
-"""What readers are told of each key of a scenario, all of it from raftfast/scenarios/schema.py: the
-preset "default", and the tables of docs/reference/scenarios.md. test_docs.py compares and renews
-both."""
+"""Generates the documentation of scenario keys from raftfast/scenarios/schema.py.
+
+It consists of the preset "default" and the tables in docs/reference/scenarios.md. test_docs.py
+compares and updates both.
+"""
 
 from __future__ import annotations
 
@@ -29,18 +31,18 @@ _USUAL = "1e9 milliseconds"
 _MARKUP = re.compile(r"\[([^]`]+)\]\([^)]+\)|`")
 _WIDTH, _COLUMN = 100, 29
 _LEFT_OUT = ("stop.limit_ms",)
-"""Keys whose default depends on others: to give it would not be the same."""
+"""Keys whose default depends on other keys, so that stating it would change the scenario."""
 
 
 class Entry(NamedTuple):
-    """A key for readers: its default in TOML, "" if it is unset, and its effect in Markdown."""
+    """A documented key: its default in TOML, "" if it is unset, and its effect in Markdown."""
 
     default: str
     effect: str
 
 
 def entries(table: str) -> dict[str, Entry]:
-    """Return the keys of a table, or of those in a list of tables, in the order for readers."""
+    """Return the keys of a table or of a list of tables, in the order of the documentation."""
     struct = {**TABLES, **RECORDS}[table]
     defaults = {field.encode_name: field.default for field in fields(struct)}
     scenario = resolve(())
@@ -49,22 +51,22 @@ def entries(table: str) -> dict[str, Entry]:
         key = dotted(table, name)
         shape = KEYS[key] if key in KEYS else RECORD_KEYS[table][name]
         value = written_value(scenario, key) if key in KEYS else defaults[name]
-        words = text.split()
+        parts = text.split()
         choices = _CHOICE.findall(shape.expected.partition("such as")[0])
         if others := [choice for choice in choices if choice not in text]:
-            words.append("Values:" if others == choices else "Other values:")
-            words.append(", ".join(f"`{choice}`" for choice in others) + ".")
+            parts.append("Values:" if others == choices else "Other values:")
+            parts.append(", ".join(f"`{choice}`" for choice in others) + ".")
         if (limits := _LIMITS.fullmatch(shape.expected)) and limits[2] != _USUAL:
             low = "Up" if name.endswith("_ms") else f"From {limits[1]}"
-            words.append(f"{low} to {limits[2]}.")
+            parts.append(f"{low} to {limits[2]}.")
         if key in NEEDS and table != "clients":  # All of these need its first key.
             other, (first, *more) = NEEDS[key]
             ways = [f"{other} = {inline(first)}", *map(inline, more)]
-            words.append(f"Only with {joined([f'`{way}`' for way in ways], 'or')}.")
+            parts.append(f"Only with {joined([f'`{way}`' for way in ways], 'or')}.")
         if table in RECORDS and shape.needed:
-            words.append("Required.")
+            parts.append("Required.")
         is_unset = value is None or value is NODEFAULT or value == ()
-        found[name] = Entry("" if is_unset else _in_toml(value), " ".join(words))
+        found[name] = Entry("" if is_unset else _in_toml(value), " ".join(parts))
     return found
 
 
@@ -83,7 +85,7 @@ def default_file() -> str:
 
 
 def _table(table: str) -> list[str]:
-    """Return the lines of a table, in comments if a scenario has none by default."""
+    """Return the lines of a table, commented out if a scenario lacks the table by default."""
     is_list = table in RECORDS
     start = "# " if is_list or table == "node.persist" else ""
     lines = [f"{start}[[{table}]]" if is_list else f"\n{start}[{table}]"] if table else []
@@ -97,7 +99,7 @@ def _table(table: str) -> list[str]:
             value = '"default"'
         effect = _MARKUP.sub(r"\1", entry.effect)
         line = f"{'' if is_set else '# '}{name} = {value}"
-        for words in wrap(effect, _WIDTH - _COLUMN - 2, break_on_hyphens=False):
-            lines.append(f"{line:{_COLUMN - 1}} # {words}")
+        for comment in wrap(effect, _WIDTH - _COLUMN - 2, break_on_hyphens=False):
+            lines.append(f"{line:{_COLUMN - 1}} # {comment}")
             line = ""
     return lines

@@ -1,4 +1,4 @@
-"""Elections with a known distribution, and how often checks and histories err on them."""
+"""Elections with a known distribution, and the error rates of checks and histories on them."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def measure(rng, shape, size, factor=1.0):
 
 
 def breaches(shape, sizes, factor, pairs):
-    """The share of pairs that breach each default threshold, and "any" of them."""
+    """The fraction of pairs that breach each default threshold, and "any" of them."""
     rng, counts = np.random.default_rng(sizes), Counter(any=0)
     for _ in range(pairs):
         before, after = measure(rng, shape, sizes[0]), measure(rng, shape, sizes[1], factor)
@@ -85,7 +85,7 @@ REGRESSIONS = {
 
 
 def caught(regression, size, checks, limits=()):
-    """The share of checks that fail if the function `regression` changes the new times."""
+    """The fraction of checks that fail if the function `regression` changes the new times."""
     rng, failed = np.random.default_rng(size), 0
     checklist = Checklist("", (), read_measured(dict(limits), None))
     for _ in range(checks):
@@ -96,12 +96,11 @@ def caught(regression, size, checks, limits=()):
 
 
 def caught_by_ranks(shape, size, factor, items, checks):
-    """The shares of checks that catch a slowdown in one of several items, with and without the
-    exact rank test."""
+    """The power to catch a slowdown in one of several items, with and without the rank test."""
     rng = np.random.default_rng(size)
     failed = [0, 0]
     for _ in range(checks):
-        old, new = (measure(rng, shape, size, own_factor)[""] for own_factor in (1, factor))
+        old, new = (measure(rng, shape, size, side_factor)[""] for side_factor in (1, factor))
         ranked = evaluate_measured("", for_measured({}, old, new), {}, [old, new])
         unranked = [replace(result, rank_p=None) for result in ranked]
         values = CheckedElections("", [], "", new, old).plain_values()
@@ -114,7 +113,7 @@ def caught_by_ranks(shape, size, factor, items, checks):
 
 
 def caught_simulated(limits, factor, trials, checks):
-    """For each limit alone, the share of checks that fail if timers are `factor` times as long."""
+    """For each threshold, the fraction of checks that fail with timers `factor` times as long."""
     failed = Counter()
     for seed in range(checks):
         sides = []
@@ -134,7 +133,7 @@ def caught_simulated(limits, factor, trials, checks):
 
 
 def false_steps(shape, sizes, runs, series):
-    """The share of unchanged histories with a step. The runs take turns with the `sizes`."""
+    """The fraction of unchanged histories with a step. The runs cycle through `sizes`."""
     rng, found = np.random.default_rng([runs, *sizes]), 0
     for _ in range(series):
         each = (measure(rng, shape, sizes[i % len(sizes)]) for i in range(runs))
@@ -148,7 +147,10 @@ def worst(shares):
 
 
 def steps_found(factor, noise, series):
-    """The share of histories with a step within one run of the true one, or with any if none is."""
+    """The fraction of histories with a step within one run of the true step.
+
+    If there is no true step, any step counts.
+    """
     rng, found = np.random.default_rng(1), 0
     for _ in range(series):
         at = rng.integers(5, 36)

@@ -1,7 +1,7 @@
 """Pairs of samples whose true differences are known, and the coverage of the intervals.
 
-validation/intervals.py draws thousands of each, tests/statistics/test_coverage.py as many as a test
-may.
+validation/intervals.py draws thousands of each pair, and tests/statistics/test_coverage.py draws as
+many as a test has time for.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ Values = np.ndarray
 
 
 def two_humps(second: float) -> Callable[[Values], Values]:
-    """Elections around 150 ms, a share of them a timeout later, with nothing in between."""
+    """Elections around 150 ms, a fraction of them a timeout later, with nothing in between."""
 
     def values(scores: Values) -> Values:
         share = ndtr(scores)
@@ -56,7 +56,7 @@ class KnownDistribution:
         return np.ceil(values / self.tick) * self.tick if self.tick else values
 
     def draw(self, rng: np.random.Generator, size: int, factor: float, pairing: float | None):
-        """(reference, other): normal scores correlated by `pairing`, independent where None."""
+        """Return (reference, other), correlated by `pairing`, or independent if it is None."""
         first, second = rng.standard_normal((2, size))
         if pairing is not None:
             second = pairing * first + np.sqrt(1 - pairing**2) * second
@@ -102,7 +102,7 @@ DISTRIBUTIONS = {
 def intervals(
     distribution: KnownDistribution, pair: tuple[Values, Values], factor: float, *, paired: bool
 ) -> Iterator[tuple[str, float, Difference, tuple[float | None, float | None]]]:
-    """(metric, its true value, what was found, the interval that should contain it)."""
+    """Yield each metric, its true value, its estimate and the interval that should cover it."""
     cut = np.isfinite(distribution.limit)
     whole = [np.where(np.isnan(values), distribution.limit, values) for values in pair]
     means = [true_mean(distribution, x) for x in (1.0, factor)]
@@ -147,8 +147,8 @@ class Coverage:
     open_ended: int = 0
     widths: list[float] = field(default_factory=list)
 
-    def add(self, truth: float, ends: tuple[float | None, float | None]) -> None:
-        low, high = ends
+    def add(self, truth: float, interval: tuple[float | None, float | None]) -> None:
+        low, high = interval
         slack = 1e-9 * max(1.0, abs(truth))
         self.total += 1
         self.too_high += low is not None and low > truth + slack
@@ -177,10 +177,10 @@ def coverage_of(
     results: dict[str, Coverage] = {}
     for _ in range(repetitions):
         pair = distribution.draw(rng, size, factor, pairing)
-        for name, truth, found, ends in intervals(
+        for name, truth, found, interval in intervals(
             distribution, pair, factor, paired=pairing is not None
         ):
-            results.setdefault(name, Coverage()).add(truth, ends)
+            results.setdefault(name, Coverage()).add(truth, interval)
             assert agree(found), (distribution.name, name, found)
     return results
 

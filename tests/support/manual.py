@@ -38,8 +38,8 @@ def _summary(value: object) -> str:
 def _call(name: str, function: object) -> str:
     """A signature without its types."""
     parameters = inspect.signature(function).parameters.values()
-    plain = [x.replace(annotation=x.empty) for x in parameters if x.name not in ("self", "cls")]
-    return f"{name}{inspect.Signature(plain)}"
+    untyped = [x.replace(annotation=x.empty) for x in parameters if x.name not in ("self", "cls")]
+    return f"{name}{inspect.Signature(untyped)}"
 
 
 def _members(kind: type) -> list[str]:

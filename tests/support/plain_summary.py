@@ -1,4 +1,4 @@
-"""The summary of a run from whole columns: slow, but plain enough to check the fast ones by."""
+"""A slow, simple summary of a run from whole columns, as a reference for the fast summaries."""
 
 import math
 

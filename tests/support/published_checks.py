@@ -89,8 +89,7 @@ class Case:
     trials: int = MILLION
 
     def samples(self, share: float = 1) -> Samples:
-        """Run a share of the trials and return their columns. Raises AssertionError for a safety
-        violation."""
+        """Return the columns of a fraction of the trials. Asserts that they are safe."""
         result = run(Scenario.from_dict(self.tables), round(share * self.trials), seed=SEED)
         assert result.violations == 0
         return result.samples
@@ -104,7 +103,7 @@ def mean(column: str) -> Callable[[Samples], Measured]:
 def share(
     column: str, predicate: Callable[[np.ndarray], np.ndarray]
 ) -> Callable[[Samples], Measured]:
-    """The share of trials whose value in a column satisfies `predicate`."""
+    """The fraction of trials whose value in a column satisfies `predicate`."""
     return lambda samples: _mean(predicate(samples[column]).astype(float))
 
 
@@ -131,7 +130,7 @@ def _mean(values: np.ndarray) -> Measured:
 def times(
     column: str, published: Mapping[str, float], limits: Mapping[str, float]
 ) -> tuple[Check, ...]:
-    """Checks of a mean and quantiles with limits in percent; those without are only shown."""
+    """Checks of a mean and quantiles with limits in percent; others are only shown."""
     return tuple(
         Check(
             f"{name} ms",

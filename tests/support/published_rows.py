@@ -199,7 +199,7 @@ NEEDLESS = tuple(
         {
             "cluster": {"nodes": 2},
             "timeouts": {"election_ms": timeout_ms, "heartbeat_ms": heartbeat_ms},
-            # The leader refuses the pre-votes, so that the cluster stays as it is.
+            # The leader denies the pre-votes, so that the cluster stays as it is.
             "protocol": {"pre_vote": "on"},
             "network": {"latency_ms": {"lognormal": [median_ms, sigma]}, "loss": loss},
             "scenario": {"kind": "steady"},

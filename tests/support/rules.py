@@ -13,7 +13,7 @@ class Empty(Rules):
     pass
 
 
-# Built-in options, written again as rules.
+# Built-in options, reimplemented as rules.
 
 
 class TieBreak(Rules):
@@ -36,8 +36,8 @@ class WaitForAll(Rules):
 
 class WaitForHigher(Rules):
     def on_response(self, me, response):
-        own = me.priorities[me.id]
-        higher = {voter for voter, priority in enumerate(me.priorities) if priority > own}
+        my_priority = me.priorities[me.id]
+        higher = {voter for voter, priority in enumerate(me.priorities) if priority > my_priority}
         if higher & me.refused:
             me.give_up()
         elif higher - me.granted:
@@ -88,7 +88,7 @@ class DecayingTarget(Rules):
 
 
 class PriorityVeto(Rules):
-    """A voter refuses every candidate of a lower priority."""
+    """A voter denies every candidate of a lower priority."""
 
     def on_request(self, me, request):
         if me.priorities[request.sender] < me.priorities[me.id]:
@@ -96,7 +96,7 @@ class PriorityVeto(Rules):
 
 
 class VotersCheckTarget(DecayingTarget):
-    """Voters also demand their target. With the fix, each new term lowers the target."""
+    """Voters also enforce their target. With the fix, each new term lowers the target."""
 
     def __init__(self, is_fixed=0):
         self.is_fixed = is_fixed
@@ -175,11 +175,11 @@ class RandomActions(Rules):
         self.share = share
         self.longest_ms = longest_ms
 
-    def _act(self, me, own_action):
+    def _act(self, me, handler_action):
         set_timer = partial(me.set_timer, self.longest_ms * (0.01 + me.u))
         attach = partial(me.attach, me.u)
         digits = me.u
-        for action in (own_action, me.ignore, me.give_up, set_timer, attach):
+        for action in (handler_action, me.ignore, me.give_up, set_timer, attach):
             digits = digits * 100 % 1  # This is much faster than seeding a generator.
             if digits < self.share:
                 action()

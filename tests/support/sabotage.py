@@ -1,10 +1,10 @@
 """Sabotages every kind of input of `raftfast check`, and judges the exit codes.
 
-A cell is one combination of an input, a sabotage, limits and a flag. `demand` states what must
-happen in each cell, and why a cell is exempt. The other half checks that unchanged inputs pass.
+A cell is one combination of an input, a sabotage, thresholds and a flag. `demand` states what must
+happen in each cell, and why a cell is exempt. Further cells check that unchanged inputs pass.
 
-The whole product is too large to run. Every combination of a format, a layout and a sabotage is
-therefore dealt a size, limits and a flag, like cards. Another seed deals other hands.
+The whole product is too large to run. Each combination of a format, a layout and a sabotage
+therefore gets a random size, thresholds and flag, which depend on the seed.
 """
 
 import contextlib
@@ -59,19 +59,19 @@ class Cell(NamedTuple):
         return " | ".join([*parts, self.flag or "no flag"])
 
 
-class Answer(NamedTuple):
+class Outcome(NamedTuple):
     code: int
     text: str
 
 
-def raftfast(*words):
+def raftfast(*arguments):
     output = io.StringIO()
     with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
         try:
-            code = raftfast_main(list(words))
+            code = raftfast_main(list(arguments))
         except Exception as error:  # A traceback is a miss like any other.
-            return Answer(99, repr(error))
-    return Answer(code, output.getvalue())
+            return Outcome(99, repr(error))
+    return Outcome(code, output.getvalue())
 
 
 # What must happen
@@ -116,7 +116,7 @@ def demand_if_slow(cell):
         return {PASSED, BREACHED, INCOMPLETE}, "half of the values contradict the others"
     if is_one_unlimited_time(cell) and not is_strict:
         return {PASSED}, "one election may triple by chance, and no limit of the user applies"
-    if reason := why_not_plain(cell):
+    if reason := why_not_obvious(cell):
         return ({BREACHED, INCOMPLETE}, "") if is_strict else ({PASSED, BREACHED}, reason)
     return {BREACHED}, ""
 
@@ -128,7 +128,7 @@ def is_one_unlimited_time(cell):
 
 
 def has_baseline(cell):
-    """Absolute limits go without a baseline if they can, or its defaults would do their work."""
+    """Absolute thresholds run without a baseline if possible, so that no default applies."""
     needs_one = "gone" in cell.sabotage or cell.flag.startswith("--allow")
     return needs_one or cell.source == "stalls" or "absolute" not in cell.limits
 
@@ -139,13 +139,13 @@ def is_steady(cell):
 
 def has_contrary_value(cell):
     if cell.sabotage == "slow+old outlier":
-        # One value of a benchmark can breach an absolute limit, whatever the baseline holds.
+        # One value of a benchmark can breach an absolute threshold, whatever the baseline holds.
         return has_baseline(cell) and not (cell.family == "tools" and "absolute" in cell.limits)
     return cell.sabotage == "slow+fast"
 
 
 def why_unwatched(cell):
-    """Return why not even --strict can be asked to notice a slowdown."""
+    """Return why even --strict cannot be expected to notice a slowdown."""
     if cell.limits == "absolute on a count":
         return "without a baseline or a limit on a time, no time is too long"
     if cell.source == "late writes" and not has_baseline(cell):
@@ -159,7 +159,7 @@ def why_unwatched(cell):
     return ""
 
 
-def why_not_plain(cell):
+def why_not_obvious(cell):
     """Return why chance could explain a slowdown. Such a cell may pass, but not with --strict."""
     if cell.sabotage == "slow+fast run":
         return "a busy machine may slow three runs of four"
@@ -268,7 +268,7 @@ def write_side(cell, side, runs):
 
 
 def check_measured(cell, old_runs, new_runs):
-    """Run the commands of a cell in the current folder, and return the last answer."""
+    """Run the commands of a cell in the current folder, and return the last outcome."""
     old = write_side(cell, "old", old_runs)
     new = write_side(cell, "new", new_runs)
     reading = ["--per", "case"] if cell.family == "tables" and cell.has_many else []
@@ -292,8 +292,8 @@ def check_measured(cell, old_runs, new_runs):
 def committed(path):
     """Move a file into a new repository, and return the name by which a check finds it."""
     git = ["git", "-c", "user.name=A", "-c", "user.email=a@example.org"]
-    for words in ["init", "-q"], ["add", path], ["commit", "-qm", "Add the baseline"]:
-        subprocess.run([*git, *words], check=True, capture_output=True)
+    for arguments in ["init", "-q"], ["add", path], ["commit", "-qm", "Add the baseline"]:
+        subprocess.run([*git, *arguments], check=True, capture_output=True)
     Path(path).unlink()
     return f"HEAD:{path}"
 
@@ -307,7 +307,8 @@ def number_of_runs(cell):
 
 
 def run_sabotaged(cell, rng):
-    # The neighbours lie far apart, so that pooling hides the victim. They meet absolute limits.
+    # The neighbours lie far apart, so that pooling hides the victim. They meet the absolute
+    # thresholds.
     neighbours_ms = {"Append": 2.0, "Snapshot": 50.0 if "absolute" in cell.limits else 4000.0}
     pairs = []
     for _ in range(number_of_runs(cell)):
@@ -328,8 +329,8 @@ NOISES = {
     "split votes": lambda rng: rng.uniform(0.4, 0.55) + 0.8 * (rng.random() < 0.35),
     "long tail": lambda rng: 0.1 + 0.6 * rng.lognormvariate(0, 0.8),
 }
-"""Each function draws a time as a multiple of the usual time. All meet the absolute limits, and no
-time is so short that it would look like seconds."""
+"""Each function draws a time as a multiple of the usual time. All meet the absolute thresholds,
+and no time is so short that it would look like seconds."""
 
 
 def run_unchanged(cell, rng):
@@ -337,7 +338,7 @@ def run_unchanged(cell, rng):
     names = [VICTIM, "Append", "Snapshot"] if cell.has_many else [VICTIM]
 
     def run():
-        # Only folders are meant to bear the noise between runs.
+        # Only folders are meant to tolerate the noise between runs.
         machine = 1 + rng.expovariate(20) if cell.layout == "folder" else 1
         return {name: [VICTIM_MS * machine * draw(rng) for _ in range(cell.size)] for name in names}
 
@@ -347,7 +348,7 @@ def run_unchanged(cell, rng):
 
 
 def run_slightly_slower(cell, rng):
-    """Return the answer for a benchmark that is 3 % slower, which a folder must tolerate."""
+    """Return the outcome for a benchmark that is 3 % slower, which a folder must tolerate."""
     old_runs, new_runs = [], []
     for runs, factor in (old_runs, 1.0), (new_runs, 1.03):
         for _ in range(RUNS):
@@ -405,21 +406,21 @@ def run_simulated(cell, rng):
 # The cells
 
 
-def deck(rng, *axes):
-    """Yield the combinations of the axes in a random order, and start anew after the last one."""
-    cards = list(itertools.product(*axes))
+def shuffled_forever(rng, *axes):
+    """Yield the combinations of the axes in a random order, and reshuffle after the last one."""
+    combinations = list(itertools.product(*axes))
     while True:
-        rng.shuffle(cards)
-        yield from cards
+        rng.shuffle(combinations)
+        yield from combinations
 
 
-def dealt(rng, family, sources, layouts, sabotages, rounds):
-    """Yield measured cells. Each sabotage has its own deck, so it meets all limits and sizes."""
+def sampled_cells(rng, family, sources, layouts, sabotages, rounds):
+    """Yield measured cells. Each sabotage cycles through all thresholds and sizes."""
     for sabotage in sabotages:
-        cards = deck(rng, SIZES, MEASURED_LIMITS, FLAGS)
+        combinations = shuffled_forever(rng, SIZES, MEASURED_LIMITS, FLAGS)
         for source, layout, has_many in itertools.product(sources, layouts, (False, True)):
             if is_possible(Cell(family, source, layout, sabotage, 0, has_many, "", "")):
-                for size, limits, flag in itertools.islice(cards, rounds):
+                for size, limits, flag in itertools.islice(combinations, rounds):
                     cell = Cell(family, source, layout, sabotage, size, has_many, limits, flag)
                     yield cell._replace(size=TAIL_SIZE) if sabotage == "slow tail" else cell
 
@@ -427,14 +428,14 @@ def dealt(rng, family, sources, layouts, sabotages, rounds):
 def sabotaged_cells(rng, rounds):
     of_tools = [*SLOW, "slow tail", "failed", "crashed", "gone"]
     of_tables = [*SLOW, "slow tail", "no leader", "gone", "column gone"]
-    yield from dealt(rng, "tools", TOOLS, TOOL_LAYOUTS, of_tools, rounds)
-    yield from dealt(rng, "tables", TABLES, TABLE_LAYOUTS, of_tables, rounds)
+    yield from sampled_cells(rng, "tools", TOOLS, TOOL_LAYOUTS, of_tools, rounds)
+    yield from sampled_cells(rng, "tables", TABLES, TABLE_LAYOUTS, of_tables, rounds)
     for sabotage in "slow", "no leader":
-        cards = deck(rng, [*SIZES, 30, 200], ["", "", "--strict"])
+        combinations = shuffled_forever(rng, [*SIZES, 30, 200], ["", "", "--strict"])
         for source, limits in itertools.product(SCENARIOS, SIMULATED_LIMITS):
             if sabotage == "slow" and "without a fault" in source:
                 continue  # Nothing waits for a timeout.
-            for size, flag in itertools.islice(cards, rounds):
+            for size, flag in itertools.islice(combinations, rounds):
                 yield Cell("simulated", source, "saved", sabotage, size, False, limits, flag)
     yield Cell("simulated", SCENARIOS[0], "saved", "gone", 30, True, "default", "")
     for source in TOOLS:
@@ -444,20 +445,20 @@ def sabotaged_cells(rng, rounds):
 def unchanged_cells(rng, rounds):
     """Yield cells whose two sides differ only by noise. Their sabotage is the name of the noise."""
     flags = FLAGS[:3]
-    cards = deck(rng, SIZES, MEASURED_LIMITS, flags)
+    combinations = shuffled_forever(rng, SIZES, MEASURED_LIMITS, flags)
     for source, layout, has_many in itertools.product(TOOLS, TOOL_LAYOUTS, (False, True)):
         if is_possible(Cell("tools", source, layout, "", 0, has_many, "", "")):
-            for size, limits, flag in itertools.islice(cards, 2 * rounds):
+            for size, limits, flag in itertools.islice(combinations, 2 * rounds):
                 yield Cell("tools", source, layout, "code", size, has_many, limits, flag)
     for noise in "elections", "split votes", "long tail":
-        cards = deck(rng, SIZES, MEASURED_LIMITS, flags)
+        combinations = shuffled_forever(rng, SIZES, MEASURED_LIMITS, flags)
         sources = sorted(TABLES.keys() - {"two times"})
         for source, layout in itertools.product(sources, TABLE_LAYOUTS):
-            for size, limits, flag in itertools.islice(cards, 2 * rounds):
+            for size, limits, flag in itertools.islice(combinations, 2 * rounds):
                 yield Cell("tables", source, layout, noise, size, False, limits, flag)
-    cards = deck(rng, [*SIZES, 200])
+    combinations = shuffled_forever(rng, [*SIZES, 200])
     for source, limits in itertools.product(SCENARIOS, SIMULATED_LIMITS):
-        for (size,) in itertools.islice(cards, rounds):
+        for (size,) in itertools.islice(combinations, rounds):
             yield Cell("simulated", source, "saved", "another seed", size, False, limits, "")
 
 
@@ -469,21 +470,21 @@ def tolerated_cells():
 # Judging
 
 
-def miss_of(cell, answer):
-    """Return what is wrong with the answer for a sabotaged cell, or an empty string."""
+def miss_of(cell, outcome):
+    """Return what is wrong with the outcome for a sabotaged cell, or an empty string."""
     allowed, _ = demand(cell)
-    is_named = cell.source == "two times" and "no_writes_s" in answer.text
-    is_lenient = answer.code == PASSED and cell.flag == "--strict"
+    is_named = cell.source == "two times" and "no_writes_s" in outcome.text
+    is_lenient = outcome.code == PASSED and cell.flag == "--strict"
     if is_named and cell.sabotage != "gone" and not is_lenient:
         return ""  # The heading could be a rate. A warning suffices, but --strict must not pass.
-    if answer.code not in allowed:
-        return f"exit code {answer.code}"
-    for line in answer.text.splitlines():
+    if outcome.code not in allowed:
+        return f"exit code {outcome.code}"
+    for line in outcome.text.splitlines():
         blames_neighbour = "Append" in line or "Snapshot" in line
         if cell.has_many and blames_neighbour and ": breached: " in line:
             return "an unchanged neighbour is blamed"
-    is_missing = cell.sabotage == "gone" and answer.code != PASSED
-    if is_missing and VICTIM not in answer.text:
+    is_missing = cell.sabotage == "gone" and outcome.code != PASSED
+    if is_missing and VICTIM not in outcome.text:
         return "the missing item is not named"
     return ""
 
@@ -498,8 +499,8 @@ def most_alarms(checks, rate=0.05):
     return checks
 
 
-def answer_of(cell, run, seed):
-    """Run a cell in a folder of its own. `run` applies unless the cell is simulated."""
+def run_cell_isolated(cell, run, seed):
+    """Run a cell in a new folder. `run` applies unless the cell is simulated."""
     rng = random.Random(f"{seed} {cell}")
     run_cell = run_simulated if cell.family == "simulated" else run
     # Timing the simulator for a baseline would take longer than all the rest.
@@ -510,28 +511,28 @@ def answer_of(cell, run, seed):
 
 
 def sabotage_misses(cells, seed):
-    """Yield each sabotaged cell that gets a wrong answer, what is wrong, and the output."""
+    """Yield each sabotaged cell that gets a wrong outcome, what is wrong, and the output."""
     for cell in cells:
-        answer = answer_of(cell, run_sabotaged, seed)
-        if miss := miss_of(cell, answer):
-            yield cell, miss, answer.text
+        outcome = run_cell_isolated(cell, run_sabotaged, seed)
+        if miss := miss_of(cell, outcome):
+            yield cell, miss, outcome.text
 
 
 def tolerance_misses(cells, seed):
     for cell in cells:
-        answer = answer_of(cell, run_slightly_slower, seed)
-        if answer.code != PASSED:
-            yield cell, f"exit code {answer.code}", answer.text
+        outcome = run_cell_isolated(cell, run_slightly_slower, seed)
+        if outcome.code != PASSED:
+            yield cell, f"exit code {outcome.code}", outcome.text
 
 
 def unchanged_misses(cells, seed):
-    """No unchanged input may be refused, and each kind of noise may raise only a few alarms."""
+    """No unchanged input may be rejected, and each kind of noise may raise only a few alarms."""
     alarms = defaultdict(list)
     for cell in cells:
-        answer = answer_of(cell, run_unchanged, seed)
-        if answer.code not in (PASSED, BREACHED):
-            yield cell, f"exit code {answer.code}", answer.text
-        alarms[cell.sabotage].append(answer.code == BREACHED)
+        outcome = run_cell_isolated(cell, run_unchanged, seed)
+        if outcome.code not in (PASSED, BREACHED):
+            yield cell, f"exit code {outcome.code}", outcome.text
+        alarms[cell.sabotage].append(outcome.code == BREACHED)
     for noise, outcomes in alarms.items():
         if sum(outcomes) > most_alarms(len(outcomes)):
             yield noise, f"{sum(outcomes)} false alarms in {len(outcomes)} checks", ""

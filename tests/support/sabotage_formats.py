@@ -204,7 +204,7 @@ def late_writes(items):
 
 
 def stalls(items):
-    """Return stalls of the leader, of which each with a time above 400 ms cost the leadership."""
+    """Return leader stalls. A stall deposes the leader if its time is above 400 ms."""
     lines = ["# fault: pause", "# stall_ms: 500..500", "election_ms,stall_ms,leader_changed"]
     for _, time in rows_of(items):
         is_lost = time == "timeout" or time > 400

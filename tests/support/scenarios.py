@@ -38,8 +38,10 @@ def latencies() -> st.SearchStrategy[Any]:
 
 @st.composite
 def tables(draw: st.DrawFn, large: bool = True) -> dict[str, Any]:
-    """The tables of a scenario. A third of the clusters has 21 to 101 servers if `large`, else none
-    has more than 9."""
+    """The tables of a scenario. If `large`, a third of the clusters have 21 to 101 servers.
+
+    Otherwise, no cluster has more than 9 servers.
+    """
     sizes = [st.integers(1, 9), st.integers(1, 9), st.sampled_from([21, 64, 65, 101])]
     nodes = draw(st.one_of(sizes if large else sizes[:1]))
     low = draw(st.sampled_from([20.0, 150.0, 300.0]))

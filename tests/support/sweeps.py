@@ -50,7 +50,7 @@ COMMAND = [sys.executable, "-m", "raftfast"]
 
 
 def contents(path: str | os.PathLike[str]) -> dict[int, tuple[Any, ...]]:
-    """All that a file has about its points: rows, distributions, block digests."""
+    """Return all data on a file's points: rows, distributions and block digests."""
     with sqlite3.connect(path) as db:
         rows = {row[0]: row[1:] for row in db.execute("SELECT * FROM result")}
         query = "SELECT point, record, blocks, events FROM distribution"

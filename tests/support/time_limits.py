@@ -1,4 +1,4 @@
-"""The one limit of time in the tests, none of which may depend on the speed of the machine.
+"""The tests' only time limit. No test may depend on the speed of the machine.
 
 To show that something ends early, a test gives it work that would take hours.
 """

@@ -172,8 +172,8 @@ def test_a_leader_is_unavailable_while_it_is_paused_or_has_no_quorum():
     assert unavailable_ms('{do="block", from=0, to=[1, 2], at_ms=100, for_ms=50}') == 0
     assert unavailable_ms('{do="block", from=0, to=[1, 2, 3], at_ms=100, for_ms=50}') == 50
     # One direction is enough: the leader receives nothing, or its messages reach no server.
-    for ends in ("from=0, to=[1, 2, 3]", "from=[1, 2, 3], to=0"):
-        assert unavailable_ms(f'{{do="block", {ends}, one_way=true, at_ms=100, for_ms=50}}') == 50
+    for links in ("from=0, to=[1, 2, 3]", "from=[1, 2, 3], to=0"):
+        assert unavailable_ms(f'{{do="block", {links}, one_way=true, at_ms=100, for_ms=50}}') == 50
     # Two crashed servers and a paused one leave no quorum, until one of them is back.
     down = ('{do="crash", who=1, at_ms=100, for_ms=400}', '{do="crash", who=2, at_ms=100}')
     assert unavailable_ms(*down) == 0

@@ -16,6 +16,7 @@ from .._util.error_messages import Origin, refuse_given
 from .._util.files import whole_file
 from .._util.outputs import declared_output
 from .._util.units import MONTH_DAYS
+from .._util.wording import counted
 from ..errors import InputError
 from ..runs.long_run.stalls import Lengths, Stalls
 from ..scenarios.description import blaming
@@ -26,11 +27,11 @@ from ..scenarios.scenario import Scenario, description_of
 from ..scenarios.strategy_code import Code, loaded
 from . import places
 from .clusters.cluster_files import SINCE_DAYS
-from .inputs import TunedCluster, of_steady, read
+from .inputs import TunedCluster, cluster_from_scenario, read_inputs
 from .recommendation import Objective, Recommendation, recommend
 
 _SAMPLE = Path(__file__).parents[1] / "clusters" / "sample"
-"""The data of --demo. The notebook of earlier releases reads them from this path."""
+"""The sample data for --demo. The notebook from earlier releases relies on this path."""
 
 
 @naming_arguments(place="--for", since_days="--since")
@@ -111,23 +112,23 @@ def tune(
     stalls = _stalls(stalls_per_day, stall_ms)
     _check_arguments(since_days, place, overrides)
     preset = preset and full_name(preset)
-    given = [f"clients.lease={clients}"] if clients else []
-    given += with_parameters(overrides, [strategy])
+    user_overrides = [f"clients.lease={clients}"] if clients else []
+    user_overrides += with_parameters(overrides, [strategy])
     refuse_given("does not apply, because tune chooses its own", trials=keys.get("trials"))
     is_unused = not prometheus and since_days != SINCE_DAYS and not is_command()
     warn_unused("applies only to prometheus", since_days=since_days if is_unused else None)
     name, codes = (None, {}) if strategy is None else loaded(strategy)
-    given += as_overrides(keys if name is None else {**keys, "strategy": name}, name)
-    overrides = [key for text in given for key in _with_lease_of_pd(text)]
-    from_overrides(overrides if keys else ())  # A mistyped argument gets its own error.
+    user_overrides += as_overrides(keys if name is None else {**keys, "strategy": name}, name)
+    overrides = [key for text in user_overrides for key in _expand_pd_lease(text)]
+    from_overrides(overrides if keys else ())  # Report a mistyped keyword argument early.
     if isinstance(files, Scenario | dict):
         if more_files or preset or prometheus or demo:
             raise InputError("a scenario cannot be combined with preset, prometheus, demo or files")
         with blaming(strategy):
             scenario = Scenario.described(description_of(files).with_keys(overrides), files)
-        cluster = of_steady(scenario, stalls, place)
+        cluster = cluster_from_scenario(scenario, stalls, place)
     else:
-        paths = [path for some in (files, *more_files) for path in _paths(some)]
+        paths = [path for argument in (files, *more_files) for path in _paths(argument)]
         first = str(paths[0]) if paths else ""
         if preset is None and full_name(first) in names() and not os.path.exists(first):
             preset = full_name(first)
@@ -142,12 +143,12 @@ def tune(
         if demo:
             paths.extend(sorted(_SAMPLE.iterdir()))
         with declared_output("save", save), blaming(strategy):
-            cluster = read(paths, preset, overrides, stalls, place, prometheus, since_days)
-    if overrides != given and cluster.scenario.clients.lease != "pd":
+            cluster = read_inputs(paths, preset, overrides, stalls, place, prometheus, since_days)
+    if overrides != user_overrides and cluster.scenario.clients.lease != "pd":
         raise InputError("is a setting of PD; add --preset pd", key="lease")
-    cluster = _adjusted(cluster, seed, codes, needs_lease=lost_leases_per_month is not None)
+    cluster = _prepare_cluster(cluster, seed, codes, needs_lease=lost_leases_per_month is not None)
     if crashes_per_month is None:
-        objective = _with_observed_crashes(objective, cluster)
+        objective = _use_observed_crash_rate(objective, cluster)
     if save is not None:
         with whole_file(os.fspath(save), "save") as file:
             file.write(cluster.scenario._short_toml(os.fspath(save)).encode())
@@ -163,10 +164,10 @@ def _check_arguments(since_days: float, place: str | None, overrides: Sequence[s
         raise TypeError("overrides must be a sequence of KEY=VALUE strings, not one string")
 
 
-def _with_observed_crashes(objective: Objective, cluster: TunedCluster) -> Objective:
+def _use_observed_crash_rate(objective: Objective, cluster: TunedCluster) -> Objective:
     """Replace the assumed rate of crashes if the findings include an observed rate."""
-    found = (finding.evidence for finding in cluster.findings if finding.kind == "crashes")
-    crashes = next(found, None)
+    matching = (finding.evidence for finding in cluster.findings if finding.kind == "crashes")
+    crashes = next(matching, None)
     if not crashes:
         return objective
     observed = crashes["count"] / crashes["days"] * MONTH_DAYS
@@ -181,11 +182,12 @@ def _paths(files: FilePath | Iterable[FilePath]) -> list[FilePath]:
     return [files] if isinstance(files, str | os.PathLike) else list(files)
 
 
-def _adjusted(
+def _prepare_cluster(
     cluster: TunedCluster, seed: int | None, codes: Mapping[str, Code], *, needs_lease: bool
 ) -> TunedCluster:
     if cluster.is_too_small and cluster.data is None:
-        problem = f"{cluster.voters} servers can vote, too few to replace a crashed leader"
+        voters = counted(cluster.voters, "server")
+        problem = f"{voters} can vote, too few to replace a crashed leader"
         raise InputError(problem, key="cluster")
     scenario = cluster.scenario if seed is None else cluster.scenario.replace(seed=seed)
     scenario = scenario.with_code(codes)
@@ -194,10 +196,10 @@ def _adjusted(
     return replace(cluster, scenario=scenario)
 
 
-def _with_lease_of_pd(override: str) -> list[str]:
+def _expand_pd_lease(override: str) -> list[str]:
     """Replace PD's setting `lease`, in seconds, with the keys that it determines."""
     _, text = split_override(override)
-    # With a word as its value, `lease` is short for clients.lease.
+    # If its value is a word, `lease` is short for clients.lease.
     if override.partition("=")[0].strip() != "lease" or text.isalpha():
         return [override]
     if not (text.isdecimal() and int(text)):

@@ -1,4 +1,4 @@
-"""The rule by which `raftfast tune` decides whether and how to change the election timeout.
+"""Decides for `raftfast tune` whether and how to change the election timeout.
 
 If a cluster has more needless elections than the user accepts, its timeout is raised just enough to
 meet the limit. If no timeout meets the limit, the recommended timeout brings the number of
@@ -76,13 +76,13 @@ Reasons for keeping the current timeout:
 - "unseen": The logs do not show the short stalls that would matter with a shorter timeout.
 - "incident": The stalls that matter belong to a single incident.
 - "no rate": The data do not show how often leaders stall.
-- "counters": Single /metrics pages count stalls and changes of leader, but show nothing else.
+- "counters": Single /metrics pages count stalls and leader changes, but show nothing else.
 - "hidden": The logs lack the lines that report elections.
 - "misfit": The simulation of the current timeout disagrees with the observed elections.
 - "unknown change": The timeout is not shortened, because stalls do not explain some elections.
 - "too small": The cluster has too few members to replace a leader.
 - "no leader": The cluster, or one of its members, has no leader at the end of the data.
-- "unknown timeout": The data speak against the default timeout, but do not show the real timeout.
+- "unknown timeout": The data contradict the default timeout, but do not show the real timeout.
 """
 WITHOUT_RATES = (
     "incident",
@@ -95,37 +95,40 @@ WITHOUT_RATES = (
     "unknown timeout",
     "unexplained",
 )
-"""The reasons with which the simulated rates say nothing about the cluster."""
+"""The reasons for which the simulated rates do not apply to the cluster."""
 
 Shortfall = Literal["few days", "upper bound", "no rate"]
 
-VOUCHING_DAYS = 14.0
+VERIFICATION_DAYS = 14.0
 """The number of days that logs must cover to verify a limit of one needless election per month. A
 limit of two elections per month needs half as many days."""
 SLACK = 1.02
-"""The current timeout meets a limit up to this factor. Otherwise one election in 30 days would
-break a limit of one a month, because a month is slightly longer."""
-NEAR_LEAST = 1.1
+"""The current timeout may exceed the limit by this factor. Otherwise, one election in 30 days would
+exceed a limit of one a month, because a month is slightly longer than 30 days."""
+NEAR_MINIMUM_FACTOR = 1.1
 """A timeout counts as long enough if it causes at most this many times the minimum possible number
 of elections."""
-WORTH = 2 / 3
+WORTHWHILE_FRACTION = 2 / 3
 """A change is worthwhile only if it reduces the number of elections, or the timeout, to at most
-this share of its current value."""
-_WORTH_AGAIN = 1 / 2
-"""A recently changed timeout is shortened only if it can be cut to this share or less."""
-_FAR_ABOVE = 3.0
+this fraction of its current value."""
+_SECOND_CHANGE_FRACTION = 1 / 2
+"""A recently changed timeout is shortened only if it can be cut to this fraction or less."""
+_SECOND_CHANGE_FACTOR = 3.0
 """If the estimated election rate exceeds the limit by this factor, the timeout may be changed a
 second time, even if no election has happened since the first change."""
-_CHANCE = 0.03
+_ALPHA = 0.03
 """A significance level. Changing the timeout a second time is justified if, at the accepted rate,
-the probability of seeing so many elections since the first change is below this level."""
-_MORE = 2.5
-_MORE_CHANCE = 0.001
-"""There are too many elections for the simulation if their number is this unlikely even at `_MORE`
-times the simulated rate. The margin is wide, because many stalls leave no line in a log."""
-_FEWER = 0.8
-_FEWER_CHANCE = 0.01
-"""The same for too few elections."""
+the probability of seeing at least the observed number of elections since the first change is below
+this level."""
+_EXCESS_FACTOR = 2.5
+_EXCESS_ALPHA = 0.001
+"""The observed elections contradict the simulation if their number is this unlikely even at
+`_EXCESS_FACTOR` times the simulated rate. The margin is wide, because many stalls leave no line in
+a log."""
+_DEFICIT_FACTOR = 0.8
+_DEFICIT_ALPHA = 0.01
+"""The observed elections also contradict the simulation if such a low number is this unlikely even
+at `_DEFICIT_FACTOR` times the simulated rate."""
 SURVIVED_MIN = 3
 """A leader can survive a few long stalls, because its followers may have stalled with it."""
 INCIDENTS_MIN = 2
@@ -144,7 +147,7 @@ class Evidence:
         by_stalls: The number of needless elections that stalls caused.
         others: The number of needless elections without a known cause.
         shows_trouble: Whether any observed or given stall is long enough to cause an election.
-        share: The share of `days` during which the timeout was at least as long as it is now.
+        share: The fraction of `days` during which the timeout was at least as long as it is now.
         is_changed: Whether the timeout changed during the logged period.
         is_incident: Whether the logs are only an excerpt around one incident.
         against_shorter: A reason not to shorten the timeout, regardless of the stalls.
@@ -174,7 +177,7 @@ class Evidence:
     @property
     def reliable_per_month(self) -> float:
         """The lowest monthly limit on needless elections that logs of this length can verify."""
-        return VOUCHING_DAYS / math.ceil(self.days) if 0 < self.days < math.inf else 0.0
+        return VERIFICATION_DAYS / math.ceil(self.days) if 0 < self.days < math.inf else 0.0
 
     @property
     def elections(self) -> int:
@@ -190,29 +193,29 @@ class Evidence:
         return self.days > 0 and not (is_excerpt and accepted * self.days / MONTH_DAYS < 1)
 
     def is_too_short(self, accepted: float) -> bool:
-        """Return whether a rate would rest only on a guess about stalls that are yet to come."""
+        """Return whether a rate would be based only on extrapolation to unobserved stalls."""
         return not self.shows_trouble and self.reliable_per_month > max(1.0, accepted)
 
     def per_month(self, elections: int) -> float:
         return elections / self.months if elections and self.months else 0.0
 
     def contradicts(self, simulated_per_month: float) -> bool:
-        """Return whether the observed elections rule out a simulated rate of needless ones."""
+        """Return whether the observed elections rule out the simulated needless election rate."""
         if not 0 < self.months < math.inf:
             return False
         expected = simulated_per_month * self.months
         observed = self.elections
-        if poisson_tail(observed, _MORE * expected + 1) < _MORE_CHANCE:
+        if poisson_tail(observed, _EXCESS_FACTOR * expected + 1) < _EXCESS_ALPHA:
             return True
         if self.survived >= SURVIVED_MIN and not observed:
             return True
-        fewer = 1 - poisson_tail(observed + 1, _FEWER * expected)
-        return fewer < _FEWER_CHANCE and not self.hides_elections
+        lower_tail = 1 - poisson_tail(observed + 1, _DEFICIT_FACTOR * expected)
+        return lower_tail < _DEFICIT_ALPHA and not self.hides_elections
 
 
-def are_far_more(observed: int, expected: float) -> bool:
+def far_exceeds_expected(observed: int, expected: float) -> bool:
     """Return whether the logs show far more events than the simulation expects in that time."""
-    return observed > 0 and poisson_tail(observed, _MORE * expected) < _CHANCE
+    return observed > 0 and poisson_tail(observed, _EXCESS_FACTOR * expected) < _ALPHA
 
 
 class Decision(NamedTuple):
@@ -224,7 +227,8 @@ class Decision(NamedTuple):
         shortfall: The reason why a longer recommended timeout still exceeds the limit, or None.
             "few days" means that the logs are too short to justify a lower target. "upper bound"
             means that even the longest timeout would hardly reduce the elections further. "no
-            rate" means that a rule demands the change, but the data give no rates.
+            rate" means that the change is mandatory, but the data are insufficient to estimate
+            rates.
     """
 
     value: int
@@ -242,34 +246,39 @@ def decide(
 ) -> Decision:
     """Decide whether to keep the current value of a setting or to change it to one of `values`.
 
-    The values ascend, and a larger one gives a longer timeout. `needless` returns the needless
-    elections per month that stalls cause with a value. If `is_at_most` holds for one limit, it must
-    hold for every larger limit, or the advice will be inconsistent.
+    The values are in ascending order, and a larger value gives a longer timeout. `needless` returns
+    the needless elections per month that stalls cause with a value. If `is_at_most` holds for one
+    limit, it must hold for every larger limit, or the advice will be inconsistent.
     """
 
-    def shortest(most: float) -> int | None:
-        index = bisect_left(values, True, key=lambda value: is_at_most(value, most))
+    def shortest(limit: float) -> int | None:
+        index = bisect_left(values, True, key=lambda value: is_at_most(value, limit))
         return values[index] if index < len(values) else None
 
     if not evidence.tells_rate(accepted):
-        return Decision(current, _why_no_rate(evidence))
+        return Decision(current, _no_rate_reason(evidence))
     if evidence.contradicts(expected := needless(current)):
         return Decision(current, evidence.unless_unexplained("misfit"))
     if evidence.shows_trouble and not is_at_most(current, SLACK * accepted):
         # Apart from random variation, the longest timeout causes the fewest elections.
-        least = NEAR_LEAST * needless(values[-1])
+        achievable = NEAR_MINIMUM_FACTOR * needless(values[-1])
         # The longest timeout meets the target, even if a more precise estimate says otherwise.
-        return _longer(
-            lambda most: shortest(most) or values[-1], current, expected, least, accepted, evidence
+        return _decide_longer(
+            lambda limit: shortest(limit) or values[-1],
+            current,
+            expected,
+            achievable,
+            accepted,
+            evidence,
         )
     if evidence.per_month(evidence.elections) > accepted:
         return Decision(current, evidence.unless_unexplained("chance"))
     if evidence.hides_elections:
         return Decision(current, "hidden")
-    return _shorter(shortest(accepted), values[0], current, accepted, evidence)
+    return _decide_shorter(shortest(accepted), values[0], current, accepted, evidence)
 
 
-def _why_no_rate(evidence: Evidence) -> Reason:
+def _no_rate_reason(evidence: Evidence) -> Reason:
     if evidence.is_incident:
         return "incident"
     if evidence.elections:
@@ -279,41 +288,43 @@ def _why_no_rate(evidence: Evidence) -> Reason:
     return "few days" if evidence.days else "no rate"
 
 
-def _longer(
+def _decide_longer(
     shortest: Callable[[float], int],
     current: int,
     expected: float,
-    least: float,
+    achievable: float,
     accepted: float,
     evidence: Evidence,
 ) -> Decision:
     """Decide whether to lengthen a timeout that causes `expected` needless elections a month."""
     reliable = evidence.reliable_per_month
-    is_settling = evidence.is_changed and expected <= _FAR_ABOVE * max(accepted, reliable)
-    if is_settling and poisson_tail(evidence.elections, accepted * evidence.months) >= _CHANCE:
+    is_settling = evidence.is_changed and expected <= _SECOND_CHANGE_FACTOR * max(
+        accepted, reliable
+    )
+    if is_settling and poisson_tail(evidence.elections, accepted * evidence.months) >= _ALPHA:
         return Decision(current, "changed")
     if evidence.incidents < INCIDENTS_MIN:
         return Decision(current, evidence.unless_unexplained("incident"))
-    worth = WORTH * max(expected, evidence.per_month(evidence.by_stalls))
-    target = min(max(accepted, reliable, least), worth)
-    longer = shortest(target) if max(reliable, least) <= worth else current
+    worthwhile = WORTHWHILE_FRACTION * max(expected, evidence.per_month(evidence.by_stalls))
+    target = min(max(accepted, reliable, achievable), worthwhile)
+    longer = shortest(target) if max(reliable, achievable) <= worthwhile else current
     if longer <= current:
-        return Decision(current, "few days" if least <= worth < reliable else "stalls")
-    shortfall: Shortfall = "few days" if reliable > least else "upper bound"
+        return Decision(current, "few days" if achievable <= worthwhile < reliable else "stalls")
+    shortfall: Shortfall = "few days" if reliable > achievable else "upper bound"
     return Decision(longer, "longer", shortfall if target > accepted else None)
 
 
-def _shorter(
+def _decide_shorter(
     best: int | None, lowest: int, current: int, accepted: float, evidence: Evidence
 ) -> Decision:
-    """Decide whether to shorten a timeout that meets the limit to `best`, the lowest that does."""
+    """Decide whether to shorten the timeout to `best`, the shortest that meets the limit."""
     if accepted < evidence.reliable_per_month:
         return Decision(current, "few days")
-    if best is None or best > WORTH * current:
-        is_bound = best == lowest and lowest > WORTH * current
+    if best is None or best > WORTHWHILE_FRACTION * current:
+        is_bound = best == lowest and lowest > WORTHWHILE_FRACTION * current
         return Decision(current, "lower bound" if is_bound else "keep")
     if evidence.against_shorter is not None:
         return Decision(current, evidence.against_shorter)
-    if evidence.is_changed and best > _WORTH_AGAIN * current:
+    if evidence.is_changed and best > _SECOND_CHANGE_FRACTION * current:
         return Decision(current, "changed")
     return Decision(best, "shorter")

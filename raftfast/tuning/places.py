@@ -39,7 +39,7 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
 
     arguments = lines('  - "{name}={value}"')
     quoted = lines('      {name}: "{value}"')
-    profile = f'{{"spec": {{"controlPlaneHardwareSpeed": "{profile_of(settings)}"}}}}'
+    profile = f'{{"spec": {{"controlPlaneHardwareSpeed": "{matching_profile(settings)}"}}}}'
     other = "" if settings in PROFILES.values() else _OTHER_PROFILE
     return {
         "file": f"# etcd --config-file: etcd ignores all flags then\n{lines('{name}: {value}')}",
@@ -59,8 +59,8 @@ def texts(settings: Mapping[str, int]) -> dict[str, str]:
     }
 
 
-def profile_of(settings: Mapping[str, float]) -> str:
-    """Return the fastest OpenShift profile that is as slow as the settings, or else the slowest."""
+def matching_profile(settings: Mapping[str, float]) -> str:
+    """Return the fastest OpenShift profile that is no faster than the settings, or the slowest."""
     for name, profile in PROFILES.items():
         if all(profile[key] >= settings[key] for key in profile):
             return name

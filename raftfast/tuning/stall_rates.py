@@ -13,12 +13,12 @@ from ..runs.long_run.stalls import StallRate
 from ..statistics.counts import poisson_mean
 from .clusters.cluster_data import ClusterData, changes
 
-SHORTEST = 3
+SHORTEST_INTERVALS = 3
 """The shortest stall that matters, in heartbeat intervals. Shorter stalls cause no elections,
 whatever the timeout, and say nothing about long stalls."""
-_TAIL = 10
+_TAIL_STALLS = 10
 """The tail of the distribution is estimated from at most this many of the longest stalls."""
-NEAR = 3
+TAIL_FACTOR = 3
 """A stall is used to estimate the tail only if its length is within this factor of the longest
 stall. A much shorter stall may have a different cause."""
 
@@ -39,23 +39,25 @@ def of_cluster(data: ClusterData) -> StallRate:
 
     Raises InputError if there is no log from a leader, so nothing is known about stalls.
     """
-    seen, days = _observed(data)
+    observed_ms, days = _observed(data)
     explained = data.needless[0]
     unexplained = changes(data.elections)["unknown"]
     hidden: list[float] = []
-    doubtful: list[float] = []
-    if known := min(explained, unexplained, seen.size):
-        shares = (np.arange(known) + 0.5) / known
-        hidden = np.quantile(seen[-explained:], shares).tolist()
-        doubtful = [float(seen[-explained:][0])] if unexplained > known else []
-    least_ms = SHORTEST * data.interval_ms
-    lengths = np.sort([*seen, *hidden])
-    longest = [ms for ms in lengths[-_TAIL:] if ms >= max(least_ms, lengths[-1] / NEAR)]
-    start = longest[0] if longest else least_ms
+    uncertain: list[float] = []
+    if matched := min(explained, unexplained, observed_ms.size):
+        fractions = (np.arange(matched) + 0.5) / matched
+        hidden = np.quantile(observed_ms[-explained:], fractions).tolist()
+        uncertain = [float(observed_ms[-explained:][0])] if unexplained > matched else []
+    shortest_ms = SHORTEST_INTERVALS * data.interval_ms
+    lengths = np.sort([*observed_ms, *hidden])
+    longest = [
+        ms for ms in lengths[-_TAIL_STALLS:] if ms >= max(shortest_ms, lengths[-1] / TAIL_FACTOR)
+    ]
+    start = longest[0] if longest else shortest_ms
     # The average follows from a Gamma(1, 1) prior on the Pareto exponent.
     count = max(1, len(longest))
     logarithms = 1 + float(np.log(np.divide(longest, start)).sum())
-    all_lengths = np.sort([*lengths, *doubtful])
+    all_lengths = np.sort([*lengths, *uncertain])
     return StallRate("pause", partial(_per_day, all_lengths, days, start, count, logarithms))
 
 
@@ -64,8 +66,8 @@ def _per_day(
 ) -> float:
     counted = lengths.size - int(np.searchsorted(lengths, ms, side="right"))
     beyond = math.log(max(1.0, ms / start_ms))
-    continued = count * (logarithms / (logarithms + beyond)) ** (count + 1)
-    return max(counted, continued) / days
+    extrapolated = count * (logarithms / (logarithms + beyond)) ** (count + 1)
+    return max(counted, extrapolated) / days
 
 
 def counted_per_day(data: ClusterData, ms: float) -> tuple[float, float]:
@@ -78,12 +80,12 @@ def counted_per_day(data: ClusterData, ms: float) -> tuple[float, float]:
 
     Raises InputError if there is no log from a leader.
     """
-    seen, days = _observed(data)
+    observed_ms, days = _observed(data)
     timeouts_ms = [election.timeout_ms for election in data.elections if election.is_unexplained]
-    longer = int((seen > ms).sum())
-    least = longer + sum(ms <= timeout_ms for timeout_ms in timeouts_ms)
-    most = longer + len(timeouts_ms)
-    return poisson_mean(least, 0.025) / days, poisson_mean(most + 1, 0.975) / days
+    longer = int((observed_ms > ms).sum())
+    min_count = longer + sum(ms <= timeout_ms for timeout_ms in timeouts_ms)
+    max_count = longer + len(timeouts_ms)
+    return poisson_mean(min_count, 0.025) / days, poisson_mean(max_count + 1, 0.975) / days
 
 
 def _observed(data: ClusterData) -> tuple[Floats, float]:

@@ -108,7 +108,7 @@ FORMS = {
 @pytest.mark.parametrize(
     ("name", "form"), [(name, form) for form in FORMS for name in some(MIXED, 2, form)]
 )
-def test_other_forms_of_the_logs_give_no_wrong_answer(tmp_path, name, form):
+def test_other_forms_of_the_logs_give_no_wrong_cause(tmp_path, name, form):
     texts = [path.read_text("utf-8") for path in logs(tmp_path / "plain", name)]
     files = []
     for number, text in enumerate(FORMS[form](texts)):
@@ -120,7 +120,7 @@ def test_other_forms_of_the_logs_give_no_wrong_answer(tmp_path, name, form):
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("name", ["consul-pauses-1", "nomad-mixed-1"])
-def test_interleaved_logs_without_host_names_give_no_wrong_answer(tmp_path, name):
+def test_interleaved_logs_without_host_names_give_no_wrong_cause(tmp_path, name):
     (text,) = in_one_file([path.read_text("utf-8") for path in logs(tmp_path, name)])
     (tmp_path / "all").write_text(re.sub(r"(?m)^m\d  \| ", "", text), "utf-8")
     assert verdicts(name, [tmp_path / "all"]).keys() <= {"right", "unknown"}
@@ -203,6 +203,6 @@ def test_a_log_without_raft_lines_is_refused_only_if_it_is_alone(tmp_path, name)
         pytest.param(["stall", "stall"], ["right", "wrong count"], id="an invented change"),
     ],
 )
-def test_the_judge_finds_wrong_answers(named, expected):
+def test_the_judge_finds_wrong_causes(named, expected):
     found = paired(1, [Change("pause leader", 0, 2)], [Change(x, 0) for x in named], MEMBERS)
     assert [x.verdict for x in found] == expected

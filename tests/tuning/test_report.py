@@ -54,7 +54,7 @@ def report(reason, best=1000, data=None, evidence=None, **limits):
     )
 
 
-def test_a_change_has_its_gain_its_price_and_a_check():
+def test_a_change_shows_its_gain_its_trade_off_and_a_check():
     shorter = """to 500 ms, and expect 9.0 needless elections a month.
         No timeout was tried below 500 ms, because ... at least 5 heartbeat ... | needless
         elections | lost leases | / 500 | 600 ms | 1 s | 9.0 a month | hardly ever | use /

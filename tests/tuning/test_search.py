@@ -68,7 +68,7 @@ def test_the_system_and_the_round_trip_bound_the_search(system, trip_ms, values,
 
 def test_openshift_gets_the_first_profile_that_is_slow_enough_in_every_way():
     pairs = [(100, 1000), (50, 500), (100, 2000), (200, 1000), (600, 6000)]
-    found = [places.profile_of({BEAT: beat, TIMEOUT: timeout}) for beat, timeout in pairs]
+    found = [places.matching_profile({BEAT: beat, TIMEOUT: timeout}) for beat, timeout in pairs]
     assert found == ["Standard"] * 2 + ["Slower"] * 3
     etcd = Scenario.preset("etcd-3.5")
     choices = [Profiles(etcd, 100), Profiles(etcd, 101), Profiles(etcd.replace(**{BEAT: 50}))]

@@ -1,4 +1,4 @@
-"""The answer of `raftfast tune` after a shutdown, a leader's error or unexplained elections."""
+"""The report of `raftfast tune` after a shutdown, a leader's error or unexplained elections."""
 
 import pytest
 
@@ -16,12 +16,12 @@ pytestmark = pytest.mark.usefixtures("rough_rates")
 
 @pytest.mark.slow
 @pytest.mark.parametrize("system", ["etcd", "vault"])
-def test_the_answer_begins_with_the_shutdown(tmp_path, system):
+def test_the_report_begins_with_the_shutdown(tmp_path, system):
     cluster, first = Cluster(tmp_path, system), "All members stopped on 2026-03-01 at 21:20 UTC"
     cluster.stop("fatal")
     down = text(*cluster.files())
     assert down.startswith(f"{first}, and the logs show no recovery") and FULL in down
-    assert "Change no timeout" in down and "did not change" not in down
+    assert "Do not change the timeout" in down and "did not change" not in down
     cluster.start_all(5400)
     back = text(*cluster.files())
     assert back.startswith(f"{first}, for 1 h 30 min") and "had no leader" not in back

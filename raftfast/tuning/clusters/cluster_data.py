@@ -13,7 +13,7 @@ Cause = Literal["first", "transfer", "restart", "stall", "rejoin", "quorum", "er
 FIRST_TERM = 2
 """The term of a new cluster's first election. The members of a new cluster begin in term 1."""
 OPENING_S = 120.0
-"""A log begins with the start of its member if the start is within this many seconds."""
+"""A log counts as beginning at its member's start if it shows a start this early, in seconds."""
 HEARTBEAT_MS = 100.0
 _PERCENTILE_COUNT = 10_000
 
@@ -100,8 +100,8 @@ class Election:
     returned: str | None = None
     """The id of the follower that came back, if the cause is "rejoin"."""
     doubt: Literal["no log", "paused or cut off"] | None = None
-    """Why logs leave the cause unknown: no log of the old leader shows the end of its term, or its
-    log shows only that it did not stop."""
+    """Why the cause is unknown. Either no log from the old leader shows the end of its term, or its
+    log shows only that it kept running."""
 
     @property
     def is_unexplained(self) -> bool:
@@ -111,7 +111,7 @@ class Election:
 
 @dataclass(frozen=True)
 class Outage:
-    """A period without a leader, in Unix time. Its two ends are equal if they are unknown."""
+    """A period without a leader, in Unix time. `start_s` equals `end_s` if they are unknown."""
 
     start_s: float
     end_s: float
@@ -120,7 +120,7 @@ class Outage:
     is_ongoing: bool
     """Whether the outage lasted until the end of the data."""
     brief_leaders: int = 0
-    """The number of leaders that were elected during the outage, and lost again at once."""
+    """The number of leaders that were elected during the outage, and deposed immediately."""
 
 
 @dataclass(frozen=True)
@@ -145,7 +145,7 @@ class Shutdown:
 
 @dataclass(frozen=True)
 class LoggedFailure:
-    """An error in a leader's log at the Unix time at which it stepped down or crashed."""
+    """An error that a leader logged as it stepped down or crashed, with its Unix time."""
 
     at_s: float
     member: str
@@ -159,7 +159,7 @@ def needless(elections: Sequence[Election]) -> tuple[int, int]:
 
 
 def changes(elections: Sequence[Election]) -> dict[str, int]:
-    """Count the changes of leader by cause."""
+    """Count the leader changes by cause."""
     count: Counter[str] = Counter(election.cause for election in elections)
     causes = ("stall", "restart", "transfer", "rejoin", "quorum", "unknown", "error")
     return {cause: count[cause] for cause in causes}
@@ -167,7 +167,7 @@ def changes(elections: Sequence[Election]) -> dict[str, int]:
 
 @dataclass(frozen=True)
 class Histogram:
-    """The number of durations in each bucket, from above the previous limit up to its own."""
+    """A histogram of durations. A bucket includes its upper limit, but not its lower limit."""
 
     limits_ms: tuple[float, ...]
     """The upper limit of each bucket in ms, in ascending order. The last limit is infinite."""
@@ -175,8 +175,8 @@ class Histogram:
 
     @classmethod
     def of_percentiles(cls, percentiles: Sequence[tuple[float, float]]) -> Histogram:
-        """Build a histogram from ascending (share, time in ms) pairs, with shares from 0 to 1."""
-        totals = [0, *(round(_PERCENTILE_COUNT * share) for share, _ in percentiles)]
+        """Build a histogram from ascending (fraction from 0 to 1, time in ms) pairs."""
+        totals = [0, *(round(_PERCENTILE_COUNT * fraction) for fraction, _ in percentiles)]
         counts = (b - a for a, b in pairwise([*totals, _PERCENTILE_COUNT]))
         return cls((*(time_ms for _, time_ms in percentiles), math.inf), tuple(counts))
 
@@ -202,7 +202,7 @@ class Histogram:
         return math.nan
 
     def share_above(self, ms: float) -> float:
-        """Return the share of the values that are known to be longer than `ms`."""
+        """Return the fraction of the values that are known to be longer than `ms`."""
         return sum(count for count, low_ms, _ in self.buckets() if low_ms >= ms) / sum(self.counts)
 
 
@@ -238,8 +238,8 @@ class ClusterData:
         pre_vote: Whether the members ask for pre-votes.
         platform: "kubernetes" or "openshift" if the logs show that the cluster serves that
             platform.
-        share_at_timeout: The share of `leader_days` during which the election timeout was at least
-            as long as it is now.
+        share_at_timeout: The fraction of `leader_days` during which the election timeout was at
+            least as long as it is now.
         timeout_changed: Whether the election timeout differed from its current value at any time
             that the data cover.
         lease_ms: The leader lease, if the logs come from hashicorp/raft. These logs show only
@@ -250,7 +250,8 @@ class ClusterData:
         hides_elections: Whether the logs lack the info lines in which members report elections.
         is_size_known: Whether the data show that the cluster has no further members.
         timeouts_ms: The election timeout of each member, by its label, if the members differ.
-        expired_leases: The number of times that PD's leader stepped down as its lease had expired.
+        expired_leases: The number of times that PD's leader stepped down because its lease had
+            expired.
         slowest_trips_ms: The highest 99th percentile of the round trips between two members.
         outages: The periods without a leader that were much longer than an election.
         lost_leases: The number of times that a Kubernetes controller logged the loss of its lease.

@@ -1,7 +1,7 @@
 """Finds the log line that proves why a leader of etcd was replaced.
 
 The proof is nearly always in the old leader's own log: the first line after its election that shows
-it in another role. What other members did at about that time proves nothing.
+it in another role. The behaviour of other members at about that time is not enough.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from .outages import GAP_S
 from .shutdowns import Downtime
 from .term_history import Succession, TermHistory
 
-_CLOCKS_S = 1.0
+_CLOCK_ERROR_S = 1.0
 """The assumed error of a timestamp in seconds. Some logs have no fractions of a second."""
 _end_s = attrgetter("end_s")
 _term = attrgetter("term")
 
 
 class EtcdCauses:
-    """Explains the changes of leader in a cluster of `size` members.
+    """Explains the leader changes in a cluster of `size` members.
 
     `stalls` are sorted by end time. Lists are searched by bisection, because a flapping cluster has
     thousands of elections a day.
@@ -79,7 +79,7 @@ class EtcdCauses:
             if step_down := next(step_downs, None):
                 del unmatched[step_down]
             elections.append(self._election(change, timeout_ms, has_stepped_down=bool(step_down)))
-        # A log without info lines shows no terms, but each step-down in it has ended one.
+        # A log without info lines shows no terms, but each of its step-downs ended a term.
         for at_s, member in unmatched:
             if member not in self._history.members:
                 elections.append(Election(at_s, 0, member, "", "quorum", timeout_at(at_s)))
@@ -89,8 +89,12 @@ class EtcdCauses:
         """Return why the last leader stepped down, if the logs show no successor."""
         if not (end := self._history.last_step_down()):
             return None
-        own_s = (at_s for at_s, member in self._step_downs if member == end.member)
-        return "quorum" if any(abs(end.at_s - at_s) <= _CLOCKS_S for at_s in own_s) else "unknown"
+        step_downs_s = (at_s for at_s, member in self._step_downs if member == end.member)
+        return (
+            "quorum"
+            if any(abs(end.at_s - at_s) <= _CLOCK_ERROR_S for at_s in step_downs_s)
+            else "unknown"
+        )
 
     def _election(
         self, change: Succession, timeout_ms: float, *, has_stepped_down: bool
@@ -109,7 +113,7 @@ class EtcdCauses:
             cause = "stall"
         elif has_stepped_down:
             cause = "quorum"
-        elif returned := self._returned(change, timeout_ms):
+        elif returned := self._returned_follower(change, timeout_ms):
             return replace(election, cause="rejoin", returned=returned)
         else:
             kept_running = end is not None and end.kind != "started"
@@ -135,7 +139,7 @@ class EtcdCauses:
         starts = _opening_starts(change)
         if change.term <= FIRST_TERM or any(start.term == 0 for start in starts):
             return True
-        has_exit = any(own[0].start_s < change.at_s for own in self._downtimes.values())
+        has_exit = any(downtimes[0].start_s < change.at_s for downtimes in self._downtimes.values())
         are_opening = all(start.at_s < self._began_s[start.member] + OPENING_S for start in starts)
         return bool(starts) and are_opening and not has_exit
 
@@ -150,12 +154,12 @@ class EtcdCauses:
                 raised_s = next(
                     (event.at_s for event in events if event.term > last.term), change.at_s
                 )
-                if raised_s - last.at_s <= timeout_ms / 1000 + _CLOCKS_S:
+                if raised_s - last.at_s <= timeout_ms / 1000 + _CLOCK_ERROR_S:
                     return True
         return False
 
     def _had_stopped(self, change: Succession) -> bool:
-        if not change.old_leader:  # Whichever member led, it is among those that started.
+        if not change.old_leader:  # If all members restarted, the unknown leader did too.
             return len(_opening_starts(change)) >= self._size
         if end := change.end:
             if end.kind != "started":
@@ -163,23 +167,25 @@ class EtcdCauses:
             # A member starts in the last term that it knew.
             if end.term < change.term and change.old_term in (end.term, None):
                 return True
-        own = self._downtimes.get(change.old_leader, [])
-        count = bisect_right(own, change.at_s + _CLOCKS_S, key=lambda downtime: downtime.start_s)
-        return count > 0 and own[count - 1].end_s > max(change.since_s, change.at_s - GAP_S)
+        downtimes = self._downtimes.get(change.old_leader, [])
+        count = bisect_right(
+            downtimes, change.at_s + _CLOCK_ERROR_S, key=lambda downtime: downtime.start_s
+        )
+        return count > 0 and downtimes[count - 1].end_s > max(change.since_s, change.at_s - GAP_S)
 
     def _had_stalled(self, change: Succession, timeout_ms: float) -> bool:
         """Return whether the old leader's term ended with a stall that outlasted the timeout."""
-        until_s = change.ended_s + _CLOCKS_S
+        until_s = change.ended_s + _CLOCK_ERROR_S
         first = bisect_left(self._stalls, change.ended_s - _reaction_s(timeout_ms), key=_end_s)
         last = bisect_right(self._stalls, until_s + self._longest_s, key=_end_s)
         return any(
             stall.leader == change.old_leader
             and stall.length_ms + self._heartbeat_ms >= timeout_ms
-            and change.since_s - _CLOCKS_S <= stall.start_s <= until_s
+            and change.since_s - _CLOCK_ERROR_S <= stall.start_s <= until_s
             for stall in self._stalls[first:last]
         )
 
-    def _returned(self, change: Succession, timeout_ms: float) -> str | None:
+    def _returned_follower(self, change: Succession, timeout_ms: float) -> str | None:
         """Return the follower whose higher term deposed a leader that still had its majority."""
         end = change.end
         if end is None or end.kind == "started":
@@ -211,13 +217,17 @@ class EtcdCauses:
         )
         if has_pre_vote or follower == change.old_leader:
             return None
-        return follower if len({follower, *_leaderless(change, end)}) <= self._size // 2 else None
+        return (
+            follower
+            if len({follower, *_leaderless_followers(change, end)}) <= self._size // 2
+            else None
+        )
 
     def _preceded_winner(self, response: RaftEvent, change: Succession, timeout_ms: float) -> bool:
         """Return whether a follower had reached the winner's term on its own when it responded.
 
-        After a pause or a cut, a leader gets the same response from its successor's followers, and
-        may hear from the successor only a second later.
+        After a pause or a partition, a leader gets the same response from its successor's
+        followers, and may hear from the successor only a second later.
         """
         if response.peer != change.leader and self._has_campaigned(response.peer, change):
             return True
@@ -231,8 +241,10 @@ class EtcdCauses:
         """Return whether any log shows that a member campaigned right after the old term."""
         first = bisect_left(self._campaigns, change.term, key=_term)
         last = bisect_right(self._campaigns, change.term, key=_term)
-        own = (campaign for campaign in self._campaigns[first:last] if campaign.member == member)
-        if any(campaign.kind == "vote" for campaign in own):
+        campaigns = (
+            campaign for campaign in self._campaigns[first:last] if campaign.member == member
+        )
+        if any(campaign.kind == "vote" for campaign in campaigns):
             return True
         return any(
             event.kind == "asked" and event.peer == member and event.term == change.term - 1
@@ -242,7 +254,7 @@ class EtcdCauses:
 
 def _reaction_s(timeout_ms: float) -> float:
     """Return the time within which a member notices that its leader or its majority is silent."""
-    return 2 * timeout_ms / 1000 + _CLOCKS_S
+    return 2 * timeout_ms / 1000 + _CLOCK_ERROR_S
 
 
 def _opening_starts(change: Succession) -> list[RaftEvent]:
@@ -252,10 +264,12 @@ def _opening_starts(change: Succession) -> list[RaftEvent]:
     return firsts if are_starts else []
 
 
-def _leaderless(change: Succession, end: RaftEvent) -> set[str | None]:
+def _leaderless_followers(change: Succession, end: RaftEvent) -> set[str | None]:
     """Return the followers that had lost the old leader before its term ended."""
-    own = change.events[end.member]
-    members = {event.peer for event in own if event.kind == "asked" and event.term < change.term}
+    leader_events = change.events[end.member]
+    members = {
+        event.peer for event in leader_events if event.kind == "asked" and event.term < change.term
+    }
     for member, events in change.events.items():
         before_end = [event for event in events if event.at_s < end.at_s]
         earlier = [event for event in before_end if event.leader or event.kind == "started"]

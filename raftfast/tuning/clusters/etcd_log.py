@@ -64,7 +64,7 @@ _PROBE_MARKS = (b"prober detected unhealthy", b"health check for peer")
 _LINE_MAX = 8192
 """The number of bytes that are read from each line. The longest line that etcd logs is its startup
 message, at about 3 kB."""
-_SAMPLE = 32 * _LINE_MAX
+_SAMPLE_BYTES = 32 * _LINE_MAX
 """The distance in bytes between the lines whose timestamps are sampled. The samples show which
 period a log covers, even if the log has no relevant lines."""
 
@@ -149,17 +149,17 @@ _REMOVED = re.compile(
 )
 _STEP_DOWN = re.compile(_HEX + rb" stepped down to follower since quorum is not active")
 _INFO = (b'"info', b"INFO", b" I | ", b" N | ", b"\tinfo\t", b" info ", b",info,", b";info;")
-"""The ways in which a line can state the level at which etcd logs its elections."""
+"""The spellings of the info level, at which etcd logs its elections."""
 _NAME = re.compile(rb"\{Name:(\S+) ClientURLs")
 # Matches the messages that must not be skipped silently: late heartbeats, slow disk writes and
 # elections.
-_TELLING = re.compile(
+_ESSENTIAL_MESSAGE = re.compile(
     rb"heartbeat on time|slow fdatasync|sync duration of|"
     rb"(?:elected|lost|changed) leader [^\"]{,60}at term|became leader at term"
 )
 # Matches fragments of a late-heartbeat message whose line was wrapped, for example by a mail
 # program.
-_PART = re.compile(rb"failed to send out|exceeded-duration|exceeded the \w+ timeout")
+_HEARTBEAT_FRAGMENT = re.compile(rb"failed to send out|exceeded-duration|exceeded the \w+ timeout")
 # Matches lines that a pager truncated at the terminal width and marked with ">". The missing part
 # could be about a stall or an election.
 _CUT_OFF = re.compile(rb"^[^<>\n]*\betcd[^<>\n]*>$", re.MULTILINE)
@@ -263,13 +263,13 @@ class EtcdLog:
     _previous_s: float = 0.0
     _samples: list[Time] = field(default_factory=list)
     _postponed: list[LogEntry] = field(default_factory=list)
-    """The relevant messages from the first one whose date is known only at the end of the file."""
+    """The relevant messages that wait for `finish`, starting with the first incomplete date."""
 
     def __post_init__(self) -> None:
         self.process = ProcessLog("etcd", self._clock)
 
     @property
-    def of_leader(self) -> bool:
+    def is_from_leader(self) -> bool:
         """Whether the log reports late heartbeats, which proves that its member was once leader."""
         return any(pause.known_from == "heartbeats" for pause in self.pauses)
 
@@ -279,22 +279,22 @@ class EtcdLog:
 
     def add(self, block: bytes) -> None:
         self._clock.look_at(block)
-        self._recognise(block[:_SAMPLE])
+        self._recognise(block[:_SAMPLE_BYTES])
         self.has_info = self.has_info or any(mark in block for mark in _INFO)
         # PD logs the messages of its embedded etcd in its own format, without a component name.
-        own_line = _SYSTEMS["pd"] if self.system == "pd" else _ETCD
-        if block.startswith(b'{"level"') and b"caller" not in block[:_SAMPLE]:
-            self.is_etcd = self.is_etcd or bool(_ETCD.search(block, 0, _SAMPLE))
-            own_line = _WITHOUT_CALLER
-        for at in range(0, len(block), _SAMPLE):
-            self._add_sample(block, own_line.search(block, at, at + _LINE_MAX))
-        for match in own_line.finditer(block, max(0, len(block) - _LINE_MAX)):
+        etcd_line = _SYSTEMS["pd"] if self.system == "pd" else _ETCD
+        if block.startswith(b'{"level"') and b"caller" not in block[:_SAMPLE_BYTES]:
+            self.is_etcd = self.is_etcd or bool(_ETCD.search(block, 0, _SAMPLE_BYTES))
+            etcd_line = _WITHOUT_CALLER
+        for at in range(0, len(block), _SAMPLE_BYTES):
+            self._add_sample(block, etcd_line.search(block, at, at + _LINE_MAX))
+        for match in etcd_line.finditer(block, max(0, len(block) - _LINE_MAX)):
             self._add_sample(block, match)
-        if not self.own_ids and (own := _OWN_ID.search(block)):
-            for entry in entries(line_at(block, own.start())[:_SAMPLE], self._clock):
-                if own := _OWN_ID.search(entry.text):
-                    self._writers.setdefault(entry.writer, own[1].decode())
-                    self.own_ids.add(own[1].decode())
+        if not self.own_ids and (id_match := _OWN_ID.search(block)):
+            for entry in entries(line_at(block, id_match.start())[:_SAMPLE_BYTES], self._clock):
+                if id_match := _OWN_ID.search(entry.text):
+                    self._writers.setdefault(entry.writer, id_match[1].decode())
+                    self.own_ids.add(id_match[1].decode())
         self._add_marked_lines(block)
         if b">\n" in block:
             for match in _CUT_OFF.finditer(block):
@@ -313,13 +313,13 @@ class EtcdLog:
 
     def _add_marked_lines(self, block: bytes) -> None:
         """Read the lines in one pass, because the clock infers missing years from their order."""
-        own = line_starts(block, _MARKS if self.has_info else _MARKS + _PROBE_MARKS)
-        of_process = self.process.wanted(block)
-        for at in sorted(own | of_process):
-            if at in own:
+        marked_starts = line_starts(block, _MARKS if self.has_info else _MARKS + _PROBE_MARKS)
+        process_starts = self.process.relevant_offsets(block)
+        for at in sorted(marked_starts | process_starts):
+            if at in marked_starts:
                 for entry in entries(line_at(block, at), self._clock):
                     self._add_or_postpone(entry)
-            if at in of_process:
+            if at in process_starts:
                 self.process.add(block, at)
 
     def _add_or_postpone(self, entry: LogEntry) -> None:
@@ -348,7 +348,9 @@ class EtcdLog:
         if match:
             self.is_etcd = self.is_etcd or match.re is _ETCD
             line = line_at(block, match.start())
-            if len(line) < _SAMPLE:  # A longer line holds many messages, which `add` reads anyway.
+            if (
+                len(line) < _SAMPLE_BYTES
+            ):  # A longer line holds many messages, which `add` reads anyway.
                 for entry in entries(line, self._clock):
                     if entry.time:
                         self._samples.append(entry.time)
@@ -360,7 +362,7 @@ class EtcdLog:
 
     def _add_entry(self, entry: LogEntry) -> None:
         understood = False
-        # Controllers have their own format of time, so fall back on etcd's previous line.
+        # Controllers use another time format, so fall back on the time of etcd's previous line.
         at_s = self._clock.settled(entry.time) if entry.time else self._previous_s
         if _LOST_LEASE in entry.text:
             self.lost_leases_s.append(at_s)
@@ -369,10 +371,13 @@ class EtcdLog:
             self._cover(at_s)
             self.is_etcd = self.is_etcd or self.system == "pd" or bool(_ETCD.search(entry.text))
             understood = self._add_line(entry, entry.text[:_LINE_MAX], at_s)
-        if told := _TELLING.findall(entry.text) or _PART.findall(entry.text)[:1]:
+        if (
+            messages := _ESSENTIAL_MESSAGE.findall(entry.text)
+            or _HEARTBEAT_FRAGMENT.findall(entry.text)[:1]
+        ):
             self.read += understood
             # A line in an unknown format can contain several messages.
-            if unread := len(told) - understood:
+            if unread := len(messages) - understood:
                 self._leave_out(entry.text, unread)
 
     def _leave_out(self, line: bytes, messages: int = 1) -> None:
@@ -399,7 +404,7 @@ class EtcdLog:
             self.removed.add(_id(match))
         elif b"no longer a leader because lease has expired" in line:
             self.expiries_s.append(at_s)
-        elif _SLOW_SYNC.search(line) and (took_ms := _duration(_SYNC, line)):
+        elif _SLOW_SYNC.search(line) and (took_ms := _duration_ms(_SYNC, line)):
             self._add_pause("fsync", entry, at_s, took_ms)
         elif match := _VOTERS.search(line):
             voters = _voters(match)
@@ -408,13 +413,13 @@ class EtcdLog:
             self.all_voters |= voters
         else:
             self._add_campaign(line, at_s)
-            self._add_absence(line, at_s)
+            self._add_failed_probe(line, at_s)
             self._add_settings(entry, line, at_s)
             return False
         return True
 
     def _restart(self, entry: LogEntry, line: bytes, at_s: float) -> RaftEvent | None:
-        """Return the start that two lines show together. An excerpt may lack the line "newRaft"."""
+        """Infer a start from a pair of lines, because an excerpt may lack the "newRaft" line."""
         if _RESTARTING.search(line):
             self._restarting_s[entry.writer] = at_s
         elif match := _FOLLOWS.search(line):
@@ -424,14 +429,16 @@ class EtcdLog:
         return None
 
     def _add_late_heartbeat(self, entry: LogEntry, line: bytes, at_s: float) -> bool:
-        heartbeat_ms = _duration(_INTERVAL, line)
-        exceeded_ms = _duration(_EXCEEDED, line)
+        heartbeat_ms = _duration_ms(_INTERVAL, line)
+        exceeded_ms = _duration_ms(_EXCEEDED, line)
         if not exceeded_ms:
             return False
         if heartbeat_ms:
             self._set("heartbeat_ms", at_s, heartbeat_ms)
-        elif known := self.settings.get("heartbeat_ms"):  # etcd 2 logs it only at startup.
-            heartbeat_ms = known[-1][1]
+        elif logged_intervals := self.settings.get(
+            "heartbeat_ms"
+        ):  # etcd 2 logs it only at startup.
+            heartbeat_ms = logged_intervals[-1][1]
         if peer := _PEER.search(line):
             self.other_ids.add(_id(peer))
         # etcd warns if two heartbeats are more than two intervals apart, and logs only the excess.
@@ -469,7 +476,7 @@ class EtcdLog:
             self.campaigns_s.append((at_s, match[1].decode()))
             self.own_ids.add(match[1].decode())
 
-    def _add_absence(self, line: bytes, at_s: float) -> None:
+    def _add_failed_probe(self, line: bytes, at_s: float) -> None:
         if peer := _FAILED_PROBE.search(line):
             self.failed_probes.append((at_s, _id(peer)))
 
@@ -478,16 +485,16 @@ class EtcdLog:
             self._set("version", at_s, match[1].decode())
         if match := _PRE_VOTE.search(line):
             self._set("pre_vote", at_s, match[1] == b"true")
-        if heartbeat_ms := _duration(_INTERVAL, line):
+        if heartbeat_ms := _duration_ms(_INTERVAL, line):
             self._set("heartbeat_ms", at_s, heartbeat_ms)
-        if election_ms := _duration(_TIMEOUT, line):
+        if election_ms := _duration_ms(_TIMEOUT, line):
             self._set("election_ms", at_s, election_ms)
         is_start = b"an etcd server" in line or b": name = " in line
         member = self._writers.get(entry.writer)
         if member and (match := _NAME.search(line)):
             self.names[member] = match[1].decode(errors="replace")
-        elif is_start and (own := _OWN_NAME.search(line)):
-            self.own_name = own[own.lastindex or 1].decode(errors="replace")
+        elif is_start and (name_match := _OWN_NAME.search(line)):
+            self.own_name = name_match[name_match.lastindex or 1].decode(errors="replace")
 
     def _set(self, name: str, at_s: float, value: str | float | bool) -> None:
         """Record the value of a setting unless it equals the previously recorded value."""
@@ -498,9 +505,9 @@ class EtcdLog:
 
 def _voters(match: re.Match[bytes]) -> frozenset[str]:
     """Return the voters' ids in hexadecimal. etcd logged them in decimal before version 3.7."""
-    own = match[1]
+    writer_id = match[1]
     ids = match[2].split()
-    if own in ids or any(re.search(rb"[a-f]", id_) for id_ in ids):
+    if writer_id in ids or any(re.search(rb"[a-f]", id_) for id_ in ids):
         return frozenset(id_.decode() for id_ in ids)
     return frozenset(f"{int(id_):x}" for id_ in ids)
 
@@ -534,8 +541,8 @@ def _id(match: re.Match[bytes]) -> str:
     return (match[1] or match[2]).decode()
 
 
-def _duration(pattern: re.Pattern[bytes], line: bytes) -> float:
-    """Return a Go duration such as "1m2.5s" in ms, or 0 if there is none of less than a day."""
+def _duration_ms(pattern: re.Pattern[bytes], line: bytes) -> float:
+    """Return a Go duration such as "1m2.5s" in ms, or 0 if it is missing or a day or more."""
     if not (match := pattern.search(line)):
         return 0.0
     text = _MICRO.sub(b"u", match[1] or match[2]).decode(errors="replace")

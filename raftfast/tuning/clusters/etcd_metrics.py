@@ -29,10 +29,10 @@ LEADERS = "etcd_server_leader_changes_seen_total"
 IS_LEADER = "etcd_server_is_leader"
 HAS_LEADER = "etcd_server_has_leader"
 STARTED = "process_start_time_seconds"
-READ = "scrape_duration_seconds"
+SCRAPE_DURATION = "scrape_duration_seconds"
 """The metric for the time that Prometheus waited for a /metrics page. A stalled member responds
 late."""
-_KEPT = (LATE, LEADERS, IS_LEADER, HAS_LEADER, STARTED, READ)
+_KEPT = (LATE, LEADERS, IS_LEADER, HAS_LEADER, STARTED, SCRAPE_DURATION)
 _SLOW_S = 0.25
 """History is kept only for disk-sync buckets whose limit exceeds this many seconds."""
 _SLOW_PING_S = 0.05
@@ -43,13 +43,13 @@ _LIMIT_MAX_S = 1e5
 _PROBE_S = 15
 """The average time in seconds between two round-trip measurements. A member probes each peer twice
 every 30 seconds."""
-_PROBES_LEAST = 4
+_PROBES_MIN = 4
 _WARNINGS_MAX = 3
-_MS = 1e11
+_MS_TIMESTAMP_MIN = 1e11
 """The threshold above which a Unix time is read as milliseconds rather than seconds."""
 _PREFIXES = (b"etcd_", b"process_start", b"go_memstats_last_gc", b"scrape_duration")
 _NAMES = (FSYNC, _RTT, MEMBER, "etcd_server_version", "go_memstats_last_gc", *_KEPT)
-_OWN_LABELS = {"__name__", "le", "To", "server_id", "server_version"}
+_ETCD_LABELS = {"__name__", "le", "To", "server_id", "server_version"}
 """The labels that etcd itself puts on these metrics. All other labels are added by Prometheus, and
 identify the member and the job."""
 
@@ -196,21 +196,21 @@ class PageReader:
         self._series: dict[bytes, MetricSeries] = {}
 
     def add(self, lines: Iterable[bytes]) -> None:
-        for series, key in _parsed(lines):
-            same = self._series.get(key)
-            if same is None:
+        for series, key in _parse_lines(lines):
+            existing = self._series.get(key)
+            if existing is None:
                 self._series[key] = series
             elif series.points[0][0] > 0:  # The values have timestamps.
-                same.points.extend(series.points)
+                existing.points.extend(series.points)
             else:
-                self._pages += pages_of(self._series.values())
+                self._pages += group_into_pages(self._series.values())
                 self._series = {key: series}
 
     def pages(self) -> list[Page]:
-        return [*self._pages, *pages_of(self._series.values())]
+        return [*self._pages, *group_into_pages(self._series.values())]
 
 
-def _parsed(lines: Iterable[bytes]) -> Iterator[tuple[MetricSeries, bytes]]:
+def _parse_lines(lines: Iterable[bytes]) -> Iterator[tuple[MetricSeries, bytes]]:
     for line in lines:
         if match := _SERIES.match(line) if line.startswith(_PREFIXES) else None:
             with suppress(ValueError):  # The value only resembles a number.
@@ -226,21 +226,21 @@ def _labels(text: bytes) -> list[tuple[str, str]]:
     return _LABEL.findall(text.decode(errors="replace"))
 
 
-def series_in(text: bytes, notes: list[str]) -> list[MetricSeries]:
-    """Return the series in a response of Prometheus, and append its warnings to `notes`.
+def parse_response(text: bytes, notes: list[str]) -> list[MetricSeries]:
+    """Return the series in a Prometheus response, and append its warnings to `notes`.
 
     Raises ValueError, with the reason if Prometheus gives one, unless the response is a success.
     """
     try:
-        answer = json.loads(text)
-        if answer["status"] == "success":
+        response = json.loads(text)
+        if response["status"] == "success":
             warnings = (
                 f"Prometheus warns: {str(warning)[:200]}."
-                for warning in answer.get("warnings") or ()
+                for warning in response.get("warnings") or ()
             )
             notes += [note for note in dict.fromkeys(warnings) if note not in notes][:_WARNINGS_MAX]
-            return [_series(result) for result in answer["data"]["result"]]
-        reason = str(answer["error"])
+            return [_series(result) for result in response["data"]["result"]]
+        reason = str(response["error"])
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
         reason = ""
     raise ValueError(reason)
@@ -252,8 +252,8 @@ def _series(result: dict[str, Any]) -> MetricSeries:
     return MetricSeries(labels.get("__name__", ""), labels, points)
 
 
-def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
-    """Group series into a page for each set of added labels. A member can have several."""
+def group_into_pages(series: Iterable[MetricSeries]) -> list[Page]:
+    """Group series into a page for each set of added labels. A member can have several pages."""
     pages: dict[frozenset[tuple[str, str]], Page] = {}
     used = [
         one_series
@@ -263,23 +263,27 @@ def pages_of(series: Iterable[MetricSeries]) -> list[Page]:
     # Add the newest series last. If a member was replaced at the same address, the page then gets
     # the id of the new member.
     for metric in sorted(used, key=lambda metric: max(0.0, metric.points[-1][0])):
-        labels = {key: value for key, value in metric.labels.items() if key not in _OWN_LABELS}
+        labels = {key: value for key, value in metric.labels.items() if key not in _ETCD_LABELS}
         name = next(filter(None, map(labels.get, _NAMING_LABELS)), None)
         pages.setdefault(frozenset(labels.items()), Page(name=name, labels=labels)).add(metric)
     for page in pages.values():
         probes = [round_trip.total for round_trip in page.round_trips.values()]
-        if page.taken_s is None and page.started_s and probes and min(probes) >= _PROBES_LEAST:
+        if page.taken_s is None and page.started_s and probes and min(probes) >= _PROBES_MIN:
             page.taken_s = page.started_s + _PROBE_S * median(probes)
     return list(pages.values())
 
 
 def _points(written: Iterable[tuple[Any, Any]]) -> list[TimedValue]:
-    """OpenMetrics writes timestamps in seconds, and the older Prometheus format in ms."""
+    """Parse (time, value) pairs. OpenMetrics uses seconds, and the older Prometheus format ms."""
     points = ((float(at), float(value)) for at, value in written)
-    return [(at / 1000 if at > _MS else at, n) for at, n in points if 0 <= n < _VALUE_MAX]
+    return [
+        (at / 1000 if at > _MS_TIMESTAMP_MIN else at, n) for at, n in points if 0 <= n < _VALUE_MAX
+    ]
 
 
-def _add_part(to: Cumulative, name: str, labels: dict[str, str], value: float) -> float | None:
+def _add_part(
+    histogram: Cumulative, name: str, labels: dict[str, str], value: float
+) -> float | None:
     """Add a bucket or the sum to a histogram. Return the bucket's limit in seconds, or None."""
     if name.endswith("_bucket") and "le" in labels:
         try:
@@ -287,8 +291,8 @@ def _add_part(to: Cumulative, name: str, labels: dict[str, str], value: float) -
         except ValueError:  # The line is damaged.
             return None
         if 0 < limit_s < _LIMIT_MAX_S or limit_s == math.inf:
-            to.counts[limit_s] = int(value)
+            histogram.counts[limit_s] = int(value)
             return limit_s
     elif name.endswith("_sum"):
-        to.sum_s = value
+        histogram.sum_s = value
     return None

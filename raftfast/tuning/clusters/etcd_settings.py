@@ -12,18 +12,21 @@ from ...scenarios.scenario import Scenario
 from .etcd_log import EtcdLog
 
 _ETCD = "etcd-3.5"
-_INTERVALS = 10
+_ASSUMED_INTERVALS = 10
 """The election timeout, in heartbeat intervals, to assume when the real timeout is unknown and the
 heartbeat interval is not the default."""
 
 
 @dataclass
 class EtcdSettings:
-    """`present` and `system` are as for `EtcdSummary`. Each assumption is added to `notes`."""
+    """The settings that a cluster's logs show. Each assumption is added to `notes`.
+
+    See `EtcdSummary` for `current_settings` and `system`.
+    """
 
     logs: Sequence[EtcdLog]
     removed: Set[str]
-    present: Mapping[str, float]
+    current_settings: Mapping[str, float]
     system: str | None
     notes: list[str]
 
@@ -56,9 +59,9 @@ class EtcdSettings:
         return value
 
     def timeouts_ms(self) -> tuple[float | None, float | None]:
-        heartbeat_ms = self.present.get("heartbeat-interval")
+        heartbeat_ms = self.current_settings.get("heartbeat-interval")
         heartbeat_ms = heartbeat_ms or self.logged("heartbeat_ms", "heartbeat interval (ms)")
-        election_ms = self.present.get("election-timeout")
+        election_ms = self.current_settings.get("election-timeout")
         election_ms = election_ms or self.logged("election_ms", "election timeout (ms)")
         # etcd rejects a timeout below five heartbeat intervals, so one of the two values must be
         # outdated. Treat the timeout as unknown.
@@ -68,7 +71,7 @@ class EtcdSettings:
 
     def assumed_election_ms(self, heartbeat_ms: float) -> float:
         is_default = heartbeat_ms == self.default_heartbeat_ms
-        return self.default_election_ms if is_default else _INTERVALS * heartbeat_ms
+        return self.default_election_ms if is_default else _ASSUMED_INTERVALS * heartbeat_ms
 
     def pre_vote(self, version: str | None) -> bool | None:
         """Return whether the members ask for pre-votes, and note what was inferred or assumed."""
@@ -100,7 +103,7 @@ def version_numbers(version: str) -> tuple[int, ...]:
     return tuple(map(int, re.findall(r"\d{1,9}", version)))
 
 
-def preset_of(version: str | None, pre_vote: bool | None) -> str:
+def etcd_preset(version: str | None, pre_vote: bool | None) -> str:
     """Return the preset for an etcd version. Every cluster without pre-vote gets "etcd-3.4"."""
     if pre_vote is False:
         return "etcd-3.4"

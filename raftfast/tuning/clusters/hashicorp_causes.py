@@ -12,22 +12,22 @@ from dataclasses import dataclass, replace
 from itertools import pairwise, takewhile
 
 from .cluster_data import FIRST_TERM, OPENING_S, Cause, Election, LoggedFailure, Stall
-from .hashicorp_log import FOLLOWER_TIMEOUTS, LATE, ServerEvent
+from .hashicorp_log import FOLLOWER_TIMEOUTS, LATE_FACTOR, ServerEvent
 from .hashicorp_servers import ServerHistory
 from .outages import GAP_S, is_brief
 
 _STEP_DOWN_S = 1.0
-"""The lines about one step-down lie within this many seconds of each other."""
+"""The lines about one step-down are logged within this many seconds of each other."""
 _RESIGNING_S = 120.0
 """Vault can take this many seconds to finish its requests after it has announced a step-down."""
 _JITTER_MS = 100.0
 """A busy machine can delay a lease check by this much, so such a delay proves no stall."""
 _LEASE_STEP_MS = 500.0
 _ON_TIME_MS = 10.0
-"""Every lease is a multiple of the step, and a check on an idle machine is at most this late."""
+"""A lease is a multiple of `_LEASE_STEP_MS`, and an idle machine checks it at most this late."""
 _ROLES = ("leader", "follower", "campaign", "lost", "start", "exit")
 _SEARCHING = ("campaign", "lost")
-_ONLY_OF_LEADERS = ("quorum", "newer", "transferred", "failed commit")
+_LEADER_ONLY_EVENTS = ("quorum", "newer", "transferred", "failed commit")
 """The events that end a term, and prove that their writer led even if its election is missing."""
 
 
@@ -39,7 +39,7 @@ class _Leadership:
     won: ServerEvent | None
     end: ServerEvent | None
     ended_on: ServerHistory | None = None
-    """The log with the end, if that is another file which does not name its server."""
+    """The log that shows the end of the term, if it is a separate file that names no server."""
     replaced_s: float = math.inf
     """The Unix time at which the next leader was elected."""
 
@@ -56,12 +56,12 @@ class _Leadership:
         after = takewhile(lambda event: event.kind != "leader", lines[index:])
         lines = [*reversed(list(before)), *after]
         if self.replaced_s < end_s - _STEP_DOWN_S:
-            # The errors of a leader that had already been replaced are consequences.
+            # Ignore the errors, because the leader had already been replaced when it logged them.
             return [event for event in lines if not event.error]
         return lines
 
     def _before_end(self) -> list[ServerEvent]:
-        """Return the events that the leader logged while it may have been preparing its end."""
+        """Return the events that the leader logged shortly before its term ended."""
         if self.end is None:
             return []
         server = self.ended_on or self.server
@@ -81,7 +81,7 @@ class _Leadership:
         return [event for event in events if event.error]
 
 
-def _without_early_exits(events: Sequence[ServerEvent]) -> list[ServerEvent]:
+def _drop_early_exits(events: Sequence[ServerEvent]) -> list[ServerEvent]:
     """Leave out each request to stop that the server followed with an orderly leave or seal."""
     kept = []
     will_leave = False
@@ -107,19 +107,19 @@ def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
     won: ServerEvent | None = None
     end: ServerEvent | None = None
     term = 0
-    events = _without_early_exits(server.events)
+    events = _drop_early_exits(server.events)
     is_leading = _begins_with_handover(events)
     for event in events:
         if event.kind == "initialised":
             # Vault elects its first server only to set up its storage, and then stops Raft.
             won = None
             is_leading = False
-        elif is_leading and event.kind in _ROLES + _ONLY_OF_LEADERS:
+        elif is_leading and event.kind in _ROLES + _LEADER_ONLY_EVENTS:
             yield _Leadership(server, won, None if event.kind == "leader" else event)
             won = None
             end = event
             is_leading = False
-        elif event.kind in _ONLY_OF_LEADERS:
+        elif event.kind in _LEADER_ONLY_EVENTS:
             # Responses to a deposed leader's requests can arrive long after its step-down.
             echo_s = _STEP_DOWN_S if event.kind == "quorum" else GAP_S
             if end is None or event.at_s > end.at_s + echo_s:
@@ -136,11 +136,11 @@ def _leaderships(server: ServerHistory) -> Iterator[_Leadership]:
         yield _Leadership(server, won, None)
 
 
-def _in_order(servers: Sequence[ServerHistory]) -> list[_Leadership]:
+def _ordered_leaderships(servers: Sequence[ServerHistory]) -> list[_Leadership]:
     """Return the terms of all leaders, by their numbers if the logs have them, or else by time."""
-    found = [leadership for server in servers for leadership in _leaderships(server)]
+    leaderships = [leadership for server in servers for leadership in _leaderships(server)]
     wins = sorted(
-        ((leadership.won, leadership) for leadership in found if leadership.won),
+        ((leadership.won, leadership) for leadership in leaderships if leadership.won),
         key=lambda pair: pair[0].at_s,
     )
     times_s = [won.at_s for won, _ in wins]
@@ -150,7 +150,7 @@ def _in_order(servers: Sequence[ServerHistory]) -> list[_Leadership]:
     groups: list[list[_Leadership]] = [[], *([leadership] for _, leadership in wins)]
     ends = (
         (leadership.end.at_s, leadership)
-        for leadership in found
+        for leadership in leaderships
         if leadership.end and not leadership.won
     )
     for at_s, ended in sorted(ends, key=lambda pair: pair[0]):
@@ -174,7 +174,7 @@ def _in_order(servers: Sequence[ServerHistory]) -> list[_Leadership]:
 
 
 class HashicorpCauses:
-    """Explains the changes of leader in a cluster of `size` servers."""
+    """Explains the leader changes in a cluster of `size` servers."""
 
     def __init__(
         self,
@@ -190,26 +190,28 @@ class HashicorpCauses:
         self._lease_ms = lease_ms
         self._patience_s = FOLLOWER_TIMEOUTS * timeout_ms / 1000
         self._stalls_s = {stall.end_s for stall in stalls}
-        self._terms = _in_order(servers)
+        self._terms = _ordered_leaderships(servers)
 
     def elections(self) -> tuple[Election, ...]:
         elections = []
         for old, new in pairwise([None, *self._terms, None]):
             if old and new and new.won and self._is_successor(old, new.server, new.won):
-                elections.append(_won_by(self._ending(old), new.server, new.won))
+                elections.append(_set_winner(self._explain_term_end(old), new.server, new.won))
                 continue
             if old and old.end and (new or self._was_replaced(old)):
-                elections.append(self._ending(old))
+                elections.append(self._explain_term_end(old))
             if new and new.won:
-                election = self._after_unseen_term(new.server, new.won, is_earliest=old is None)
-                elections.append(_won_by(election, new.server, new.won))
+                election = self._explain_after_unseen_term(
+                    new.server, new.won, is_earliest=old is None
+                )
+                elections.append(_set_winner(election, new.server, new.won))
         return tuple(elections)
 
     def vacancy(self) -> Cause | None:
         """Return why the last leader's term ended, if the logs show no successor."""
         for last in self._terms[-1:]:
             if last.end and not self._was_replaced(last):
-                return self._ending(last).cause
+                return self._explain_term_end(last).cause
         return None
 
     def leader_errors(self) -> Iterator[LoggedFailure]:
@@ -231,7 +233,7 @@ class HashicorpCauses:
         covering = (server.has_info and server.first_s <= at_s + GAP_S for server in self._servers)
         return sum(covering) >= self._size
 
-    def _search(self, server: ServerHistory, until_s: float) -> list[ServerEvent]:
+    def _leader_search(self, server: ServerHistory, until_s: float) -> list[ServerEvent]:
         """Return a server's changes of role since it last had a leader, the latest first."""
         search: list[ServerEvent] = []
         for event in server.before(until_s):
@@ -256,7 +258,7 @@ class HashicorpCauses:
             return True
         if old.end and old.server is winner and _found_no_leader(winner, old.end, won):
             return True
-        search = self._search(winner, won.at_s)
+        search = self._leader_search(winner, won.at_s)
         lost = _lost_leader(search)
         if lost and any(lost in server.addresses for server in self._servers):
             return True
@@ -282,11 +284,11 @@ class HashicorpCauses:
             for a, b in roles
         )
 
-    def _after_unseen_term(
+    def _explain_after_unseen_term(
         self, winner: ServerHistory, won: ServerEvent, *, is_earliest: bool
     ) -> Election:
-        """Explain an election although no log has a line about the previous leader's term."""
-        lost = _lost_leader(self._search(winner, won.at_s))
+        """Explain an election for which no log mentions the previous leader's term."""
+        lost = _lost_leader(self._leader_search(winner, won.at_s))
         if lost in winner.addresses:
             lost = None  # A server cannot have followed itself.
         old = next((server for server in self._servers if lost in server.addresses), None)
@@ -296,7 +298,7 @@ class HashicorpCauses:
         if any(event.kind == "initialised" for event in winner.before(won.at_s)):
             return replace(election, cause="first")
         if old and old.first_s <= won.at_s:
-            return self._ending(_Leadership(old, None, _first_role(old)))
+            return self._explain_term_end(_Leadership(old, None, _first_role(old)))
         logged = [server for server in self._servers if server.first_s <= won.at_s + OPENING_S]
         first_roles = [_first_role(server) for server in logged]
         kinds = {role.kind if role else None for role in first_roles}
@@ -304,14 +306,14 @@ class HashicorpCauses:
         if 0 < won.term <= FIRST_TERM or (is_opening and not lost):
             return replace(election, cause="first")
         if kinds <= {"start", "exit"} and len(logged) >= self._size:
-            return replace(election, cause="restart")  # Whichever server led, it has stopped.
+            return replace(election, cause="restart")  # The unknown leader must have stopped too.
         return replace(election, doubt="no log")
 
     def _unexplained(self, at_s: float, old_leader: str | None) -> Election:
         return Election(at_s, 0, old_leader, "", "unknown", self._timeout_ms)
 
-    def _ending(self, term: _Leadership) -> Election:
-        """Return the change of leader that ended a term, without its winner."""
+    def _explain_term_end(self, term: _Leadership) -> Election:
+        """Return the leader change that ended a term, without its winner."""
         server = term.ended_on or term.server
         end = term.end
         if end is None:
@@ -321,7 +323,7 @@ class HashicorpCauses:
         kinds = {event.kind for event in lines}
         cause: Cause | None = None
         if "quorum" in kinds and end.kind != "exit":
-            cause = self._why_lease_expired(lines)
+            cause = self._lease_expiry_cause(lines)
         elif kinds & {"transferring", "transferred"} or term.has_resigned():
             is_forced = any(event.kind == "unfit" for event in term.errors())
             cause = "error" if is_forced else "transfer"
@@ -329,7 +331,9 @@ class HashicorpCauses:
             cause = "restart"
         elif "newer" in kinds:
             newer = [event for event in lines if event.kind == "newer"]
-            if returned := self._returned(server, newer) or self._campaigned_alone(term, newer[0]):
+            if returned := self._returned_follower(server, newer) or self._lone_candidate(
+                term, newer[0]
+            ):
                 return replace(election, cause="rejoin", returned=returned)
         elif kinds & {"error", "failed commit", "unfit"}:
             cause = "error"
@@ -337,16 +341,19 @@ class HashicorpCauses:
             return replace(election, doubt="paused or cut off")
         return replace(election, cause=cause)
 
-    def _why_lease_expired(self, lines: Sequence[ServerEvent]) -> Cause | None:
-        """A check that ran on time proves that the leader was running, and a late one a stall."""
+    def _lease_expiry_cause(self, lines: Sequence[ServerEvent]) -> Cause | None:
+        """Return why a leader's lease expired.
+
+        A check that ran on time proves that the leader was running. A late check proves a stall.
+        """
         check = takewhile(lambda event: event.kind != "quorum", lines)
         contacts = [event for event in check if event.kind == "contact"]
         if not contacts:
             return None
-        # The follower that fell silent last has cost the majority.
+        # The leader lost its majority when the last of these followers fell silent.
         latest = {contact.peer: contact for contact in contacts}
         last = min(latest.values(), key=lambda contact: contact.silent_ms)
-        if last.silent_ms <= LATE * self._lease_ms:
+        if last.silent_ms <= LATE_FACTOR * self._lease_ms:
             return "quorum"
         if 0 < last.silent_ms % _LEASE_STEP_MS <= _ON_TIME_MS:
             return None  # The check may have been on time, with a longer lease than is assumed.
@@ -354,17 +361,18 @@ class HashicorpCauses:
         is_stall = is_late and any(contact.at_s in self._stalls_s for contact in contacts)
         return "stall" if is_stall else None
 
-    def _returned(self, leader: ServerHistory, newer: Sequence[ServerEvent]) -> str | None:
+    def _returned_follower(self, leader: ServerHistory, newer: Sequence[ServerEvent]) -> str | None:
         """Return the follower that raised its term while the running leader could not reach it.
 
-        A leader that wakes from a pause also finds a newer term, so that line alone is no proof.
+        A leader that wakes from a pause also finds a newer term, so that line alone does not prove
+        a rejoin.
         """
         first = newer[0]
         names = {first.peer, first.peer_address} - {""}
         campaigned_s = first.at_s
         others = 0
         for server in self._servers:
-            search = self._search(server, first.at_s) if server is not leader else []
+            search = self._leader_search(server, first.at_s) if server is not leader else []
             if campaigns_s := [event.at_s for event in search if event.kind == "campaign"]:
                 others += 1
                 if names & server.addresses:
@@ -378,10 +386,10 @@ class HashicorpCauses:
         missed = (event.peer for event in meanwhile if event.kind in ("contact", "unreachable"))
         return first.peer if names.intersection(missed) else None
 
-    def _campaigned_alone(self, term: _Leadership, newer: ServerEvent) -> str | None:
+    def _lone_candidate(self, term: _Leadership, newer: ServerEvent) -> str | None:
         """Return the follower that campaigned in vain while a majority kept following the leader.
 
-        The campaigns must last so long that a silent leader would have been missed by all.
+        The campaigns must last long enough for all followers to have noticed a silent leader.
         """
         if term.replaced_s < newer.at_s or not self._shows_all_winners(newer.at_s):
             return None
@@ -402,7 +410,7 @@ class HashicorpCauses:
         return newer.peer if len(troubled) <= self._size // 2 else None
 
 
-def _won_by(election: Election, winner: ServerHistory, won: ServerEvent) -> Election:
+def _set_winner(election: Election, winner: ServerHistory, won: ServerEvent) -> Election:
     return replace(election, at_s=won.at_s, term=won.term, new_leader=winner.name)
 
 

@@ -1,4 +1,4 @@
-"""Sorts the events in hashicorp/raft logs by server.
+"""Groups the events in hashicorp/raft logs by server.
 
 A server can have several files, and a file can have several servers. A server names its own address
 only when it changes its role, and only in logs in text format.
@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from operator import attrgetter
 
-from .hashicorp_log import AT_ONCE_S, HashicorpLog, ServerEvent
+from .hashicorp_log import SAME_CHECK_S, HashicorpLog, ServerEvent
 
 _at_s = attrgetter("at_s")
 
@@ -43,8 +43,10 @@ class ServerHistory:
         """Return whether another file is a rotated log of this server, or repeats its lines."""
         if later.first_s >= self.last_s and self.addresses & later.addresses:
             return True
-        own = {event for event in self.events if event.kind in ("leader", "quorum", "newer")}
-        return not own.isdisjoint(later.events)
+        leader_events = {
+            event for event in self.events if event.kind in ("leader", "quorum", "newer")
+        }
+        return not leader_events.isdisjoint(later.events)
 
     def extend(self, later: ServerHistory) -> None:
         self.events = sorted(dict.fromkeys([*self.events, *later.events]), key=_at_s)
@@ -53,18 +55,20 @@ class ServerHistory:
         self.has_info = self.has_info and later.has_info
 
 
-def servers_of(logs: Sequence[HashicorpLog]) -> list[ServerHistory]:
-    parts = [part for log in logs if log.times_s for part in _in_file(log)]
+def server_histories(logs: Sequence[HashicorpLog]) -> list[ServerHistory]:
+    parts = [part for log in logs if log.times_s for part in _servers_in_file(log)]
     servers: list[ServerHistory] = []
     for part in sorted(parts, key=attrgetter("first_s")):
-        if known := next((server for server in servers if server.is_continued_by(part)), None):
-            known.extend(part)
+        if same_server := next(
+            (server for server in servers if server.is_continued_by(part)), None
+        ):
+            same_server.extend(part)
         else:
             servers.append(part)
     return servers
 
 
-def _in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
+def _servers_in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
     by_writer = defaultdict(list)
     for event in log.events:
         by_writer[event.host, event.part].append(event._replace(host="", part=0))
@@ -73,16 +77,20 @@ def _in_file(log: HashicorpLog) -> Iterator[ServerHistory]:
     for (host, _), events in (by_writer or {("", 0): []}).items():
         if is_joined:
             span = events[0].at_s, events[-1].at_s
-        for address, own in _by_address(events).items():
+        for address, server_events in _split_by_address(events).items():
             name = address or host or os.path.basename(log.source)
             yield ServerHistory(
-                name, own, {event.address for event in own} - {""}, *span, log.has_info
+                name,
+                server_events,
+                {event.address for event in server_events} - {""},
+                *span,
+                log.has_info,
             )
 
 
-def _by_address(events: list[ServerEvent]) -> dict[str, list[ServerEvent]]:
+def _split_by_address(events: list[ServerEvent]) -> dict[str, list[ServerEvent]]:
     """Separate the servers whose lines were joined. The key is "" if there is only one server."""
-    # A single server can get another address when it starts, as a pod does.
+    # A single server can get a new address when it restarts, as a pod does.
     marks = pairwise(event.address for event in events if event.address or event.kind == "start")
     if not any(a and b and a != b for a, b in marks):
         return {"": events}
@@ -91,8 +99,8 @@ def _by_address(events: list[ServerEvent]) -> dict[str, list[ServerEvent]]:
     roles = [event for event in events if event.address]
     by_address = defaultdict(list)
     for event in events:
-        first = bisect_left(roles, event.at_s - AT_ONCE_S, key=_at_s)
-        near = roles[first : bisect_right(roles, event.at_s + AT_ONCE_S, key=_at_s)]
+        first = bisect_left(roles, event.at_s - SAME_CHECK_S, key=_at_s)
+        near = roles[first : bisect_right(roles, event.at_s + SAME_CHECK_S, key=_at_s)]
         addresses = {event.address} if event.address else {role.address for role in near}
         if len(addresses) == 1:
             by_address[addresses.pop()].append(event)

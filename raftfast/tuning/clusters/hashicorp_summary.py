@@ -20,10 +20,10 @@ from .cluster_data import (
 )
 from .hashicorp_causes import HashicorpCauses
 from .hashicorp_log import FOLLOWER_TIMEOUTS, HashicorpLog
-from .hashicorp_servers import servers_of
+from .hashicorp_servers import server_histories
 from .member_series import Spans
-from .outages import GAP_S, MEMBERS_MIN, distinct, outages
-from .shutdowns import Events, as_outages, crashes, shutdowns, with_files
+from .outages import GAP_S, MEMBERS_MIN, distinct_outages, outages
+from .shutdowns import Events, add_unnamed_files, as_outages, crashes, shutdowns
 
 _FIRST_TIMEOUTS = {"consul": 3, "nomad": 3, "vault": 7}
 """A member that starts without a leader campaigns within this many election timeouts. Vault
@@ -55,9 +55,9 @@ def summarise(
     stalls = []
     downs_s = []
     for log in logs:
-        own_stalls, own_downs_s = log.step_downs(lease_ms)
-        stalls += own_stalls
-        downs_s += own_downs_s
+        log_stalls, log_downs_s = log.step_downs(lease_ms)
+        stalls += log_stalls
+        downs_s += log_downs_s
     by_end = {stall.end_s: stall for stall in stalls}
     stalls = sorted(by_end.values(), key=lambda stall: stall.end_s)
     peers = max(
@@ -66,18 +66,18 @@ def summarise(
     nodes = max(MEMBERS_MIN, peers + 1) | 1
     days = logged.seconds / DAY_S
     files = ((log.source, log.process.events()) for log in logs if log.process)
-    events = with_files({}, {}, files)
+    events = add_unnamed_files({}, {}, files)
     size = max(nodes, len(events), *(log.voters for log in logs))
-    servers = servers_of(logs)
+    servers = server_histories(logs)
     if len(servers) < size:
         notes.append("A log shows only its own member's stalls; give the logs of all members.")
     causes = HashicorpCauses(servers, stalls, size, logged_ms, lease_ms)
     measured = Spans((stall.end_s - 1, stall.end_s + 1) for stall in stalls)
-    found = list(_outages(logs, causes.brief_wins_s(), nodes, logged_ms))
+    logged_outages = list(_outages(logs, causes.brief_wins_s(), nodes, logged_ms))
     patience_s = _FIRST_TIMEOUTS[str(logs[0].system)] * logged_ms / 1000
-    stopped = shutdowns(events, size, logged_ms, found, patience_s)
+    stopped = shutdowns(events, size, logged_ms, logged_outages, patience_s)
     members = tuple(Member(f"server {i + 1}", None, None) for i in range(nodes))
-    all_outages = distinct([*found, *as_outages(stopped, logged_ms)])
+    all_outages = distinct_outages([*logged_outages, *as_outages(stopped, logged_ms)])
     unmeasured = sum(not measured.has(at_s) for at_s in set(downs_s))
     has_info = any(log.has_info for log in logs)
     has_pre_vote = any(log.has_pre_vote for log in logs)

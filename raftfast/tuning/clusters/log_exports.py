@@ -1,4 +1,4 @@
-"""Converts exports of logs, in which a message spans lines or columns, to plain lines."""
+"""Converts log exports, in which a message spans lines or columns, to plain lines."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from .log_lines import COLOURS
 _JSON = re.compile(rb'\s*(?:\{|\[\s*[\[{"])')
 _END = re.compile(rb"^[\]}][ \t\r]*,?[ \t\r]*$", re.MULTILINE)
 
-_HARD_SPACE = "\u00a0".encode()
+_NO_BREAK_SPACE = "\u00a0".encode()
 """The no-break space, which web pages and mail programs insert between words."""
-_TOP = 2048
+_HEADING_BYTES = 2048
 _HEADING = re.compile(rb"^[^{}=:\n]*exceeded[-_]duration[^{}=:\n]*$", re.MULTILINE)
 """Matches the header row of a table that has one column for each field of etcd's log messages."""
 _ROWS = 10_000
@@ -33,30 +33,32 @@ _FIELD = re.compile(
 )
 
 
-def line_for_each(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
-    """Put each message on one line: multi-line JSON values, the rows of a table of log fields, and
-    the journal's "export" and "verbose" formats.
+def one_line_per_message(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
+    """Put each message on one line.
+
+    This converts multi-line JSON values, the rows of a table of log fields, and the journal's
+    "export" and "verbose" formats.
     """
     first = next(blocks, b"")
     blocks = chain([first], blocks)
-    if b"\x1b[" in first or _HARD_SPACE in first:
-        blocks = map(_plain, blocks)
-        first = _plain(first)
-    if heading := _HEADING.search(first, 0, _TOP):
+    if b"\x1b[" in first or _NO_BREAK_SPACE in first:
+        blocks = map(_strip_formatting, blocks)
+        first = _strip_formatting(first)
+    if heading := _HEADING.search(first, 0, _HEADING_BYTES):
         next(blocks)
-        return _rows(chain([first[heading.start() :]], blocks), heading[0], source)
+        return _table_lines(chain([first[heading.start() :]], blocks), heading[0], source)
     if _JOURNAL.match(first):
-        return _journal(blocks)
+        return _journal_lines(blocks)
     if _JSON.match(first) and not _is_json(first.lstrip().split(b"\n", 1)[0]):
-        return _values(blocks, source)
+        return _json_lines(blocks, source)
     return blocks
 
 
-def _plain(block: bytes) -> bytes:
-    return COLOURS.sub(b"", block).replace(_HARD_SPACE, b" ")
+def _strip_formatting(block: bytes) -> bytes:
+    return COLOURS.sub(b"", block).replace(_NO_BREAK_SPACE, b" ")
 
 
-def _rows(blocks: Iterator[bytes], heading: bytes, source: str) -> Iterator[bytes]:
+def _table_lines(blocks: Iterator[bytes], heading: bytes, source: str) -> Iterator[bytes]:
     """Convert each row of a table to a JSON object whose keys are the column headings."""
     separator = max(",;\t", key=lambda mark: heading.count(mark.encode()))
     lines = (line for block in blocks for line in block.decode(errors="replace").splitlines(True))
@@ -78,7 +80,7 @@ def _is_json(line: bytes) -> bool:
     return True
 
 
-def _values(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
+def _json_lines(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
     """Join the lines of each JSON value. A value ends at a closing bracket that is not indented."""
     rest: list[bytes] = []
     for block in blocks:
@@ -97,7 +99,7 @@ def _values(blocks: Iterator[bytes], source: str) -> Iterator[bytes]:
     yield b"".join(rest).replace(b"\n", b" ")
 
 
-def _journal(blocks: Iterator[bytes]) -> Iterator[bytes]:
+def _journal_lines(blocks: Iterator[bytes]) -> Iterator[bytes]:
     """Convert each journal message to the format of `journalctl -o json`."""
     fields: dict[str, str] = {}
     for block in blocks:
@@ -106,11 +108,11 @@ def _journal(blocks: Iterator[bytes]) -> Iterator[bytes]:
             if match["name"]:
                 fields[match["name"].decode()] = match["value"].decode(errors="replace")
             else:
-                lines.append(_line(fields))
+                lines.append(_journal_line(fields))
                 fields = {"time": match["time"].decode()} if match["time"] else {}
         yield b"".join(lines)
-    yield _line(fields)
+    yield _journal_line(fields)
 
 
-def _line(fields: dict[str, str]) -> bytes:
+def _journal_line(fields: dict[str, str]) -> bytes:
     return json.dumps(fields).encode() + b"\n" if "MESSAGE" in fields else b""

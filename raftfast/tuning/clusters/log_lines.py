@@ -62,11 +62,11 @@ def entries(line: bytes, clock: LogClock) -> Iterator[LogEntry]:
     if not is_native and not _CALLER.search(line, 0, max(at, 0)):
         if line[:1] == b"[" and line[1:].lstrip()[:1] in (b"{", b"["):
             at = 0
-        decoded = _decoded(line[at:]) if at >= 0 else []
+        decoded = _decode_json(line[at:]) if at >= 0 else []
         if decoded:
             time = clock.read(line[:at])
             for value in decoded:
-                yield from _in_json(value, time, line[:at], clock)
+                yield from _entries_in_json(value, time, line[:at], clock)
             return
         # Restore the quotes. Spreadsheets double them, and truncated JSON still has its backslash
         # escapes.
@@ -91,7 +91,7 @@ def _writer(text: bytes) -> bytes:
     return _NOISE.sub(b"", without_times(prefix + b" ")) if prefix else b""
 
 
-def _decoded(text: bytes) -> list[Any]:
+def _decode_json(text: bytes) -> list[Any]:
     """Return the JSON values in a line, or an empty list if it is not JSON."""
     decoder = json.JSONDecoder(strict=False)
     rest = text.decode(errors="replace").strip()
@@ -108,7 +108,7 @@ def _decoded(text: bytes) -> list[Any]:
     return [value for value in values if isinstance(value, dict | list)]
 
 
-def _in_json(
+def _entries_in_json(
     value: Any, time: Time | None, writer: bytes, clock: LogClock, depth: int = 0
 ) -> Iterator[LogEntry]:
     """Yield the messages in a JSON value. `time` and `writer` come from the enclosing value."""
@@ -120,7 +120,7 @@ def _in_json(
             yield LogEntry(json.dumps(value, ensure_ascii=False).encode(), time, writer)
             return
         for part in value.values():
-            yield from _in_json(part, time, writer, clock, depth + 1)
+            yield from _entries_in_json(part, time, writer, clock, depth + 1)
     elif isinstance(value, list):
         if _are_named_fields(value):
             # CloudWatch writes the fields of a message as a list.
@@ -131,7 +131,7 @@ def _in_json(
         elif value and isinstance(value[0], str):  # Loki stores pairs of a time and a line.
             time = unix_time(value[0]) or time
         for part in value:
-            yield from _in_json(part, time, writer, clock, depth + 1)
+            yield from _entries_in_json(part, time, writer, clock, depth + 1)
     elif isinstance(value, str) and len(value) > 5:
         for line in value.splitlines():
             for entry in entries(line.encode(errors="replace"), clock):
@@ -162,7 +162,7 @@ def _are_bytes(parts: list[Any]) -> bool:
 
 
 def _unwrapped(value: Any) -> Any:
-    """Elasticsearch wraps each value in a list."""
+    """Return the first item of a list, because Elasticsearch wraps each value in a list."""
     if isinstance(value, list) and value:
         return value[0]
     return value

@@ -16,7 +16,7 @@ _TS = re.compile(
     rb'"?\bts"?[:=]\s?"?(?:(\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:[.,]\d+)?'
     rb"(?:Z| ?[+-]\d\d(?::?\d\d)?)?)|(\d{9,10}(?:\.\d+)?))"
 )
-_OWN = re.compile(_DATED + rb" (?:\[[\w.:]+\] )?[A-Z] \| ")
+_ETCD_TEXT = re.compile(_DATED + rb" (?:\[[\w.:]+\] )?[A-Z] \| ")
 # In etcd 3.4, lines from the raft library begin with "raft2021/09/11 14:44:50 INFO: ".
 _RAFT = re.compile(rb"\braft" + _DATED)
 _ANY = re.compile(rb"(?<!\d)(?<!raft)" + _DATED)
@@ -26,7 +26,7 @@ _DAY_OR_MONTH = re.compile(rb"(?<![\d/])(\d{1,2})/(\d{1,2})/\d{4},? \d")
 _SLASHES = re.compile(rb"(?<![\d/])(\d{1,2})/(\d{1,2})/(\d{4}),? " + _CLOCK)
 _TWELVE_HOURS = re.compile(rb"\b(\d{1,2})(:\d\d:\d\d(?:[.,]\d+)?)\s?([AP])M\b", re.IGNORECASE)
 _NAME = rb"[a-zA-Z\x80-\xff]{3,20}\.?"
-_WORDS = re.compile(
+_WITH_MONTH_NAME = re.compile(
     rb"(?:(?P<day>\d{1,2})[ /-](?P<month>%(name)s)[ /-]"
     rb"|(?P<month2>%(name)s) (?P<day2>\d{1,2}),? )(?P<year>\d{4})[:, @T]{1,3}"
     % {b"name": _NAME}
@@ -42,7 +42,7 @@ _SYSLOG = re.compile(
 _UNIX = re.compile(rb"(?<![\w.])(1\d{9}(?:\.\d+|\d{3}|\d{6}))(?![\w.])")
 _SINCE_BOOT = re.compile(rb"^\[ *(\d+\.\d{6})(?: *<[^>]*>)?\]")
 
-_START = 2**16
+_START_BYTES = 2**16
 
 
 class Time(NamedTuple):
@@ -52,7 +52,7 @@ class Time(NamedTuple):
     exact: bool
     """Whether the time has fractions of a second."""
     scale: Literal["unix", "guessed year", "since boot"] = "unix"
-    """What `at_s` is: a Unix time, a Unix time in a guessed year, or the machine's uptime."""
+    """Whether `at_s` is a Unix time, a Unix time in a guessed year, or the machine's uptime."""
 
 
 class LogClock:
@@ -64,7 +64,7 @@ class LogClock:
     """
 
     def __init__(self, written_until_s: float) -> None:
-        """`written_until_s`, the file's last change, dates the timestamps that have no year."""
+        """`written_until_s` is the file's modification time, used to infer missing years."""
         self._until_s = written_until_s
         self._until = datetime.fromtimestamp(written_until_s, UTC) + timedelta(days=1)
         self._months = MonthNames(datetime.fromtimestamp(written_until_s, UTC).month)
@@ -80,7 +80,7 @@ class LogClock:
 
         The day is whichever field exceeds 12 or has more distinct values.
         """
-        if self._day is None and _DAY_OR_MONTH.search(block, 0, _START):
+        if self._day is None and _DAY_OR_MONTH.search(block, 0, _START_BYTES):
             dates = set(_DAY_OR_MONTH.findall(block))
             first, second = ({int(date[i]) for date in dates} for i in (0, 1))
             if max(first) > 12 or len(first) > len(second):
@@ -89,25 +89,25 @@ class LogClock:
                 self._day = 2
 
     def read(self, line: bytes) -> Time | None:
-        line = _TWELVE_HOURS.sub(_in_24, line, 1)
+        line = _TWELVE_HOURS.sub(_to_24_hours, line, 1)
         if match := _TS.search(line):
-            return _parsed(match[1]) if match[1] else Time(float(match[2]), b"." in match[2])
-        if match := _OWN.search(line) or _ANY.search(line):
-            return _dated(match)
+            return _parse_iso(match[1]) if match[1] else Time(float(match[2]), b"." in match[2])
+        if match := _ETCD_TEXT.search(line) or _ANY.search(line):
+            return _parse_dated(match)
         if match := _DOTS.search(line):
-            return _parsed(b"%s-%s-%sT%s" % match.group(3, 2, 1, 4))
+            return _parse_iso(b"%s-%s-%sT%s" % match.group(3, 2, 1, 4))
         if self._day and (match := _SLASHES.search(line)):
             day = int(match[self._day])
             month = int(match[3 - self._day])
-            return _parsed(b"%s-%02d-%02dT%s" % (match[3], month, day, match[4]))
-        if match := _WORDS.search(line):
-            return self._in_words(match)
-        return self._in_prefix(line) or _raft_time(line)
+            return _parse_iso(b"%s-%02d-%02dT%s" % (match[3], month, day, match[4]))
+        if match := _WITH_MONTH_NAME.search(line):
+            return self._read_with_month_name(match)
+        return self._read_prefix(line) or _raft_time(line)
 
-    def _in_prefix(self, line: bytes) -> Time | None:
+    def _read_prefix(self, line: bytes) -> Time | None:
         """Return the time from a syslog prefix, from the time since boot, or from a Unix time."""
         if match := _SYSLOG.match(line):
-            return self._without_year(match, line)
+            return self._read_without_year(match, line)
         if match := _SINCE_BOOT.match(line):
             self._uptime_s = max(self._uptime_s, float(match[1]))
             return Time(float(match[1]), True, "since boot")
@@ -127,24 +127,24 @@ class LogClock:
             ahead += _in_year(latest, latest.year - ahead) > self._until
         return _in_year(time, time.year - ahead).timestamp()
 
-    def _in_words(self, match: re.Match[bytes]) -> Time | None:
+    def _read_with_month_name(self, match: re.Match[bytes]) -> Time | None:
         month = self._months.number(_text(match["month"] or match["month2"]))
         day = int(match["day"] or match["day2"])
         clock = match[match.re.groups]
-        return _parsed(b"%s-%02d-%02dT%s" % (match["year"], month, day, clock))
+        return _parse_iso(b"%s-%02d-%02dT%s" % (match["year"], month, day, clock))
 
-    def _without_year(self, match: re.Match[bytes], line: bytes) -> Time | None:
+    def _read_without_year(self, match: re.Match[bytes], line: bytes) -> Time | None:
         """Read a timestamp with no year, choosing the year that is closest to the previous line."""
         month = self._months.number(_text(match[1]))
         day = int(match[2])
         before = self._before or self._until
-        if not (in_leap_year := _parsed(b"2000-%02d-%02dT%s" % (month, day, match[3]))):
+        if not (in_leap_year := _parse_iso(b"2000-%02d-%02dT%s" % (month, day, match[3]))):
             return None
         date = datetime.fromtimestamp(in_leap_year.at_s, UTC)
-        known = [_in_year(date, year) for year in range(before.year - 1, before.year + 2)]
+        candidates = [_in_year(date, year) for year in range(before.year - 1, before.year + 2)]
         if self._before is None:
-            known = [time for time in known if time <= self._until]
-        time = min(known, key=lambda time: abs(time - before))
+            candidates = [time for time in candidates if time <= self._until]
+        time = min(candidates, key=lambda time: abs(time - before))
         self._before = time
         self._latest = max(time, self._latest or time)
         if self._years_ahead is None and (at := _raft_time(line)):
@@ -163,7 +163,7 @@ def unix_time(value: object) -> Time | None:
         number = float(value) if isinstance(value, str | bytes | int | float) else 0.0
     except ValueError:
         match = _ANY.search(str(value).encode())
-        return _dated(match) if match else None
+        return _parse_dated(match) if match else None
     for digits in (9, 12, 15, 18):  # Seconds, milliseconds, microseconds, nanoseconds.
         if 1.35 * 10**digits < number < 5 * 10**digits:
             return Time(number / 10 ** (digits - 9), True)
@@ -171,27 +171,27 @@ def unix_time(value: object) -> Time | None:
 
 
 def without_times(text: bytes) -> bytes:
-    for pattern in (_TS, _ANY, _DOTS, _WORDS, _SYSLOG, _UNIX, _SINCE_BOOT):
+    for pattern in (_TS, _ANY, _DOTS, _WITH_MONTH_NAME, _SYSLOG, _UNIX, _SINCE_BOOT):
         text = pattern.sub(b"", text, 1)
     return text
 
 
-def _in_24(match: re.Match[bytes]) -> bytes:
+def _to_24_hours(match: re.Match[bytes]) -> bytes:
     return b"%02d%s" % (int(match[1]) % 12 + 12 * (match[3] in b"pP"), match[2])
 
 
 def _raft_time(line: bytes) -> Time | None:
     """Return the timestamp that the raft library wrote into a line."""
     match = _RAFT.search(line)
-    return _dated(match) if match else None
+    return _parse_dated(match) if match else None
 
 
-def _dated(match: re.Match[bytes]) -> Time | None:
+def _parse_dated(match: re.Match[bytes]) -> Time | None:
     date = match[1].replace(b"/", b"-").replace(b".", b"-")
-    return _parsed(date + b"T" + match[2] + (match[3] or b""))
+    return _parse_iso(date + b"T" + match[2] + (match[3] or b""))
 
 
-def _parsed(text: bytes) -> Time | None:
+def _parse_iso(text: bytes) -> Time | None:
     """Parse an ISO timestamp, or return None if it is invalid. The default time zone is UTC."""
     try:
         time = datetime.fromisoformat(re.sub(r" (?=[+-])", "", text.decode("ascii", "replace")))

@@ -10,9 +10,9 @@ from itertools import pairwise
 from statistics import median_high
 from typing import NamedTuple, TypeVar
 
-from .etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page, TimedValue
+from .etcd_metrics import IS_LEADER, LATE, LEADERS, SCRAPE_DURATION, STARTED, Page, TimedValue
 
-_GAPS = 10
+_GAP_INTERVALS = 10
 """The data have a gap if two consecutive values are more than this many typical sampling intervals
 apart."""
 _CURRENT_S = 3600
@@ -78,7 +78,7 @@ class MemberSeries:
         self.starts = sorted(
             {start_s for page in pages for _, start_s in page.kept.get(STARTED, [])}
         )
-        self.reads = dict(point for page in pages for point in page.kept.get(READ, []))
+        self.reads = dict(point for page in pages for point in page.kept.get(SCRAPE_DURATION, []))
         self.slow = self._histogram([page.slow for page in pages])
         self.pings = self._histogram([page.pings for page in pages])
         medians_ms = (
@@ -89,7 +89,7 @@ class MemberSeries:
 
     def is_silent(self, now_s: float) -> bool:
         """Return whether the member's metrics ended well before the Unix time `now_s`."""
-        return len(self.late) > 1 and now_s - self.late[-1].end_s > _GAPS * self.step_s
+        return len(self.late) > 1 and now_s - self.late[-1].end_s > _GAP_INTERVALS * self.step_s
 
     def _histogram(self, parts: Sequence[dict[_Key, list[TimedValue]]]) -> dict[_Key, list[Step]]:
         keys = dict.fromkeys(key for part in parts for key in part)
@@ -108,15 +108,19 @@ class MemberSeries:
             series.append(list(_all_steps([(start_s, 0.0), *readings])))
         steps: list[Step] = []
         for others in filter(None, series):
-            known = Spans(steps)
-            steps += [step for step in others if not known.covers(step) and not _has(step, known)]
+            covered = Spans(steps)
+            steps += [
+                step
+                for step in others
+                if not covered.covers(step) and not _contains_span(step, covered)
+            ]
         return sorted(steps)
 
 
-def _has(step: Step, known: Spans) -> bool:
+def _contains_span(step: Step, covered: Spans) -> bool:
     """Return whether one of the known spans lies entirely inside a step."""
-    i = bisect_right(known.spans, (step.start_s, -math.inf))
-    return i < len(known.spans) and known.spans[i][1] <= step.end_s
+    i = bisect_right(covered.spans, (step.start_s, -math.inf))
+    return i < len(covered.spans) and covered.spans[i][1] <= step.end_s
 
 
 def _all_steps(points: Iterable[TimedValue]) -> Iterator[Step]:
@@ -127,13 +131,13 @@ def _all_steps(points: Iterable[TimedValue]) -> Iterator[Step]:
 
 def _without_gaps(points: Sequence[TimedValue]) -> Iterator[Step]:
     steps = list(_all_steps(points))
-    longest_s = _GAPS * median_high([step.end_s - step.start_s for step in steps] or [0.0])
+    longest_s = _GAP_INTERVALS * median_high([step.end_s - step.start_s for step in steps] or [0.0])
     return (step for step in steps if step.end_s - step.start_s <= longest_s)
 
 
-def by_member(pages: Sequence[Page]) -> dict[str, MemberSeries]:
+def series_by_member(pages: Sequence[Page]) -> dict[str, MemberSeries]:
     """Return the series of each member that has a late-heartbeat counter, keyed by member id."""
-    of_member: dict[str, list[Page]] = defaultdict(list)
+    member_pages: dict[str, list[Page]] = defaultdict(list)
     # Prefer the same job for all members, because different jobs record a change at different
     # times.
     sizes: Counter[str] = Counter()
@@ -146,9 +150,9 @@ def by_member(pages: Sequence[Page]) -> dict[str, MemberSeries]:
 
     for page in sorted(pages, key=preference):
         if page.taken_s and page.started_s and page.member:
-            of_member[page.member].append(page)
-    series = {member: MemberSeries(parts) for member, parts in of_member.items()}
-    return {member: own for member, own in series.items() if own.late}
+            member_pages[page.member].append(page)
+    series = {member: MemberSeries(parts) for member, parts in member_pages.items()}
+    return {member: member_series for member, member_series in series.items() if member_series.late}
 
 
 def removed_members(pages: Sequence[Page]) -> set[str]:
@@ -158,9 +162,9 @@ def removed_members(pages: Sequence[Page]) -> set[str]:
     until it restarts. In contrast, etcd keeps measuring round trips to a member that is merely
     down.
     """
-    known = [page for page in pages if page.member and page.started_s]
-    now_s = max((page.taken_s or 0.0 for page in known), default=0.0)
-    current = [page for page in known if (page.taken_s or now_s) > now_s - _CURRENT_S]
+    identified = [page for page in pages if page.member and page.started_s]
+    now_s = max((page.taken_s or 0.0 for page in identified), default=0.0)
+    current = [page for page in identified if (page.taken_s or now_s) > now_s - _CURRENT_S]
     mentioned = {id_ for page in pages for id_ in page.ids}
     absent = mentioned - {page.member or "" for page in current}
     if probing := [page for page in current if page.round_trips]:
@@ -176,10 +180,12 @@ def removed_members(pages: Sequence[Page]) -> set[str]:
     # Without round-trip metrics, assume that each member that appeared later replaced one of the
     # absent members.
     times = {
-        member: (own.late[0].start_s, own.late[-1].end_s, own.step_s)
-        for member, own in by_member(pages).items()
+        member: (member_series.late[0].start_s, member_series.late[-1].end_s, member_series.step_s)
+        for member, member_series in series_by_member(pages).items()
     }
     first_s = min((start_s for start_s, _, _ in times.values()), default=0.0)
-    newcomers = sum(start_s > first_s + _GAPS * step_s for start_s, _, step_s in times.values())
+    newcomers = sum(
+        start_s > first_s + _GAP_INTERVALS * step_s for start_s, _, step_s in times.values()
+    )
     by_end = sorted(absent & times.keys(), key=lambda id_: times[id_][1])
     return set(by_end[:newcomers])

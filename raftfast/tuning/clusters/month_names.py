@@ -41,7 +41,7 @@ class MonthNames:
     """Converts the month names in one file to numbers, assuming that the file uses one language."""
 
     def __init__(self, latest: int) -> None:
-        """The first unknown name is assumed to mean `latest`, the month of the last change."""
+        """The first unknown name is assumed to mean `latest`, the file's modification month."""
         self._latest = latest
         self._language: tuple[str, ...] = ()
         self._unknown: dict[str, int] = {}

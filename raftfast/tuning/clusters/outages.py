@@ -1,9 +1,9 @@
 """Finds the periods without a leader in the logs or metrics of a cluster.
 
-A member without a leader keeps saying so, because it campaigns again after each election timeout.
-A single such member may merely be cut off. The whole cluster had no leader if a majority of its
-members were campaigning or down. Members that are all down report nothing, so `shutdowns.py`
-finds such an outage from the times at which they stopped and started.
+A member without a leader keeps logging, because it campaigns again after each election timeout. A
+single such member may merely be cut off. The whole cluster had no leader if a majority of its
+members were campaigning or down. Members that are all down report nothing, so `shutdowns.py` finds
+such an outage from the times at which they stopped and started.
 
 A leader that is deposed at once is a *brief* leader, and does not end an outage.
 """
@@ -20,19 +20,19 @@ from typing import Literal, NamedTuple
 
 from .cluster_data import Outage
 from .etcd_metrics import HAS_LEADER, IS_LEADER, Page
-from .member_series import MemberSeries, Spans, by_member
+from .member_series import MemberSeries, Spans, series_by_member
 
 GAP_S = 120.0
 """A member that has not campaigned for this many seconds has found a leader, or has stopped."""
 COLLECTED_S = 3600.0
-"""Logs that end within this many seconds were collected together."""
+"""Logs that end within this many seconds of each other count as collected together."""
 MEMBERS_MIN = 3
 """The size to assume for a cluster whose files show fewer members."""
 _SHORTEST_S = 10.0
 _SHORTEST_TIMEOUTS = 6
-"""An outage exceeds both of these lengths, which ordinary elections with split votes do not."""
+"""An outage must reach both of these lengths. Ordinary elections with split votes are shorter."""
 _RESOLUTION_S = 1.0
-"""Some logs have no fractions of a second."""
+"""The assumed timestamp resolution, because some logs have no fractions of a second."""
 _PROBED_S = 7.5
 """A peer counts as unreachable for this long after a report, which etcd repeats every 5 s."""
 _MISSED_STEPS = 3
@@ -40,7 +40,7 @@ _MISSED_STEPS = 3
 
 
 class Sign(NamedTuple):
-    """A member lacked a leader, found one, saw a brief one, started or just ran at a Unix time."""
+    """Evidence that a member lacked a leader, found a lasting or brief leader, started or ran."""
 
     at_s: float
     member: str
@@ -101,16 +101,16 @@ def _searches(ordered: Iterable[Sign], gap_s: float) -> Iterator[_LeaderSearch]:
         yield search
 
 
-def _running(ordered: Iterable[Sign]) -> dict[str, Spans]:
+def _running_periods(ordered: Iterable[Sign]) -> dict[str, Spans]:
     """Return the periods in which each member ran. A run ends with its last sign."""
     runs: defaultdict[str, list[tuple[float, float]]] = defaultdict(list)
     for at_s, member, kind in ordered:
-        own = runs[member]
-        if kind == "start" or not own:
-            own.append((at_s, at_s))
+        member_runs = runs[member]
+        if kind == "start" or not member_runs:
+            member_runs.append((at_s, at_s))
         else:
-            own[-1] = (own[-1][0], at_s)
-    return {member: Spans(own) for member, own in runs.items()}
+            member_runs[-1] = (member_runs[-1][0], at_s)
+    return {member: Spans(member_runs) for member, member_runs in runs.items()}
 
 
 def _majority(size: int) -> int:
@@ -136,9 +136,9 @@ def outages(
     """Yield the outages of a cluster of `size` members, whose data cover the given periods."""
     shortest_s = shortest_outage_s(timeout_ms)
     majority = _majority(size)
-    known = (sign for sign in signs if sign.member in covered)
-    ordered = sorted(known, key=lambda sign: (sign.at_s, sign.kind == "found"))
-    running = _running(ordered)
+    covered_signs = (sign for sign in signs if sign.member in covered)
+    ordered = sorted(covered_signs, key=lambda sign: (sign.at_s, sign.kind == "found"))
+    running = _running_periods(ordered)
     for search in _searches(ordered, gap_s):
         end_s = search.end_s
         since_s = {
@@ -149,7 +149,7 @@ def outages(
         members = sorted(member for member in since_s if end_s - since_s[member] >= shortest_s)
         if not members:
             continue
-        # A member that is down has no outage of its own, although the cluster lacks its vote.
+        # Do not report an outage for a member while it is down, although its vote is missing.
         waits = [
             _Wait(first_s, last_s, member)
             for member in members
@@ -161,17 +161,17 @@ def outages(
         start_s = sorted(since_s.values())[:majority][-1]
         lacking = {*since_s, *search.restarted}
         lacking -= {member for member, at_s in search.found_s.items() if at_s < end_s - shortest_s}
-        own = Spans(span for member in members for span in covered[member].spans).spans
+        member_spans = Spans(span for member in members for span in covered[member].spans).spans
         # Skip data that end before these members' data begin, which may be their rotated logs.
         others = [
             covered[member]
             for member in covered.keys() - lacking
-            if covered[member].end_s > own[0][0]
+            if covered[member].end_s > member_spans[0][0]
         ]
         are_down = not any(spans.between((start_s + end_s) / 2, end_s).spans for spans in others)
         count = len(lacking) + (len(others) if are_down else 0)
         is_recent = all(spans.end_s <= end_s + max(COLLECTED_S, gap_s) for spans in others)
-        is_ongoing = search.is_last and is_recent and own[-1][1] <= end_s + gap_s
+        is_ongoing = search.is_last and is_recent and member_spans[-1][1] <= end_s + gap_s
         if count >= majority and end_s - start_s >= shortest_s:
             yield search.outage(start_s, end_s, (), is_ongoing=is_ongoing)
             continue
@@ -181,8 +181,8 @@ def outages(
             yield search.outage(first_s, last_s, waiting, is_ongoing=is_ongoing and reaches_end)
 
 
-def distinct(*sources: Iterable[Outage]) -> list[Outage]:
-    """Keep one of each set of overlapping outages: the gravest one of the first source."""
+def distinct_outages(*sources: Iterable[Outage]) -> list[Outage]:
+    """Drop overlapping outages, preferring earlier sources and then more severe outages."""
     kept: list[Outage] = []
     for source in sources:
         for new in sorted(
@@ -199,7 +199,7 @@ def distinct(*sources: Iterable[Outage]) -> list[Outage]:
     return kept
 
 
-def of_probes(
+def probe_signs(
     member: str, failed: Iterable[tuple[float, str]], size: int, end_s: float
 ) -> Iterator[Sign]:
     """Yield signs for the times at which a member reported a majority as unreachable."""
@@ -215,17 +215,17 @@ def of_probes(
             yield Sign(at_s, member, "found")
 
 
-def in_history(pages: Sequence[Page], size: int, timeout_ms: float) -> Iterator[Outage]:
+def outages_in_history(pages: Sequence[Page], size: int, timeout_ms: float) -> Iterator[Outage]:
     """Yield the outages in a history of metrics, each from its first to its last sample."""
     signs: list[Sign] = []
     covered = {}
     gap_s = GAP_S
     pages = [page for page in pages if page.has_history]
-    members = by_member(pages)
+    members = series_by_member(pages)
     for member, series in members.items():
-        own = (page for page in pages if page.member == member)
-        points = sorted(point for page in own for point in page.kept.get(HAS_LEADER, ()))
-        points = points or _might_have_leader(series, list(members.values()), size)
+        member_pages = (page for page in pages if page.member == member)
+        points = sorted(point for page in member_pages for point in page.kept.get(HAS_LEADER, ()))
+        points = points or _infer_has_leader(series, list(members.values()), size)
         signs += (Sign(at_s, member, "lacks") for at_s, has_leader in points if not has_leader)
         signs += (Sign(a[0], member, "found") for a, b in pairwise(points) if a[1] < b[1])
         covered[member] = Spans((at_s, at_s + series.step_s) for at_s, _ in points)
@@ -234,7 +234,7 @@ def in_history(pages: Sequence[Page], size: int, timeout_ms: float) -> Iterator[
 
 
 def down_periods(series: MemberSeries) -> Iterator[tuple[float, float]]:
-    """Yield each gap that ends with the member's start. Other gaps may be those of Prometheus."""
+    """Yield each gap that ends with the member's start. Other gaps may be due to Prometheus."""
     times_s = sorted({at_s for step in series.late for at_s in (step.start_s, step.end_s)})
     for last_s, next_s in pairwise(times_s):
         if next_s - last_s > _MISSED_STEPS * series.step_s:
@@ -244,25 +244,26 @@ def down_periods(series: MemberSeries) -> Iterator[tuple[float, float]]:
             yield from ((last_s + series.step_s, start_s) for start_s in starts_s[:1])
 
 
-def _might_have_leader(
-    own: MemberSeries, members: Sequence[MemberSeries], size: int
+def _infer_has_leader(
+    series: MemberSeries, members: Sequence[MemberSeries], size: int
 ) -> list[tuple[float, float]]:
-    """Replace etcd_server_has_leader by a series that is 0 while all members deny leading."""
+    """Return a substitute for etcd_server_has_leader that is 0 while all members follow."""
     following = []
     for member in members:
         following.append(
             Spans(step for step in member.is_leader if not (step.before or step.after))
         )
-    times_s = (step.end_s for step in own.is_leader)
+    times_s = (step.end_s for step in series.is_leader)
     return [
         (at_s, sum(spans.has(at_s) for spans in following) < max(size, MEMBERS_MIN))
         for at_s in times_s
     ]
 
 
-def in_last_pages(pages: Sequence[Page], size: int, last_s: float) -> Iterator[Outage]:
-    """Yield an outage of unknown length if current metrics show no leader. `last_s` is the time of
-    the last election.
+def outages_in_last_pages(pages: Sequence[Page], size: int, last_s: float) -> Iterator[Outage]:
+    """Yield an outage of unknown length if the current metrics show no leader.
+
+    `last_s` is the Unix time of the last election.
     """
     latest = {page.member or page.file or "a member": page for page in sorted(pages, key=_taken_s)}
     members = sorted(

@@ -53,7 +53,7 @@ _STARTUP_S = 120.0
 class _Dialect(NamedTuple):
     marks: tuple[bytes, ...]
     events: re.Pattern[bytes]
-    """Has a group for each kind of event."""
+    """A pattern with a named group for each kind of event."""
     alive: re.Pattern[bytes]
 
 
@@ -107,13 +107,15 @@ class ProcessLog:
         self._events: list[tuple[Time, ProcessEvent]] = []
         self._members: dict[str, str] = {}
 
-    def wanted(self, block: bytes) -> set[int]:
+    def relevant_offsets(self, block: bytes) -> set[int]:
         """Return the offsets of a block's relevant lines. Pass them to `add` in order."""
         starts = line_starts(block, self._dialect.marks + _EXIT_MARKS)
         alive = self._dialect.alive
         if first := alive.search(block, 0, _NEARBY_LINES * _TEXT_MAX):
             starts.add(block.rfind(b"\n", 0, first.start()) + 1)
-        last = (at for at in _earlier(block, len(block)) if alive.search(line_at(block, at)))
+        last = (
+            at for at in _earlier_offsets(block, len(block)) if alive.search(line_at(block, at))
+        )
         return starts.union(islice(last, 1))
 
     def add(self, block: bytes, at: int) -> None:
@@ -125,7 +127,7 @@ class ProcessLog:
                 continue
             time = entry.time
             if event.kind == "exit":
-                time = self._in_own_zone(block, at) or time
+                time = self._time_on_member_clock(block, at) or time
                 event = event._replace(is_timed=time is not None)
                 time = time or next(self._times_before(block, at), None)
             if time is None:
@@ -136,21 +138,24 @@ class ProcessLog:
                 previous, _ = self._events[-1] if self._events else (time, event)
                 if previous.at_s // 1 == time.at_s:
                     time = time._replace(at_s=previous.at_s)
-            host = host_of(line)
-            if own := _MEMBER.search(text):
-                self._members[host] = own[1].decode()
-                event = event._replace(term=int(own[2]))
+            host = parse_host(line)
+            if member_match := _MEMBER.search(text):
+                self._members[host] = member_match[1].decode()
+                event = event._replace(term=int(member_match[2]))
             member = self._members.get(host, "")
             self._events.append((time, event._replace(host=host, member=member)))
 
     def events(self) -> list[ProcessEvent]:
         """Return the events with Unix times, without the exits of a journal's other programs."""
-        own = {"", *(event.program for _, event in self._events if event.kind != "exit")}
+        member_programs = {
+            "",
+            *(event.program for _, event in self._events if event.kind != "exit"),
+        }
         settled = self._clock.settled
         return [
             event._replace(at_s=settled(time))
             for time, event in self._events
-            if event.program in own
+            if event.program in member_programs
         ]
 
     def _event(self, text: bytes) -> ProcessEvent | None:
@@ -173,13 +178,16 @@ class ProcessLog:
 
     def _times_before(self, block: bytes, at: int) -> Iterator[Time]:
         """Yield the times of the member's own lines before an offset, the nearest line first."""
-        for start in _earlier(block, at):
+        for start in _earlier_offsets(block, at):
             line = line_at(block, start)[:_TEXT_MAX]
             message = line[prefix.end() :] if (prefix := _JOURNAL.match(line)) else line
             yield from islice((entry.time for entry in self._entries(message) if entry.time), 1)
 
     def _silent_s(self, block: bytes, end: int) -> float:
-        """Return the seconds from the longest recent gap's beginning to the line before `end`."""
+        """Return the seconds between the start of the longest recent gap and the last line.
+
+        The last line is the line before the offset `end`.
+        """
         gaps = [(0.0, 0.0)]
         for later, earlier in pairwise(self._times_before(block, end)):
             gap_s = later.at_s - earlier.at_s
@@ -188,7 +196,7 @@ class ProcessLog:
                 break
         return max(gaps)[1]
 
-    def _in_own_zone(self, block: bytes, at: int) -> Time | None:
+    def _time_on_member_clock(self, block: bytes, at: int) -> Time | None:
         """Date a line that has only the journal's timestamp, which may lack the zone and the year.
 
         The nearest earlier line with both timestamps shows how the member's own clock differs.
@@ -198,15 +206,19 @@ class ProcessLog:
         prefix = _JOURNAL.match(line)
         if not prefix or read(line[prefix.end() :]):
             return None
-        for start in _earlier(block, at):
+        for start in _earlier_offsets(block, at):
             other = line_at(block, start)
             if (both := _JOURNAL.match(other)) and read(other[both.end() :]):
-                own = read(other)
-                then = read(both[1])
-                now = read(prefix[1])
-                if own and then and now:
-                    then_s = own.at_s if then.exact else own.at_s // 1
-                    return Time(max(own.at_s, then_s + now.at_s - then.at_s), now.exact, own.scale)
+                member_time = read(other)
+                journal_then = read(both[1])
+                journal_now = read(prefix[1])
+                if member_time and journal_then and journal_now:
+                    then_s = member_time.at_s if journal_then.exact else member_time.at_s // 1
+                    return Time(
+                        max(member_time.at_s, then_s + journal_now.at_s - journal_then.at_s),
+                        journal_now.exact,
+                        member_time.scale,
+                    )
         return None
 
 
@@ -222,14 +234,14 @@ def quote(line: bytes, start: int = 0) -> str:
     return shorten(without_login(" ".join(words)), _QUOTE_MAX)
 
 
-def host_of(line: bytes) -> str:
+def parse_host(line: bytes) -> str:
     if prefix := _JOURNAL.match(line):
         return prefix[2].decode()
     match = _HOST.search(line, 0, _TEXT_MAX)
     return match[match.lastindex or 1].decode(errors="replace") if match else ""
 
 
-def _earlier(block: bytes, at: int) -> Iterator[int]:
+def _earlier_offsets(block: bytes, at: int) -> Iterator[int]:
     """Yield the offsets of the nearby lines before an offset, the nearest line first."""
     for _ in range(_NEARBY_LINES):
         if at == 0:

@@ -19,19 +19,19 @@ from .etcd_metrics import (
     IS_LEADER,
     LATE,
     LEADERS,
-    READ,
+    SCRAPE_DURATION,
     STARTED,
     MetricSeries,
     Page,
-    pages_of,
-    series_in,
+    group_into_pages,
+    parse_response,
 )
 
 _CONNECT_S = 10.0
 _SILENT_S = 130.0
 """The time in seconds to wait for a response to begin. Prometheus responds only after it has
 evaluated a query, which may take up to two minutes."""
-_ANSWER_S = 60.0
+_RESPONSE_S = 60.0
 _TENANT = "X-Scope-OrgID"
 _CERTIFICATE = "RAFTFAST_CLIENT_CERT"
 _KEY = "RAFTFAST_CLIENT_KEY"
@@ -40,7 +40,7 @@ _POINTS = 10_000
 """The number of values to request per series. Prometheus returns at most 11,000."""
 _STEP_S = 15
 _OPTION = "--prometheus"
-_ASK_LESS = "choose a shorter period with --since"
+_SHORTEN_PERIOD = "choose a shorter period with --since"
 # Matches a Prometheus page or API endpoint, but only at the end of a path. The path of a Kubernetes
 # proxy has /api/v1 in the middle.
 _PAGE = re.compile(
@@ -51,7 +51,7 @@ _ADDRESS = "must be the address of a Prometheus, such as http://localhost:9090"
 
 # The queries for current values and for values over time. LABELS is a placeholder for the labels
 # that the user selected.
-_NOW = (
+_CURRENT_VALUES = (
     '{__name__=~"etcd_network_peer_round_trip_time_seconds_.*|etcd_server_version|'
     'etcd_disk_wal_fsync_duration_seconds_(bucket|sum)"LABELS}'
 )
@@ -71,13 +71,13 @@ _PINGS_EVERY = 4
 """The step size for the round-trip query, as a multiple of the usual step. The step is longer
 because there is a series for each bucket and each pair of members."""
 # Every target has a scrape duration, so query it only for the known etcd jobs and instances.
-_READS = (
-    f"label_replace(max_over_time({READ}{{job=~JOBS,instance=~INSTANCES}}[STEPs]), "
-    f'"__name__", "{READ}", "", "")'
+_SCRAPE_DURATIONS = (
+    f"label_replace(max_over_time({SCRAPE_DURATION}{{job=~JOBS,instance=~INSTANCES}}[STEPs]), "
+    f'"__name__", "{SCRAPE_DURATION}", "", "")'
 )
 
 
-def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
+def query_prometheus(address: str, since_s: float, notes: list[str]) -> list[Page]:
     """Return the metrics of all etcd members for a recent period.
 
     Only the given address is contacted.
@@ -92,50 +92,50 @@ def ask(address: str, since_s: float, notes: list[str]) -> list[Page]:
     """
     server = _Prometheus(address, notes)
     end_s = time.time()
-    series = server.ask("query", _NOW, time=end_s)
+    series = server.query("query", _CURRENT_VALUES, time=end_s)
     # A cluster that is down has no current values. Query the time of its last scrape instead, to
     # get its round trips and disk latencies.
     if not series and (times_s := _scraped_s(server, end_s, since_s)):
-        # The last scrape may lie anywhere in the next step, and its minutes matter most.
+        # Search the next step in detail, because the minutes before the last scrape matter most.
         step_s = _step_s(since_s)
         times_s += _scraped_s(server, min(max(times_s) + step_s, end_s), step_s)
         ago = duration(end_s - max(times_s))
-        notes.append(f"The metrics of all members ended {ago} ago; check that the cluster runs.")
+        notes.append(f"The metrics of all members ended {ago} ago; check that the cluster is up.")
         since_s -= end_s - max(times_s)
         end_s = max(times_s)
-        series = server.ask("query", _NOW, time=end_s)
+        series = server.query("query", _CURRENT_VALUES, time=end_s)
     if series:
-        since_s = _known_s(server, end_s, since_s)
+        since_s = _available_s(server, end_s, since_s)
     for query in _OVER_TIME:
-        series += server.ask_range(query, end_s, since_s)
+        series += server.query_range(query, end_s, since_s)
     if not series:
-        raise server.refused("has no etcd metrics; check that it scrapes the members' /metrics")
-    reads = _READS.replace("STEP", f"{math.ceil(_step_s(since_s))}")
+        raise server.error("has no etcd metrics; check that it scrapes the members' /metrics")
+    reads = _SCRAPE_DURATIONS.replace("STEP", f"{math.ceil(_step_s(since_s))}")
     for name in ("job", "instance"):
-        known = sorted({re.escape(one_series.labels.get(name, "")) for one_series in series})
-        reads = reads.replace(f"{name.upper()}S", _quoted("|".join(known)))
-    series += server.ask_range(reads, end_s, since_s)
-    series += server.ask_range(_PINGS, end_s, since_s, _PINGS_EVERY)
-    pages = pages_of(series)
-    if labels := _of_several_clusters(pages):
+        values = sorted({re.escape(one_series.labels.get(name, "")) for one_series in series})
+        reads = reads.replace(f"{name.upper()}S", _quoted("|".join(values)))
+    series += server.query_range(reads, end_s, since_s)
+    series += server.query_range(_PINGS, end_s, since_s, _PINGS_EVERY)
+    pages = group_into_pages(series)
+    if labels := _cluster_selectors(pages):
         problem = f"has metrics of several clusters; choose one with {' or '.join(labels)}"
-        raise server.refused(problem)
+        raise server.error(problem)
     return pages
 
 
 def _scraped_s(server: _Prometheus, end_s: float, since_s: float) -> list[float]:
-    """Return the Unix times at which at least one member has metrics."""
-    series = server.ask_range(_MEMBERS, end_s, since_s)
+    """Return the Unix times for which at least one member has metrics."""
+    series = server.query_range(_MEMBERS, end_s, since_s)
     return [at_s for metric in series for at_s, _ in metric.points]
 
 
-def _known_s(server: _Prometheus, end_s: float, since_s: float) -> float:
-    """Return how many of the last `since_s` seconds have metrics; less gives a finer resolution."""
+def _available_s(server: _Prometheus, end_s: float, since_s: float) -> float:
+    """Shorten `since_s` to roughly the period that has metrics, to get a finer resolution."""
     while since_s > _POINTS * _STEP_S:
-        known_s = end_s - min(_scraped_s(server, end_s, since_s), default=end_s)
-        if known_s > since_s / 2:
+        available_s = end_s - min(_scraped_s(server, end_s, since_s), default=end_s)
+        if available_s > since_s / 2:
             break
-        since_s = max(known_s + _step_s(since_s), since_s / _POINTS)
+        since_s = max(available_s + _step_s(since_s), since_s / _POINTS)
     return since_s
 
 
@@ -144,7 +144,7 @@ def _step_s(since_s: float) -> float:
     return max(_STEP_S, since_s / _POINTS)
 
 
-def _of_several_clusters(pages: list[Page]) -> list[str]:
+def _cluster_selectors(pages: list[Page]) -> list[str]:
     """Return a query string to select each cluster, or an empty list if there is only one cluster.
 
     A cluster gets a query string only if a label distinguishes it from the other clusters.
@@ -164,11 +164,11 @@ def _of_several_clusters(pages: list[Page]) -> list[str]:
     for _, members in clusters:
         label_sets = [set(page.labels.items()) for page in members]
         common.append(set.intersection(*label_sets))
-    own = []
+    unique_labels = []
     for i, labels in enumerate(common):
         others = common[:i] + common[i + 1 :]
-        own.append(labels - set.union(*others))
-    queries = [f"?{urlencode([label])}" for label in sorted(map(min, filter(None, own)))]
+        unique_labels.append(labels - set.union(*others))
+    queries = [f"?{urlencode([label])}" for label in sorted(map(min, filter(None, unique_labels)))]
     return queries or ["a label, such as ?job=NAME"]
 
 
@@ -210,68 +210,68 @@ class _Prometheus:
             self._headers["Authorization"] = f"Bearer {password}" if is_token else f"Basic {login}"
         self._name = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}{self._path}"
 
-    def refused(self, problem: str) -> InputError:
+    def error(self, problem: str) -> InputError:
         """Return an error that names the server's address without the password."""
         return InputError(problem, source=self._name)
 
-    def ask_range(
+    def query_range(
         self, query: str, end_s: float, since_s: float, steps: int = 1
     ) -> list[MetricSeries]:
         """Run a range query that ends exactly at `end_s`, with `steps` times the usual step."""
         step_s = steps * _step_s(since_s)
         start_s = end_s - step_s * int(since_s / step_s)
-        return self.ask("query_range", query, start=start_s, end=end_s, step=step_s)
+        return self.query("query_range", query, start=start_s, end=end_s, step=step_s)
 
-    def ask(self, endpoint: str, query: str, **times: float) -> list[MetricSeries]:
+    def query(self, endpoint: str, query: str, **times: float) -> list[MetricSeries]:
         """Run a query and return its series. Raises InputError if the query fails."""
         fields = {"query": query.replace("LABELS", self._labels), **times}
         path = f"{self._path}/api/v1/{endpoint}?{urlencode(fields)}"
         waited = f"did not accept a connection within {_CONNECT_S:g} s"
         try:
             self._connection.request("GET", path, headers=self._headers)
-            waited = f"did not respond within {_SILENT_S:g} s; {_ASK_LESS}"
+            waited = f"did not respond within {_SILENT_S:g} s; {_SHORTEN_PERIOD}"
             self._connection.sock.settimeout(_SILENT_S)
             response = self._connection.getresponse()
             status = response.status
             where = response.getheader("Location")
             text = self._read(response)
         except TimeoutError:
-            raise self.refused(waited) from None
+            raise self.error(waited) from None
         except ssl.SSLCertVerificationError as error:
             problem = f"has a certificate that is not trusted ({error.verify_message})"
-            raise self.refused(f"{problem}; set SSL_CERT_FILE to the file of your CA") from None
+            raise self.error(f"{problem}; set SSL_CERT_FILE to the file of your CA") from None
         except http.client.IncompleteRead:
-            raise self.refused("sent an incomplete response; try again") from None
+            raise self.error("sent an incomplete response; try again") from None
         except (OSError, http.client.HTTPException, ValueError) as error:
             reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
             if isinstance(self._connection, http.client.HTTPSConnection) and _is_rejection(error):
                 reason += f"; if it requires a client certificate, set {_CERTIFICATE} and {_KEY}"
-            raise self.refused(f"cannot be queried: {reason}") from None
+            raise self.error(f"cannot be queried: {reason}") from None
         if where and 300 <= status < 400:
             target = without_login(where)
-            raise self.refused(f"redirects to another address; if you trust it, use {target}")
+            raise self.error(f"redirects to another address; if you trust it, use {target}")
         if status in (400, 401) and b"no org id" in text:
-            raise self.refused(f"requires a tenant; add ?{_TENANT}=NAME to the address")
+            raise self.error(f"requires a tenant; add ?{_TENANT}=NAME to the address")
         if status in (401, 403):
             logins = "//USER:PASSWORD@HOST or //bearer:TOKEN@HOST"
-            raise self.refused(f"requires a login ({status}); use {logins}")
+            raise self.error(f"requires a login ({status}); use {logins}")
         try:
-            return series_in(text, self._notes)
+            return parse_response(text, self._notes)
         except ValueError as error:
             reason = f"{status} {response.reason}" if status != 200 else "not a Prometheus response"
-            raise self.refused(f"cannot be read: {error.args[0] or reason}") from None
+            raise self.error(f"cannot be read: {error.args[0] or reason}") from None
 
     def _read(self, response: http.client.HTTPResponse) -> bytes:
-        until_s = time.monotonic() + _ANSWER_S
+        until_s = time.monotonic() + _RESPONSE_S
         parts = []
         size = 0
         while part := response.read1(2**20):
             parts.append(part)
             size += len(part)
             if size > _MIB_MAX * 2**20:
-                raise self.refused(f"sent a response of over {_MIB_MAX} MiB; {_ASK_LESS}")
+                raise self.error(f"sent a response of over {_MIB_MAX} MiB; {_SHORTEN_PERIOD}")
             if time.monotonic() > until_s:
-                raise self.refused(f"took over {_ANSWER_S:g} s to respond; {_ASK_LESS}")
+                raise self.error(f"took over {_RESPONSE_S:g} s to respond; {_SHORTEN_PERIOD}")
         if response.length:  # `read1` does not report a truncated response.
             raise http.client.IncompleteRead(b"", response.length)
         response.close()  # `read1` leaves the response open, which would break the next query.

@@ -18,8 +18,8 @@ from .cluster_data import HEARTBEAT_MS, ClusterData
 _GROUPS_MAX = 20
 _HEARTBEATS_MIN = 5
 """The shortest election timeout that etcd accepts, in heartbeat intervals."""
-_SAME = 0.1
-"""Two latencies are written as the same value if they differ by less than this share."""
+_LATENCY_TOLERANCE = 0.1
+"""Two latencies are written as the same value if they differ by less than this fraction."""
 
 
 def to_scenario(data: ClusterData) -> str:
@@ -71,7 +71,7 @@ def _network(data: ClusterData) -> list[str]:
     usual_ms = median_low(one_way_ms.values())
     lines = ["[network]", f"latency_ms = {usual_ms:.3g}    # half of a round trip"]
     for (a, b), latency_ms in one_way_ms.items():
-        if not math.isclose(latency_ms, usual_ms, rel_tol=_SAME):
+        if not math.isclose(latency_ms, usual_ms, rel_tol=_LATENCY_TOLERANCE):
             lines += ["", "[[network.link]]", f"from = {a}", f"to = {b}"]
             lines.append(f"latency_ms = {latency_ms:.3g}")
     return lines

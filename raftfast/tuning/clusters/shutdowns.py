@@ -19,7 +19,7 @@ from .member_series import Spans
 from .outages import GAP_S, shortest_outage_s
 from .process_log import EXIT_STATUS, ProcessEvent
 
-_AT_ONCE_S = 10.0
+_IMMEDIATE_S = 10.0
 """A member that exits within this many seconds of its start has not recovered. Crashes that are
 this close together count as simultaneous, unless the logs show a start between them."""
 _REBOOT_S = 600.0
@@ -39,35 +39,37 @@ class Downtime(NamedTuple):
     is_timed: bool = True
 
 
-def with_files(
-    known: Events,
+def add_unnamed_files(
+    identified: Events,
     covered: Mapping[str, list[tuple[float, float]]],
     files: Iterable[tuple[str, Sequence[ProcessEvent]]],
 ) -> dict[str, list[ProcessEvent]]:
     """Add the events of files that do not name their member, given as pairs of path and events.
 
     Each host counts as one member. A file without hosts is taken for a rotated log of the nearest
-    member whose `covered` periods it does not overlap. A wrong choice of member hardly changes how
-    many members were down.
+    member whose `covered` periods it does not overlap. Choosing the wrong member hardly changes the
+    number of members that were down.
     """
-    events = {member: list(own) for member, own in known.items()}
-    spans = {member: list(covered.get(member, [_span(own)])) for member, own in known.items()}
-    hosts = {event.host: member for member, own in known.items() for event in own}
-    with_events = [(path, own) for path, own in files if own]
-    for path, own in sorted(with_events, key=lambda file: _span(file[1])):
-        if own[0].host:
-            for event in own:
-                host = event.host or own[0].host
+    events = {member: list(logged) for member, logged in identified.items()}
+    spans = {
+        member: list(covered.get(member, [_span(logged)])) for member, logged in identified.items()
+    }
+    hosts = {event.host: member for member, logged in identified.items() for event in logged}
+    with_events = [(path, logged) for path, logged in files if logged]
+    for path, logged in sorted(with_events, key=lambda file: _span(file[1])):
+        if logged[0].host:
+            for event in logged:
+                host = event.host or logged[0].host
                 events.setdefault(hosts.get(host, host), []).append(event)
             continue
-        first_s, last_s = _span(own)
+        first_s, last_s = _span(logged)
         gaps = (
             (min(max(first_s - b, a - last_s) for a, b in spans[member]), member)
             for member in spans
         )
         name = path if os.path.basename(path) in events else os.path.basename(path)
         _, member = min((gap for gap in gaps if gap[0] > 0), default=(0.0, name))
-        events.setdefault(member, []).extend(own)
+        events.setdefault(member, []).extend(logged)
         spans.setdefault(member, []).append((first_s, last_s))
     return events
 
@@ -77,7 +79,11 @@ def _span(events: Sequence[ProcessEvent]) -> tuple[float, float]:
 
 
 def downtimes(events: Events) -> list[Downtime]:
-    return sorted(down for member, own in events.items() for down in _downtimes(member, own))
+    return sorted(
+        down
+        for member, member_events in events.items()
+        for down in _downtimes(member, member_events)
+    )
 
 
 def _downtimes(member: str, events: Sequence[ProcessEvent]) -> Iterator[Downtime]:
@@ -95,9 +101,9 @@ def _downtimes(member: str, events: Sequence[ProcessEvent]) -> Iterator[Downtime
             first = bisect_left(lives_s, event.at_s + GAP_S)
             if first < bisect_left(lives_s, following.at_s - GAP_S) or following in after_gap:
                 if error := _error(exits):
-                    yield Downtime(exits[0].at_s, event.at_s + _AT_ONCE_S, member, error, False)
+                    yield Downtime(exits[0].at_s, event.at_s + _IMMEDIATE_S, member, error, False)
                 exits = []
-        elif exits and not (following.error and following.at_s < event.at_s + _AT_ONCE_S):
+        elif exits and not (following.error and following.at_s < event.at_s + _IMMEDIATE_S):
             yield _downtime(member, exits, event.at_s)
             exits = []
     if exits:
@@ -126,18 +132,26 @@ def shutdowns(
     downs = downtimes(events)
     if sum(down.end_s == math.inf for down in downs) < len(events):
         # If other members carried on, a member may have been replaced, or its next log is missing.
-        alive_s = max(event.at_s for own in events.values() for event in own)
+        alive_s = max(event.at_s for member_events in events.values() for event in member_events)
         downs = [down for down in downs if down.end_s < math.inf or alive_s < down.start_s + GAP_S]
     # An exit without a timestamp shows only that the member was down just before its next start.
-    starts_s = {event.at_s for own in events.values() for event in own if event.kind == "start"}
+    starts_s = {
+        event.at_s
+        for member_events in events.values()
+        for event in member_events
+        if event.kind == "start"
+    }
     for index, down in enumerate(downs):
         if not down.is_timed and down.end_s in starts_s:
             downs[index] = down._replace(start_s=down.end_s)
-    found = list(overlapping(downs, len(events), size, timeout_ms))
-    known = Spans((shutdown.start_s, shutdown.end_s + GAP_S) for shutdown in found)
+    detected = list(overlapping_downtimes(downs, len(events), size, timeout_ms))
+    detected_spans = Spans((shutdown.start_s, shutdown.end_s + GAP_S) for shutdown in detected)
     leaderless = Spans((outage.start_s, outage.end_s) for outage in outages)
     by_end = {(down.member, down.end_s): down for down in downs}
-    began_s = {member: min(event.at_s for event in own) for member, own in events.items()}
+    began_s = {
+        member: min(event.at_s for event in member_events)
+        for member, member_events in events.items()
+    }
     # Without lines about the leader, a quick rolling restart can resemble the start of a majority.
     needed = max(2, size // 2 + 1, len(events) if patience_s else 0)
     for starts in _leaderless_starts(events, patience_s):
@@ -145,15 +159,17 @@ def shutdowns(
             continue
         first_s = min(start.at_s for start in starts.values())
         keys = ((member, start.at_s) for member, start in starts.items())
-        own = [by_end[key] for key in keys if key in by_end]
+        logged_downs = [by_end[key] for key in keys if key in by_end]
         is_new = all(start.at_s < began_s[member] + GAP_S for member, start in starts.items())
-        is_logged = sum(down.is_timed for down in own) > size // 2
-        if not (is_new or is_logged or known.has(first_s) or leaderless.has(first_s)):
-            found.append(_unlogged(list(starts.values()), size, _commonest_error(own)))
-    return tuple(sorted(found, key=lambda shutdown: shutdown.start_s))
+        is_logged = sum(down.is_timed for down in logged_downs) > size // 2
+        if not (is_new or is_logged or detected_spans.has(first_s) or leaderless.has(first_s)):
+            detected.append(
+                _unlogged_shutdown(list(starts.values()), size, _commonest_error(logged_downs))
+            )
+    return tuple(sorted(detected, key=lambda shutdown: shutdown.start_s))
 
 
-def overlapping(
+def overlapping_downtimes(
     downs: Iterable[Downtime], observed: int, size: int, timeout_ms: float
 ) -> Iterator[Shutdown]:
     """Yield the periods in which a majority, or each of the `observed` members, was down."""
@@ -171,7 +187,7 @@ def overlapping(
 
 
 def _overlaps(downs: Iterable[Downtime], needed: int) -> list[tuple[float, float, list[Downtime]]]:
-    """Return each period with at least `needed` members down, and the most that were at once."""
+    """Return each period with at least `needed` members down, and its largest such group."""
     periods: list[tuple[float, float, list[Downtime]]] = []
     group: list[Downtime] = []
     for down in sorted(downs):
@@ -190,7 +206,11 @@ def _overlaps(downs: Iterable[Downtime], needed: int) -> list[tuple[float, float
 def _leaderless_starts(events: Events, patience_s: float) -> Iterator[dict[str, ProcessEvent]]:
     """Yield the first start of each member between one sign of a leader and the next."""
     ordered = sorted(
-        (event._replace(member=member) for member, own in events.items() for event in own),
+        (
+            event._replace(member=member)
+            for member, member_events in events.items()
+            for event in member_events
+        ),
         key=lambda event: event.at_s,
     )
     voting = Spans(
@@ -208,11 +228,11 @@ def _leaderless_starts(events: Events, patience_s: float) -> Iterator[dict[str, 
     yield starts
 
 
-def _unlogged(starts: Sequence[ProcessEvent], size: int, error: str) -> Shutdown:
+def _unlogged_shutdown(starts: Sequence[ProcessEvent], size: int, error: str) -> Shutdown:
     """Return a shutdown from the time at which the logs fell silent until the first start."""
     end_s = starts[0].at_s
     silences_s = (start.at_s - start.silent_s for start in starts)
-    start_s = max((at_s for at_s in silences_s if at_s < end_s - _AT_ONCE_S), default=end_s)
+    start_s = max((at_s for at_s in silences_s if at_s < end_s - _IMMEDIATE_S), default=end_s)
     members = tuple(sorted(start.member for start in starts))
     return Shutdown(start_s, end_s, members, size, is_ongoing=False, is_timed=False, error=error)
 
@@ -222,9 +242,9 @@ def _commonest_error(downs: Iterable[Downtime]) -> str:
     return max(errors, key=errors.__getitem__, default="")
 
 
-def as_outages(found: Iterable[Shutdown], timeout_ms: float) -> Iterator[Outage]:
-    """Yield an outage for each long shutdown of a majority whose two ends are known."""
-    for shutdown in found:
+def as_outages(periods: Iterable[Shutdown], timeout_ms: float) -> Iterator[Outage]:
+    """Yield an outage for each long shutdown of a majority whose start and end are known."""
+    for shutdown in periods:
         is_long = shutdown.end_s - shutdown.start_s >= shortest_outage_s(timeout_ms)
         if shutdown.is_timed and shutdown.is_majority and is_long:
             yield Outage(shutdown.start_s, shutdown.end_s, (), is_ongoing=False)

@@ -1,7 +1,7 @@
 """Reconstructs the sequence of etcd's leaders and their stalls from log events.
 
-A change of leader is a term that a member won. Members' clocks can differ, so events are ordered by
-term.
+Each term that a member won counts as a leader change. Members' clocks can differ, so events are
+ordered by term.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class _Term:
     leader: str
     at_s: float
     seen: bool = False
-    """Whether a log shows the term begin. Otherwise, a member only found its leader."""
+    """Whether a log shows the start of the term. Otherwise, a member only found its leader."""
     old_leader: str | None = None
 
     def merge(self, other: _Term) -> _Term:
@@ -93,13 +93,17 @@ class TermHistory:
         logged = {
             (campaign.member, campaign.term) for campaign in campaigns if campaign.kind == "vote"
         }
-        logged |= {(event.member, event.term) for own in self.members.values() for event in own}
-        self._corrected = {
-            member: list(_without_false_leaders(own, logged))
-            for member, own in self.members.items()
+        logged |= {
+            (event.member, event.term)
+            for member_events in self.members.values()
+            for event in member_events
         }
-        for own in self._corrected.values():
-            self._read(own)
+        self._corrected = {
+            member: list(_without_false_leaders(member_events, logged))
+            for member, member_events in self.members.items()
+        }
+        for member_events in self._corrected.values():
+            self._read(member_events)
         terms = [term for _, term in sorted(self._terms.items())]
         # List the leader before the first known term, and then each later leader with its start
         # time.
@@ -131,8 +135,8 @@ class TermHistory:
                     seen = not has_started and bool(old or is_new_term or event.term <= FIRST_TERM)
                 if event.term != known_term or event.old_leader:
                     term = _Term(event.leader, event.at_s, seen, old)
-                    known = self._terms.get(event.term)
-                    self._terms[event.term] = known.merge(term) if known else term
+                    existing = self._terms.get(event.term)
+                    self._terms[event.term] = existing.merge(term) if existing else term
                 lost = None
                 has_started = False
                 known_term = event.term
@@ -148,24 +152,30 @@ class TermHistory:
     def _succession(self, before: int | None, number: int) -> Succession:
         term = self._terms[number]
         events = {
-            member: own[
-                bisect_left(own, before or 0, key=_term) : bisect_right(own, number, key=_term)
+            member: member_events[
+                bisect_left(member_events, before or 0, key=_term) : bisect_right(
+                    member_events, number, key=_term
+                )
             ]
-            for member, own in self.members.items()
+            for member, member_events in self.members.items()
         }
         old = term.old_leader
         since_s = -math.inf
         if before is not None:
             old = self._terms[before].leader
             since_s = self._terms[before].at_s
-        own = events.get(old or "", [])
+        member_events = events.get(old or "", [])
         elected = [
-            i for i, event in enumerate(own) if event.term == before and event.kind in _FOUND
+            i
+            for i, event in enumerate(member_events)
+            if event.term == before and event.kind in _FOUND
         ]
         if elected:
-            since_s = own[elected[0]].at_s
-            own = own[elected[-1] + 1 :]
-        end = next((event for event in own if event.kind not in ("transfer", "asked")), None)
+            since_s = member_events[elected[0]].at_s
+            member_events = member_events[elected[-1] + 1 :]
+        end = next(
+            (event for event in member_events if event.kind not in ("transfer", "asked")), None
+        )
         wins = self._wins[old]
         index = bisect_left(wins, number, key=_term)
         again_s = wins[index].at_s if index < len(wins) else math.inf
@@ -177,8 +187,8 @@ class TermHistory:
         """Yield the times at which members started, and lost or found a leader."""
         brief = set(self._brief_terms(timeout_ms))
         counted = set()
-        for own in self._corrected.values():
-            for event in own:
+        for member_events in self._corrected.values():
+            for event in member_events:
                 if event.kind in _FOUND and event.term in brief:
                     if event.term not in counted:
                         counted.add(event.term)
@@ -189,8 +199,8 @@ class TermHistory:
     def _brief_terms(self, timeout_ms: float) -> Iterator[int]:
         """Yield the terms whose leader was deposed at once."""
         held_s: defaultdict[int, dict[str, float]] = defaultdict(dict)
-        for member, own in self._corrected.items():
-            for number, seconds in _held_s(own).items():
+        for member, member_events in self._corrected.items():
+            for number, seconds in _held_s(member_events).items():
                 held_s[number][member] = seconds
         for number, term in self._terms.items():
             by_member = held_s[number]
@@ -243,14 +253,14 @@ class TermHistory:
             elif leader and pause.leader == leader:
                 distinct.append(pause)
         distinct.sort(key=lambda pause: (pause.leader or "", pause.end_s))
-        once: list[Pause] = []
+        merged: list[Pause] = []
         for pause in distinct:
-            if once and once[-1].leader == pause.leader and once[-1].overlaps(pause):
-                once[-1] = max(once[-1], pause, key=lambda pause: pause.length_ms)
+            if merged and merged[-1].leader == pause.leader and merged[-1].overlaps(pause):
+                merged[-1] = max(merged[-1], pause, key=lambda pause: pause.length_ms)
             else:
-                once.append(pause)
-        once.sort(key=_end_s)
-        return tuple(Stall(p.end_s, p.length_ms, p.leader, p.known_from) for p in once)
+                merged.append(pause)
+        merged.sort(key=_end_s)
+        return tuple(Stall(p.end_s, p.length_ms, p.leader, p.known_from) for p in merged)
 
 
 def _held_s(events: Iterable[RaftEvent]) -> dict[int, float]:
@@ -272,9 +282,9 @@ def _held_s(events: Iterable[RaftEvent]) -> dict[int, float]:
 def _without_false_leaders(
     events: Sequence[RaftEvent], logged: Collection[tuple[str, int]]
 ) -> Iterator[RaftEvent]:
-    """Correct old versions of etcd, which call the sender of any higher term their leader.
+    """Correct the events from old etcd versions, which log any higher term's sender as leader.
 
-    `logged` has the members and terms for which the member's own log shows whether it won.
+    `logged` holds the members and terms for which the member's own log shows whether it won.
     """
     senders = {(event.peer, event.peer_term) for event in events if event.kind == "response"}
     false_leader = None

@@ -1,5 +1,4 @@
-"""Puts the answer of `raftfast tune` into words. Every sentence is derived from the reason for the
-decision."""
+"""The headline of `raftfast tune`: its recommendation, worded according to the reason for it."""
 
 from __future__ import annotations
 
@@ -10,84 +9,98 @@ from typing import TYPE_CHECKING
 from ..._util.units import MONTH_DAYS
 from ..._util.wording import counted, duration, time, time_range
 from ...output.reports.rates import often, yearly
-from ..choices import ELECTION, HEARTBEAT, HEARTBEATS, MARGIN, ROUND_TRIPS, Bound, tight_rules
-from ..decision import SLACK, VOUCHING_DAYS
+from ..choices import ELECTION, HEARTBEAT, HEARTBEATS, MARGIN, ROUND_TRIPS, Bound, tight_limits
+from ..decision import SLACK, VERIFICATION_DAYS
 from ..findings import incidents
 from ..inputs import long_stalls_s, survived_ms
-from ..places import PROFILES, profile_of
-from .findings import moment, period_of
+from ..places import PROFILES, matching_profile
+from .findings import format_moment, format_period
 
 if TYPE_CHECKING:
     from ..recommendation import Option, Recommendation
 
 NEEDLESS = "needless election"
 _UNKNOWN_RATE = (
-    "Nothing shows how often leaders stall; add two weeks of logs and the /metrics pages of all "
-    "members, or give an estimate with --stalls and --stall-ms."
+    "The data do not show how often leaders stall; add two weeks of logs and the /metrics pages "
+    "of all members, or give an estimate with --stalls and --stall-ms."
 )
 _MINUTE_S = 60
 _NEARLY_ALL = 0.98
-_FAR = 2.0
+_WIDE_INTERVAL_FACTOR = 2.0
 """The headline states the upper end of a rate's interval if it is this many times the lower end."""
 
 
-def answer(advice: Recommendation) -> str:
-    parts = (_ANSWERS[advice.reason], _other_elections, _uncertainty, _refusal)
+def headline(advice: Recommendation) -> str:
+    parts = (_HEADLINES[advice.reason], _other_elections, _uncertainty, _rejected_timeout)
     return "".join(part(advice) for part in parts)
 
 
-def crashes(advice: Recommendation) -> str:
-    """Return the rate of crashes, with a word on where it comes from."""
+def crash_rate_phrase(advice: Recommendation) -> str:
+    """Return the crash rate as a phrase that notes whether it was observed or assumed."""
     source = {"given": "", "observed": "the observed ", "assumed": "an assumed "}
     return source[advice.objective.crashes_source] + often(
         advice.objective.crashes_per_month, "crash"
     )
 
 
-def named(advice: Recommendation, option: Option) -> str:
+def timeout_label(advice: Recommendation, option: Option) -> str:
     """Return the value of the setting that controls the election timeout, in a familiar unit."""
     name = advice.varied[-1]
     value = option.settings[name]
-    if advice.cluster.place == "openshift" and option.settings in PROFILES.values():
-        return f"the {profile_of(option.settings)} profile ({value} ms)"
+    if _is_profile(advice, option):
+        return f"the {matching_profile(option.settings)} profile ({value} ms)"
     if name == ELECTION:
         return f"{option.timeout_ms:g} ms"
-    # Values near the timeout are in ms (ticks cause the gap). Others are factors or tick counts.
-    is_in_ms = abs(value - option.timeout_ms) < value / 5
-    return f"{value} ms" if is_in_ms else f"{name} = {value}"
+    return f"{value} ms" if _is_in_ms(advice, option) else f"{name} = {value}"
 
 
-def days(advice: Recommendation) -> str:
-    return period_of((advice.data and advice.data.leader_days) or 0.0)
+def _is_profile(advice: Recommendation, option: Option) -> bool:
+    return advice.cluster.place == "openshift" and option.settings in PROFILES.values()
 
 
-def recorded(advice: Recommendation) -> str:
+def _is_in_ms(advice: Recommendation, option: Option) -> bool:
+    """Return whether the timeout setting is in ms, rather than a factor or a tick count."""
+    name = advice.varied[-1]
+    if name == ELECTION or _is_profile(advice, option):
+        return True
+    # Allow a small difference, because the timeout is rounded to ticks.
+    value: float = option.settings[name]
+    return abs(value - option.timeout_ms) < value / 5
+
+
+def observed_period(advice: Recommendation) -> str:
+    return format_period((advice.data and advice.data.leader_days) or 0.0)
+
+
+def data_phrase(advice: Recommendation) -> str:
     """Return how much data there is about stalls, such as "14 days of logs"."""
     data = advice.data
     is_part = False
     if data is not None:
         is_part = (data.leader_days or 0.0) < _NEARLY_ALL * (data.days or 0.0)
-    return f"{days(advice)} of {_source(advice)}{' from a leader' if is_part else ''}"
+    return (
+        f"{observed_period(advice)} of {_stall_source(advice)}{' from a leader' if is_part else ''}"
+    )
 
 
-def _source(advice: Recommendation) -> str:
+def _stall_source(advice: Recommendation) -> str:
     return advice.data.stalls_from if advice.data else "logs"
 
 
-def _limit(advice: Recommendation) -> str:
+def _limit_phrase(advice: Recommendation) -> str:
     accepted = advice.objective.needless_per_month
     return often(accepted, NEEDLESS) if accepted else "no needless elections"
 
 
-def _rate(option: Option, noun: str = NEEDLESS) -> str:
+def _rate_phrase(option: Option, noun: str = NEEDLESS) -> str:
     return often(option.expectation.needless_per_month, noun)
 
 
-def _keep(advice: Recommendation) -> str:
-    return f"Keep {named(advice, advice.best)}"
+def _keep_phrase(advice: Recommendation) -> str:
+    return f"Keep {timeout_label(advice, advice.best)}"
 
 
-def _bound(bound: Bound, *, is_upper: bool) -> str:
+def _bound_phrase(bound: Bound, *, is_upper: bool) -> str:
     """Return a search bound, followed by a phrase that explains it."""
     end = "longest" if is_upper else "shortest"
     return (
@@ -105,12 +118,12 @@ def _bound(bound: Bound, *, is_upper: bool) -> str:
     )
 
 
-def _lowest(advice: Recommendation) -> str:
+def _describe_lower_bound(advice: Recommendation) -> str:
     """Return sentences on the lower bound of the search, and on the setting behind that bound."""
     bound = advice.lowest
     setting = advice.limited_by
     other = "other " if advice.current.timeout_ms < bound.timeout_ms else ""
-    text = f"No {other}timeout was tried below {_bound(bound, is_upper=False)}"
+    text = f"No {other}timeout was tried below {_bound_phrase(bound, is_upper=False)}"
     if setting is None:
         return f"{text}."
     if bound.rule == "system":
@@ -118,15 +131,17 @@ def _lowest(advice: Recommendation) -> str:
     return f"{text} (the setting {setting})."
 
 
-def _trouble(advice: Recommendation) -> str:
+def _describe_current_stalls(advice: Recommendation) -> str:
     """Return a sentence on the elections that stalls cause with the current settings."""
     data = advice.cluster.logs
-    now = advice.current
+    current = advice.current
     stalls = "stalls" if data else "these stalls"
-    cost = f"With {named(advice, now)}, {stalls} would cause {_rate(now)}."
+    prediction = (
+        f"With {timeout_label(advice, current)}, {stalls} would cause {_rate_phrase(current)}."
+    )
     explained = 0 if data is None or data.timeout_changed else data.needless[0]
     if data is None or not explained or not data.stalls:
-        return cost
+        return prediction
     longest_ms = sorted(stall.length_ms for stall in data.stalls)[-explained:]
     stalls = "A stall" if explained == 1 else "Stalls"
     lengths = (longest_ms[0], longest_ms[-1])
@@ -136,86 +151,93 @@ def _trouble(advice: Recommendation) -> str:
     return f"{stalls} of {time_range(*lengths)} caused {elections}."
 
 
-def _longest(advice: Recommendation) -> str:
+def _describe_longest_timeout(advice: Recommendation) -> str:
     """Return a sentence on what even the longest timeout considered would achieve."""
-    bound = _bound(advice.highest, is_upper=True)
+    bound = _bound_phrase(advice.highest, is_upper=True)
     longest = advice.options[-1]
     if advice.best.timeout_ms >= advice.highest.timeout_ms:
         return f"No timeout was tried above {bound}."
-    return f"Even a timeout of {bound}, would leave {_rate(longest, '')}."
+    return f"Even a timeout of {bound}, would leave {_rate_phrase(longest, '')}."
 
 
 def _longer(advice: Recommendation) -> str:
     best = advice.best
     until = "Until the cause is fixed, use" if advice.findings else "Use"
-    text = f"{_trouble(advice)} {until} {named(advice, best)}, and expect {_rate(best)}."
+    text = (
+        f"{_describe_current_stalls(advice)} {until} {timeout_label(advice, best)}, and expect "
+        f"{_rate_phrase(best)}."
+    )
     if advice.reached or advice.decision.shortfall is None:
         return text
     if advice.decision.shortfall == "few days":
         return (
-            f"{text} That misses your limit, but with only {recorded(advice)}, it is too early to "
-            "aim for fewer."
+            f"{text} That misses your limit, but with only {data_phrase(advice)}, it is too early "
+            "to aim for fewer."
         )
     fix = "" if advice.is_possible else " To meet your limit, fix the stalls."
-    return f"{text} {_longest(advice)}{fix}"
+    return f"{text} {_describe_longest_timeout(advice)}{fix}"
 
 
 def _shorter(advice: Recommendation) -> str:
-    value = named(advice, advice.best)
-    text = f"You can shorten the election timeout to {value}, and expect {_rate(advice.best)}."
+    value = timeout_label(advice, advice.best)
+    text = (
+        f"You can shorten the election timeout to {value}, and expect {_rate_phrase(advice.best)}."
+    )
     if advice.is_shortest:
-        text += f" {_lowest(advice)}"
+        text += f" {_describe_lower_bound(advice)}"
     return text
 
 
 def _chosen(advice: Recommendation) -> str:
-    bound = f" {_lowest(advice)}" if advice.is_shortest else ""
+    bound = f" {_describe_lower_bound(advice)}" if advice.is_shortest else ""
     if not advice.is_new:
         return (
-            f"{_keep(advice)}: with {crashes(advice)}, no timeout that the data support cuts the "
-            f"time without a leader by a tenth.{bound}"
+            f"{_keep_phrase(advice)}: with {crash_rate_phrase(advice)}, no timeout that the data "
+            f"support cuts the time without a leader by a tenth.{bound}"
         )
     return (
-        f"With {crashes(advice)}, {named(advice, advice.best)} gives the least time without a "
-        f"leader among the timeouts that were tried.{bound}"
+        f"With {crash_rate_phrase(advice)}, {timeout_label(advice, advice.best)} gives the least "
+        f"time without a leader among the timeouts that were tried.{bound}"
     )
 
 
-def _outcome(advice: Recommendation) -> str:
+def _describe_expected_rate(advice: Recommendation) -> str:
     if not advice.has_rates:
         return (
-            "The data give no rate of needless elections." if advice.cluster.logs else _UNKNOWN_RATE
+            "The needless election rate cannot be estimated."
+            if advice.cluster.logs
+            else _UNKNOWN_RATE
         )
-    return f"Expect {_rate(advice.best)}."
+    return f"Expect {_rate_phrase(advice.best)}."
 
 
 def _round_trips(advice: Recommendation) -> str:
     trip_ms = advice.cluster.round_trip_ms
-    choice = named(advice, advice.best)
-    if " = " in choice:
+    choice = timeout_label(advice, advice.best)
+    if not _is_in_ms(advice, advice.best):
         choice += f", which gives a timeout of {time(advice.best.timeout_ms)}"
     text = (
         f"A round trip takes {time(trip_ms)}, so use {choice}: the election timeout should be at "
         f"least {ROUND_TRIPS} round trips"
     )
-    tight = tight_rules(advice.cluster.scenario, trip_ms)
-    if any(rule.key == HEARTBEAT for rule in tight):
+    tight = tight_limits(advice.cluster.scenario, trip_ms)
+    if any(limit.key == HEARTBEAT for limit in tight):
         text += f", and {advice.varied[0]} at least {MARGIN}, because {tight[0].reason}."
     elif advice.varied[1:]:
         text += ", and the heartbeat interval at least one."
     else:
         text += "."
     if advice.lowest.rule == "requests":
-        text += f" {_lowest(advice)}"
+        text += f" {_describe_lower_bound(advice)}"
     if advice.best.timeout_ms < ROUND_TRIPS * trip_ms:
-        text += f" No timeout was tried above {_bound(advice.highest, is_upper=True)}."
-    return f"{text} {_outcome(advice)}"
+        text += f" No timeout was tried above {_bound_phrase(advice.highest, is_upper=True)}."
+    return f"{text} {_describe_expected_rate(advice)}"
 
 
 def _profiles(advice: Recommendation) -> str:
     return (
-        f"Use {named(advice, advice.best)}: OpenShift offers only its profiles, and the current "
-        f"settings are none of them. {_outcome(advice)}"
+        f"Use {timeout_label(advice, advice.best)}: OpenShift offers only its profiles, and the "
+        f"current settings match none of them. {_describe_expected_rate(advice)}"
     )
 
 
@@ -226,116 +248,127 @@ def _leases(advice: Recommendation) -> str:
     if limit < math.inf or wanted is None:
         end = "longest" if advice.reason == "leases" else "shortest"
         return (
-            f"Use {named(advice, best)}, which is about the {end} election timeout with at most "
-            f"{yearly(limit, 'lost lease')}, and expect {_rate(best)}."
+            f"Use {timeout_label(advice, best)}, which is about the {end} election timeout with "
+            f"at most {yearly(limit, 'lost lease')}, and expect {_rate_phrase(best)}."
         )
     lost = yearly(wanted.expectation.lost_leases_per_month or 0.0, "lease")
     lost = lost if advice.supports("lost_leases_per_month") else "even more leases"
     if best.timeout_ms < advice.current.timeout_ms:
         return (
-            f"Use {named(advice, best)}: with {named(advice, wanted)} and {crashes(advice)}, "
-            f"failover is so slow that Kubernetes would lose {lost}. In {recorded(advice)}, no "
-            f"stall needed that timeout, but a cautious estimate is {_rate(best)}."
+            f"Use {timeout_label(advice, best)}: with {timeout_label(advice, wanted)} and "
+            f"{crash_rate_phrase(advice)}, failover is so slow that Kubernetes would lose {lost}. "
+            f"In {data_phrase(advice)}, no stall needed that timeout, but a cautious estimate is "
+            f"{_rate_phrase(best)}."
         )
-    choice = f"Use {named(advice, best)}, and expect {_rate(best)}"
-    choice = choice if advice.is_new else f"{_keep(advice)}, and fix the stalls"
+    choice = f"Use {timeout_label(advice, best)}, and expect {_rate_phrase(best)}"
+    choice = choice if advice.is_new else f"{_keep_phrase(advice)}, and fix the stalls"
     return (
-        f"{_trouble(advice)} {choice}. With {named(advice, wanted)}, Kubernetes would lose {lost}, "
-        "and a controller that loses its lease exits."
+        f"{_describe_current_stalls(advice)} {choice}. With {timeout_label(advice, wanted)}, "
+        f"Kubernetes would lose {lost}, and a controller that loses its lease exits."
     )
 
 
-def _is_over(advice: Recommendation) -> bool:
+def _exceeds_limit(advice: Recommendation) -> bool:
     limit = SLACK * advice.objective.needless_per_month
     return advice.current.expectation.needless_per_month > limit
 
 
-def _so_far(advice: Recommendation) -> str:
-    """Return a sentence that explains why the table predicts elections although the logs show
-    none."""
+def _describe_extrapolation(advice: Recommendation) -> str:
+    """Explain why the table predicts elections although the logs show none."""
     return (
-        f"No stall was long enough for an election in {days(advice)}, but longer stalls may come: "
-        f"a cautious estimate is {_rate(advice.best)}."
+        f"No stall was long enough for an election in {observed_period(advice)}, but longer "
+        f"stalls may come: a cautious estimate is {_rate_phrase(advice.best)}."
     )
 
 
-def _meets(advice: Recommendation) -> str:
-    if _is_over(advice):
-        return f"{_keep(advice)}. {_so_far(advice)}"
-    return f"{_keep(advice)}: it meets your limit of {_limit(advice)}."
+def _describe_met_limit(advice: Recommendation) -> str:
+    if _exceeds_limit(advice):
+        return f"{_keep_phrase(advice)}. {_describe_extrapolation(advice)}"
+    return f"{_keep_phrase(advice)}: it meets your limit of {_limit_phrase(advice)}."
 
 
 def _little_gain(advice: Recommendation) -> str:
-    return f"{_meets(advice)} raftfast does not advise shortening a timeout by less than a third."
+    return (
+        f"{_describe_met_limit(advice)} raftfast does not advise shortening a timeout by less "
+        "than a third."
+    )
 
 
 def _lower_bound(advice: Recommendation) -> str:
-    return f"{_meets(advice)} {_lowest(advice)}"
+    return f"{_describe_met_limit(advice)} {_describe_lower_bound(advice)}"
 
 
 def _few_days(advice: Recommendation) -> str:
     accepted = advice.objective.needless_per_month
-    expect = f", and expect {_rate(advice.best)}" if advice.has_rates else ""
+    expect = f", and expect {_rate_phrase(advice.best)}" if advice.has_rates else ""
     text = (
-        f"{_keep(advice)} for now{expect}. With only {recorded(advice)}, "
-        f"it is too early to tell which timeout meets your limit of {_limit(advice)}."
+        f"{_keep_phrase(advice)} for now{expect}. With only {data_phrase(advice)}, "
+        f"it is too early to tell which timeout meets your limit of {_limit_phrase(advice)}."
     )
     if not accepted:
         return text
-    needed = counted(math.ceil(VOUCHING_DAYS / accepted), "day")
-    return f"{text} Run this again with {needed} of {_source(advice)}."
+    needed = counted(math.ceil(VERIFICATION_DAYS / accepted), "day")
+    return f"{text} Run this again with {needed} of {_stall_source(advice)}."
 
 
 def _stalls(advice: Recommendation) -> str:
-    rate = _rate(advice.best)
-    return f"{_keep(advice)}, and fix the stalls. They cause {rate}. {_longest(advice)}"
+    rate = _rate_phrase(advice.best)
+    return (
+        f"{_keep_phrase(advice)}, and fix the stalls. They cause {rate}. "
+        f"{_describe_longest_timeout(advice)}"
+    )
 
 
 def _unexplained(advice: Recommendation) -> str:
-    return f"{_keep(advice)}: nothing shows that a longer timeout avoids these elections."
+    return (
+        f"{_keep_phrase(advice)}: there is no evidence that a longer timeout avoids these "
+        "elections."
+    )
 
 
 def _chance(advice: Recommendation) -> str:
     evidence = advice.cluster.evidence
     elections = counted(evidence.elections, NEEDLESS)
     return (
-        f"{_meets(advice)} The {_source(advice)} show {elections} in {days(advice)}, but in the "
-        f"long run, such stalls cause {_rate(advice.best, '')}."
+        f"{_describe_met_limit(advice)} The {_stall_source(advice)} show {elections} in "
+        f"{observed_period(advice)}, but in the long run, such stalls cause "
+        f"{_rate_phrase(advice.best, '')}."
     )
 
 
 def _changed(advice: Recommendation) -> str:
     return (
-        f"{_keep(advice)}, and expect {_rate(advice.best)}. The timeout has been changed, and too "
-        "little has happened since then to justify another change."
+        f"{_keep_phrase(advice)}, and expect {_rate_phrase(advice.best)}. The timeout has been "
+        "changed, and too little has happened since then to justify another change."
     )
 
 
 def _cause(advice: Recommendation) -> str:
-    return f"{_keep(advice)} until the cause is fixed."
+    return f"{_keep_phrase(advice)} until the cause is fixed."
 
 
 def _unseen(advice: Recommendation) -> str:
     return (
-        f"{_meets(advice)} A shorter timeout depends on shorter stalls, which these logs do not "
-        "show."
+        f"{_describe_met_limit(advice)} A shorter timeout depends on shorter stalls, which these "
+        "logs do not show."
     )
 
 
 def _incident(advice: Recommendation) -> str:
     data = advice.cluster.logs
     assert data is not None
-    long = incidents(long_stalls_s(data, advice.current.timeout_ms))
-    if long and not advice.cluster.evidence.is_incident:
-        (start_s, end_s), *_ = long
-        start = moment(start_s)
+    long_incidents = incidents(long_stalls_s(data, advice.current.timeout_ms))
+    if long_incidents and not advice.cluster.evidence.is_incident:
+        (start_s, end_s), *_ = long_incidents
+        start = format_moment(start_s)
         length = f", and lasted {duration(end_s - start_s)}" if end_s - start_s >= _MINUTE_S else ""
         return (
-            f"{_keep(advice)} for now. In {recorded(advice)}, the only incident with a stall that "
-            f"was long enough for an election began on {start}{length}. One incident gives no "
-            "rate. Find out what happened then, and run this again if it recurs."
+            f"{_keep_phrase(advice)} for now. In {data_phrase(advice)}, the only incident with a "
+            f"stall that was long enough for an election began on {start}{length}. One incident "
+            "is not enough to estimate a rate. Find out what happened then, and run this again "
+            "if it recurs."
         )
-    if not long and any(finding.kind == "no pre-vote" for finding in advice.findings):
+    if not long_incidents and any(finding.kind == "no pre-vote" for finding in advice.findings):
         return _unexplained(advice)
     lengths_ms = sorted(stall.length_ms for stall in data.stalls)
     happened = f"{counted(sum(data.needless), NEEDLESS)}"
@@ -343,21 +376,21 @@ def _incident(advice: Recommendation) -> str:
         lengths = time_range(lengths_ms[0], lengths_ms[-1])
         happened = f"{counted(len(lengths_ms), 'stall')} of {lengths} and {happened}"
     return (
-        f"{_keep(advice)} for now. These {recorded(advice)} show {happened}. Such a short "
-        "period is a single incident, from which no rate can be estimated. Run this again with at "
-        f"least {VOUCHING_DAYS:g} days of {_source(advice)}."
+        f"{_keep_phrase(advice)} for now. In {data_phrase(advice)}, raftfast found {happened}. "
+        "Such a short period is a single incident, from which no rate can be estimated. Run this "
+        f"again with at least {VERIFICATION_DAYS:g} days of {_stall_source(advice)}."
     )
 
 
 def _no_rate(advice: Recommendation) -> str:
-    return f"{_keep(advice)} for now. {_UNKNOWN_RATE}"
+    return f"{_keep_phrase(advice)} for now. {_UNKNOWN_RATE}"
 
 
 def _counters(advice: Recommendation) -> str:
     assert advice.data is not None
     changed = len(advice.data.elections) / (advice.data.leader_days or 1) * MONTH_DAYS
     return (
-        f"{_keep(advice)} for now. The counters show {often(changed, 'leader change')} and "
+        f"{_keep_phrase(advice)} for now. The counters show {often(changed, 'leader change')} and "
         f"{counted(advice.data.unmeasured_stalls, 'late heartbeat')}, but neither how long a stall "
         "lasted nor whether a stall, a transfer or the network changed the leader. Give the logs "
         "of all members, with their info lines, or the history with --prometheus."
@@ -365,33 +398,35 @@ def _counters(advice: Recommendation) -> str:
 
 
 def _hidden(advice: Recommendation) -> str:
-    return f"{_keep(advice)} for now, and run this again with logs that have their info lines."
+    return f"{_keep_phrase(advice)} for now, and run this again with logs that include info lines."
 
 
 def _misfit(advice: Recommendation) -> str:
     evidence = advice.cluster.evidence
-    now = advice.current
+    current = advice.current
     data = advice.data
-    simulated = _rate(now)
+    simulated = _rate_phrase(current)
     observed = often(evidence.per_month(evidence.elections), "")
-    advised = " Check that it is the timeout of all members, and that the files are complete."
-    if data and advice.cluster.loses_more_leases(now.expectation.lost_leases_per_month):
-        simulated = yearly(now.expectation.lost_leases_per_month or 0.0, "lost lease")
-        advised = ""
+    hint = " Check that it is the timeout of all members, and that the files are complete."
+    if data and advice.cluster.loses_more_leases(current.expectation.lost_leases_per_month):
+        simulated = yearly(current.expectation.lost_leases_per_month or 0.0, "lost lease")
+        hint = ""
         observed = yearly((data.expired_leases + data.lost_leases) * MONTH_DAYS / (data.days or 1))
     return (
-        f"{_keep(advice)} for now: the simulation does not explain this cluster. It gives "
-        f"{simulated} for that timeout, but the {_source(advice)} show {observed}.{advised}"
+        f"{_keep_phrase(advice)} for now: the simulation does not explain this cluster. It gives "
+        f"{simulated} for that timeout, but the {_stall_source(advice)} show {observed}.{hint}"
     )
 
 
 def _unknown_change(advice: Recommendation) -> str:
-    return f"{_keep(advice)}: while a change of leader is unexplained, a shorter timeout is a risk."
+    return (
+        f"{_keep_phrase(advice)}: a shorter timeout is risky while a leader change is unexplained."
+    )
 
 
 def _no_leader(advice: Recommendation) -> str:
     return (
-        "Change no timeout, and restart no healthy member, until all members have a leader. "
+        "Do not change the timeout or restart healthy members until all members have a leader. "
         "Then run this again."
     )
 
@@ -404,14 +439,17 @@ def _unknown_timeout(advice: Recommendation) -> str:
     )
     return (
         f"Keep the current timeout for now. The leader survived {stalls}, so the timeout is "
-        f"probably longer than the usual {named(advice, advice.current)}. Look it up, and run this "
-        f"again with -p {advice.varied[-1]}=VALUE."
+        f"probably longer than the usual {timeout_label(advice, advice.current)}. Look it up, and "
+        f"run this again with -p {advice.varied[-1]}=VALUE."
     )
 
 
 def _too_small(advice: Recommendation) -> str:
     cluster = "A single server" if advice.cluster.voters == 1 else "A cluster of this size"
-    return f"{_keep(advice)}. {cluster} cannot replace its leader, so no election timeout helps."
+    return (
+        f"{_keep_phrase(advice)}. {cluster} cannot replace its leader, so no election timeout "
+        "helps."
+    )
 
 
 def _uncertainty(advice: Recommendation) -> str:
@@ -419,22 +457,23 @@ def _uncertainty(advice: Recommendation) -> str:
     if not (advice.is_new and advice.has_rates and (interval := advice.counted_per_month)):
         return ""
     low, high = interval
-    if high <= _FAR * low:
+    if high <= _WIDE_INTERVAL_FACTOR * low:
         return ""
-    most = often(high, NEEDLESS)
-    return f" With so little data, there could be up to {most}; check again in a month."
+    upper_rate = often(high, NEEDLESS)
+    return f" With so little data, there could be up to {upper_rate}; check again in a month."
 
 
-def _refusal(advice: Recommendation) -> str:
+def _rejected_timeout(advice: Recommendation) -> str:
     """Return a sentence on the setting whose default rules out the current timeout, if any."""
     setting = advice.limited_by
-    now_ms = advice.current.timeout_ms
-    if setting is None or advice.lowest.rule != "system" or now_ms >= advice.lowest.timeout_ms:
+    current_ms = advice.current.timeout_ms
+    if setting is None or advice.lowest.rule != "system" or current_ms >= advice.lowest.timeout_ms:
         return ""
     default_ms = advice.cluster.scenario.declared_settings[advice.varied[-1]].advised_min_ms
     return (
-        f" The system refuses a timeout of {time(now_ms)} unless you lower {setting} from "
-        f"{time(default_ms)} to {time(now_ms - advice.cluster.scenario.timeouts.tick_ms)} or less."
+        f" The system rejects a timeout of {time(current_ms)} unless you lower {setting} from "
+        f"{time(default_ms)} to {time(current_ms - advice.cluster.scenario.timeouts.tick_ms)} or "
+        "less."
     )
 
 
@@ -450,7 +489,7 @@ def _other_elections(advice: Recommendation) -> str:
     )
 
 
-_ANSWERS: Mapping[str, Callable[[Recommendation], str]] = {
+_HEADLINES: Mapping[str, Callable[[Recommendation], str]] = {
     "longer": _longer,
     "shorter": _shorter,
     "chosen": _chosen,

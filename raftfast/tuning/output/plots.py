@@ -1,4 +1,4 @@
-"""The plots of `raftfast tune`: the options or, if the data give no rates, what happened when."""
+"""The plots of `raftfast tune`: the options, or a timeline of events if the rates are unknown."""
 
 from __future__ import annotations
 
@@ -25,8 +25,9 @@ _MARGIN_S = 60
 
 @style()
 def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
-    """Plot each option's rate of needless elections against its failover time. If the goal is
-    availability, the time without a leader replaces the failover time.
+    """Plot each option's rate of needless elections against its failover time.
+
+    If the goal is availability, the time without a leader replaces the failover time.
 
     `title` and `facts` are passed to `new_figure`.
     """
@@ -34,13 +35,13 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     x = [max(LEAST, option.expectation.needless_per_month) for option in options]
     is_failover = advice.objective.goal == "failover" or not advice.supports("outage_ms_per_month")
 
-    def gain_s(option: Option) -> float:
-        what = option.expectation
-        return (what.failover_ms if is_failover else what.outage_ms_per_month) / 1000
+    def downtime_s(option: Option) -> float:
+        expected = option.expectation
+        return (expected.failover_ms if is_failover else expected.outage_ms_per_month) / 1000
 
-    y = [gain_s(option) for option in options]
-    known = sum(option.timeout_ms <= advice.longest_stall_ms for option in options)
-    if known < len(options):
+    y = [downtime_s(option) for option in options]
+    observed_count = sum(option.timeout_ms <= advice.longest_stall_ms for option in options)
+    if observed_count < len(options):
         facts += "; dashed: extrapolated to longer stalls than in the logs"
     if advice.cluster.evidence.others:
         facts += "; the rates leave out elections that followed no logged stall"
@@ -51,8 +52,13 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     figure = new_figure(title, facts + (LEAST_NOTE if lowest <= LEAST else ""))
     axes = new_panels(figure)
     plain_log_axis(axes)
-    axes.plot(x[:known], y[:known], color=COLOURS[0])
-    axes.plot(x[max(0, known - 1) :], y[max(0, known - 1) :], color=COLOURS[0], linestyle="--")
+    axes.plot(x[:observed_count], y[:observed_count], color=COLOURS[0])
+    axes.plot(
+        x[max(0, observed_count - 1) :],
+        y[max(0, observed_count - 1) :],
+        color=COLOURS[0],
+        linestyle="--",
+    )
     if is_failover:
         accepted = advice.objective.needless_per_month
         axes.axvline(accepted, color=FAINT, linestyle=":")
@@ -67,17 +73,19 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
         )
     if advice.counted_per_month:
         low, high = (max(LEAST, end) for end in advice.counted_per_month)
-        axes.hlines(gain_s(advice.best), low, high, COLOURS[1], linewidth=1)
-    for option, needless, gain in zip(options, x, y, strict=True):
+        axes.hlines(downtime_s(advice.best), low, high, COLOURS[1], linewidth=1)
+    for option, needless, option_downtime_s in zip(options, x, y, strict=True):
         is_best = option.settings == advice.best.settings
         marks = _marks(advice, option)
         label = ", ".join(str(option.settings[name]) for name in advice.varied)
         label += f" ({', '.join(marks)})" if marks else ""
         colour = COLOURS[1] if is_best else COLOURS[0]
-        axes.plot(needless, gain, marker="o", markersize=8 if is_best else 5, color=colour)
+        axes.plot(
+            needless, option_downtime_s, marker="o", markersize=8 if is_best else 5, color=colour
+        )
         axes.annotate(
             label,
-            (needless, gain),
+            (needless, option_downtime_s),
             (8, 4),
             textcoords="offset points",
             weight="bold" if marks else "normal",
@@ -93,13 +101,13 @@ def draw_tuning(advice: Recommendation, title: str, facts: str) -> Figure:
     axes.margins(x=0.2)
     axes.set_title(f"Labels: {', '.join(map(with_unit, advice.varied))}")
     axes.set_xlabel("needless elections a month")
-    what = "average time to replace a leader (s)"
-    axes.set_ylabel(what if is_failover else "time without a leader (s a month)")
+    failover_label = "average time to replace a leader (s)"
+    axes.set_ylabel(failover_label if is_failover else "time without a leader (s a month)")
     return figure
 
 
 def _marks(advice: Recommendation, option: Option) -> list[str]:
-    """Return the words that mark the current option and the recommended option."""
+    """Return the labels for the current option and the recommended option."""
     marks = []
     if option.settings == advice.current.settings:
         marks.append("assumed" if advice.present is None else "now")
@@ -125,7 +133,7 @@ def draw_events(data: ClusterData | None, title: str, facts: str) -> Figure:
         ]
         if data.stalls_from == "logs":
             changes = (election for election in data.elections if election.cause != "first")
-            rows["change of leader"] = [(change.at_s, change.at_s) for change in changes]
+            rows["leader change"] = [(change.at_s, change.at_s) for change in changes]
             rows["stall"] = [(stall.start_s, stall.end_s) for stall in data.stalls]
     figure = new_figure(title, facts, height_in=3.0, made="Read")
     axes = new_panels(figure)

@@ -9,16 +9,16 @@ from itertools import chain
 from typing import Any
 
 from ..._util.toml import inline
-from ..._util.wording import time
+from ..._util.wording import counted, time
 from ...output.reports.document import Document, Figure, Item, Lines, Report, Strong, Table
 from ...output.reports.rates import often, without_leader, yearly
 from ..clusters.cluster_data import ClusterData, changes
 from ..findings import Finding
 from ..places import PROFILES
 from ..recommendation import Option, Recommendation
-from .answer import answer, days
-from .findings import account, diagnosis, open_questions
-from .remarks import basis, check, current_settings, remarks
+from .answer import headline, observed_period
+from .findings import describe_leader_changes, diagnosis, open_questions
+from .remarks import check_command, current_settings, describe_evidence, remarks
 
 _NAME_MAX = 30
 """The table uses a shorter heading once the setting names total this many characters."""
@@ -26,8 +26,7 @@ _NAME_MAX = 30
 
 @dataclass
 class TuningReport(Report):
-    """The report of `raftfast tune`. `saved` is the path of the scenario file that describes the
-    cluster."""
+    """The report of `raftfast tune`. `saved` is the path of the cluster's scenario file."""
 
     advice: Recommendation
     saved: str | None = None
@@ -36,7 +35,7 @@ class TuningReport(Report):
         advice = self.advice
         place = advice.cluster.place
         causes: list[Item] = [Strong(cause) for cause in _causes(advice)]
-        headline = Strong(answer(advice))
+        summary = Strong(headline(advice))
         lines = advice.text.get(place or "", next(iter(advice.text.values()))).splitlines()
         if width and place is None and advice.text.keys() >= {"environment", "flags"}:
             lines.append(f"or: {' '.join(advice.text['environment'].splitlines())}")
@@ -44,14 +43,14 @@ class TuningReport(Report):
         settings = Lines(lines, "sh", indent=2 if place is None else 0)
         # If no stall explains the elections, or no stalls are known, there is nothing to compare.
         has_table = advice.reason != "unexplained" and (len(advice.options) > 1 or advice.has_rates)
-        sections: list[list[Item]] = [causes, [headline], [settings] if advice.is_new else []]
+        sections: list[list[Item]] = [causes, [summary], [settings] if advice.is_new else []]
         sections.append([_table(advice, width)] if has_table else [])
         sections.append(list(remarks(advice)))
         if width is None:
             items = list(chain(*sections))
             items += self.repeat()
             return Document([items])
-        sections[-1] += check(advice, self.saved)
+        sections[-1] += check_command(advice, self.saved)
         return Document(sections)
 
     def json(self) -> object:
@@ -64,12 +63,12 @@ class TuningReport(Report):
 
         notes: list[str] = []
         if data is not None:
-            notes += basis(advice, data)
+            notes += describe_evidence(advice, data)
             notes += data.notes
             notes += open_questions(data)
         notes.append(current_settings(advice))
         leader_changes = None
-        if data and account(data):
+        if data and describe_leader_changes(data):
             leader_changes = changes(data.elections)
         return {
             "preset": advice.preset,
@@ -79,7 +78,7 @@ class TuningReport(Report):
             "present": advice.present and entry(advice.present),
             "others": [entry(option) for option in advice.others],
             "notes": notes,
-            "finding": answer(advice),
+            "finding": headline(advice),
             "observed": None if data is None else _observed(data),
             "findings": [_finding_entry(finding) for finding in advice.findings],
             "reason": advice.reason,
@@ -108,19 +107,20 @@ class TuningReport(Report):
         advice = self.advice
         data = advice.data
         if not advice.has_rates:
-            return draw_events(data, answer(advice), " ".join(_causes(advice)[:1]))
+            return draw_events(data, headline(advice), " ".join(_causes(advice)[:1]))
         if data is None or advice.cluster.logs is None:
             facts = often(advice.stalls_per_month, "stall")
         else:
-            facts = f"{len(data.members)} members, {len(data.stalls)} stalls in {days(advice)}"
-        return draw_tuning(advice, answer(advice), f"{advice.preset}: {facts}")
+            members = counted(len(data.members), "member")
+            facts = f"{members}, {counted(len(data.stalls), 'stall')} in {observed_period(advice)}"
+        return draw_tuning(advice, headline(advice), f"{advice.preset}: {facts}")
 
     def files(self) -> Mapping[str, str]:
         return {"Scenario": self.advice.cluster.scenario.to_short_toml()}
 
 
 def _causes(advice: Recommendation) -> list[str]:
-    """Return paragraphs on the outages, the changes of leader and the other findings."""
+    """Return paragraphs on the outages, the leader changes and the other findings."""
     outages = [finding for finding in advice.findings if finding.kind in ("stopped", "no leader")]
     others = [finding for finding in advice.findings if finding not in outages]
     # Omit an outage that only repeats the shutdown.
@@ -129,7 +129,7 @@ def _causes(advice: Recommendation) -> list[str]:
     outages = [outage for outage in outages if outage.evidence.get("total_ms", 0) not in lengths_ms]
     paragraphs = _paragraphs(outages)
     if advice.data and not advice.cluster.is_too_small:
-        changed = " ".join([account(advice.data), *open_questions(advice.data)])
+        changed = " ".join([describe_leader_changes(advice.data), *open_questions(advice.data)])
         if changed:
             paragraphs.append(changed)
     return paragraphs + _paragraphs(others)
@@ -138,8 +138,8 @@ def _causes(advice: Recommendation) -> list[str]:
 def _paragraphs(findings: Sequence[Finding]) -> list[str]:
     """Return a paragraph for each remedy."""
     evidence: dict[str, list[str]] = {}
-    for found in map(diagnosis, findings):
-        evidence.setdefault(found.remedy, []).append(found.evidence)
+    for diagnosed in map(diagnosis, findings):
+        evidence.setdefault(diagnosed.remedy, []).append(diagnosed.evidence)
     return [" ".join([*texts, remedy]) for remedy, texts in evidence.items()]
 
 
@@ -152,7 +152,8 @@ def _table(advice: Recommendation, width: int | None) -> Table:
     is_openshift = advice.cluster.place == "openshift"
     varied = advice.varied[-1:] if is_openshift else advice.varied
     needless = "needless elections" if len("".join(varied)) < _NAME_MAX else "needless"
-    header = [*varied, "failover", "99 % within"]
+    p99 = "99 % within"
+    header = [*varied, "failover", p99]
     if advice.has_rates:
         header.append(needless)
     if shows_outage:
@@ -174,15 +175,15 @@ def _table(advice: Recommendation, width: int | None) -> Table:
 
     gap = 2 if len(varied) == 1 else 1
     # Shorten the headings if necessary, so that the last column is not moved to a second table.
-    shorter = {needless: "needless", "99 % within": "p99", varied[-1]: "timeout"}
+    shorter = {needless: "needless", p99: "p99", varied[-1]: "timeout"}
     for long, short in shorter.items():
-        if width is not None and _width_of(header, rows, gap) > width:
+        if width is not None and _table_width(header, rows, gap) > width:
             header = [short if text == long else text for text in header]
     return Table(header, rows, (-1,), gap)
 
 
 def _marks(advice: Recommendation) -> dict[str, Mapping[str, Any]]:
-    """Return the words of the table's last column, each with the settings that it marks."""
+    """Return the labels for the table's last column, each with the settings that it marks."""
     current = "assumed" if advice.present is None else "now"
     marks: dict[str, Mapping[str, Any]] = {current: advice.current.settings}
     if advice.is_new:
@@ -194,7 +195,7 @@ def _marks(advice: Recommendation) -> dict[str, Mapping[str, Any]]:
     return marks
 
 
-def _width_of(header: Sequence[str], rows: Sequence[Sequence[str]], gap: int) -> int:
+def _table_width(header: Sequence[str], rows: Sequence[Sequence[str]], gap: int) -> int:
     widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
     return sum(widths) + gap * (len(widths) - 1)
 
@@ -211,11 +212,11 @@ def _finding_entry(finding: Finding) -> dict[str, Any]:
 
 def _observed(data: ClusterData) -> dict[str, Any]:
     """Return the facts from the logs, metrics and pings. None stands for an unknown value."""
-    present = {"heartbeat-interval": data.heartbeat_ms, "election-timeout": data.election_ms}
+    current_ms = {"heartbeat-interval": data.heartbeat_ms, "election-timeout": data.election_ms}
     return {
         "days": data.leader_days or data.days,
         "members": [member.name or member.id for member in data.members],
-        "settings": present if any(present.values()) else None,
+        "settings": current_ms if any(current_ms.values()) else None,
         "stalls": data.unmeasured_stalls if data.has_only_counters else len(data.stalls),
         "stall_ms": [stall.length_ms for stall in data.stalls],
         "elections": dict(Counter(election.cause for election in data.elections)),

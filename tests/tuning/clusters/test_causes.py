@@ -1,4 +1,4 @@
-"""Changes of leader that the recordings of test_known_faults.py lack. Times are in seconds."""
+"""Leader changes that the recordings of test_known_faults.py lack. Times are in seconds."""
 
 from dataclasses import replace
 from datetime import UTC, datetime

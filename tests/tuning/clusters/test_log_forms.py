@@ -167,7 +167,7 @@ FORMS: dict[str, str] = {
     "Loki": loki(),
     "Elasticsearch": elasticsearch(),
     "CloudWatch": cloudwatch(),
-    "CloudWatch's answer to a query": json.dumps(
+    "CloudWatch's response to a query": json.dumps(
         [
             [
                 {"field": "@timestamp", "value": f"{at:%F %T}.000"},
@@ -189,7 +189,7 @@ FORMS: dict[str, str] = {
 }
 
 
-def own_time(at: datetime, text: str, place: str = "") -> str:
+def etcd_line(at: datetime, text: str, place: str = "") -> str:
     """As etcd writes to a file."""
     return (
         text if text.startswith("raft") else f"{at:%Y-%m-%d %H:%M:%S}.000000 {place}W | wal: {text}"
@@ -197,9 +197,9 @@ def own_time(at: datetime, text: str, place: str = "") -> str:
 
 
 FORMS |= {
-    "a file of etcd": lines(own_time),
-    "debug logging": lines(lambda at, text: own_time(at, text, "[pkg_logger.go:114] ")),
-    "joined when it was pasted": lines(own_time).replace("\n2026", "2026"),
+    "a file of etcd": lines(etcd_line),
+    "debug logging": lines(lambda at, text: etcd_line(at, text, "[pkg_logger.go:114] ")),
+    "joined when it was pasted": lines(etcd_line).replace("\n2026", "2026"),
     "the latest line first": "\n".join(reversed(syslog().splitlines())),
 }
 
@@ -230,7 +230,7 @@ def test_every_log_format_gives_the_same_history(form: str, tmp_path: Path) -> N
 
 def test_events_in_both_a_log_and_its_journal_count_once(tmp_path: Path) -> None:
     """The journal has whole seconds."""
-    log = write(tmp_path / "log", lines(own_time).replace(".000000", ".700000"))
+    log = write(tmp_path / "log", lines(etcd_line).replace(".000000", ".700000"))
     journal = write(tmp_path / "journal", syslog())
     both = read_cluster([log, journal])
     assert len(both.stalls) == 3
@@ -299,12 +299,14 @@ def test_a_leap_day_leaves_all_lines_in_one_year(year: int, tmp_path: Path) -> N
     assert read_cluster([log]).days == (10 if year == 2024 else 9)
 
 
-@pytest.mark.parametrize("own", ["a1", "1"])
-def test_removed_members_do_not_count(own: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("writer", ["a1", "1"])
+def test_removed_members_do_not_count(writer: str, tmp_path: Path) -> None:
     """Since etcd 3.7, ids of members are in hexadecimal."""
-    text = f"2026-12-01T10:00:00Z a etcd[1]: {own} switched to configuration voters=({own} 2 10)"
+    text = (
+        f"2026-12-01T10:00:00Z a etcd[1]: {writer} switched to configuration voters=({writer} 2 10)"
+    )
     log = write(tmp_path / "log", f"{text}\n")
-    assert {member.id for member in read_cluster([log]).members} == {own, "2", "10"}
+    assert {member.id for member in read_cluster([log]).members} == {writer, "2", "10"}
 
 
 def test_etcd_2_writes_its_heartbeat_interval_only_at_the_start(tmp_path: Path) -> None:

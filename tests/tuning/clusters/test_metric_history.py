@@ -7,9 +7,16 @@ from dataclasses import replace
 
 import pytest
 
-from raftfast.tuning.clusters.etcd_metrics import IS_LEADER, LATE, LEADERS, READ, STARTED, Page
-from raftfast.tuning.clusters.member_series import by_member, removed_members
-from raftfast.tuning.clusters.metric_history import MetricHistory, _slow_pings, history_of
+from raftfast.tuning.clusters.etcd_metrics import (
+    IS_LEADER,
+    LATE,
+    LEADERS,
+    SCRAPE_DURATION,
+    STARTED,
+    Page,
+)
+from raftfast.tuning.clusters.member_series import removed_members, series_by_member
+from raftfast.tuning.clusters.metric_history import MetricHistory, _slow_pings, infer_history
 from raftfast.tuning.clusters.stall_lengths import Counts, lengths_ms
 
 HOURS = range(0, 241)
@@ -63,7 +70,7 @@ def page(
 
 
 def read(*pages: Page, members: int = 3) -> MetricHistory | None:
-    return history_of(pages, members, heartbeat_ms=100, election_ms=1000)
+    return infer_history(pages, members, heartbeat_ms=100, election_ms=1000)
 
 
 FIRST, SECOND = set(range(0, 100)), set(range(100, 241))
@@ -174,7 +181,7 @@ def test_slow_scrapes_of_leaders_and_slow_pings_lengthen_the_estimated_stalls() 
     def longest_ms(slow_hours: range, restarts: tuple[int, ...] = ()) -> float:
         leader = page("a", [*[6] * 39, 200], {*range(0, 200)}, [0], restarts)
         times = leader.kept[IS_LEADER]
-        leader.kept[READ] = [
+        leader.kept[SCRAPE_DURATION] = [
             (t, 5.0 if h in slow_hours else 0.01) for h, (t, _) in enumerate(times)
         ]
         found = read(leader, page("b", [], {*range(200, 241)}, [0]), page("c", [], set(), [0]))
@@ -210,7 +217,7 @@ def test_slow_pings_are_counted_once_in_a_step() -> None:
         ("a", limit): [(t, 100.0 * h - sum(h >= s for s in hours)) for h, t in enumerate(times)]
         for limit, hours in slow.items()
     }
-    histories = by_member([page("a", LATE_HOURS, {*HOURS}, [0]), follower])
+    histories = series_by_member([page("a", LATE_HOURS, {*HOURS}, [0]), follower])
     assert _slow_pings(histories, late=10) == {51.2: 2, 102.4: 1}
     assert not _slow_pings(histories, late=1000)  # The average has not forgotten the one before.
 
@@ -235,7 +242,7 @@ def test_a_rolling_restart_marks_the_change_of_timeout_unless_elections_continue
     first = {h for h in HOURS if sum(h >= x for x in (20, *changes)) % 2 == 0}
     leaders = zip("abc", (first, {*HOURS} - first, set()), (60, 70, last), strict=True)
     pages = [page(id_, [], led, [], (hour,)) for id_, led, hour in leaders]
-    found = history_of(pages, 3, 100, 3000, default_ms=1000)
+    found = infer_history(pages, 3, 100, 3000, default_ms=1000)
     assert (round(found.share_since, 3), [x.timeout_ms for x in found.elections]) == expected
 
 
@@ -243,12 +250,12 @@ def test_a_second_job_fills_gaps_of_over_ten_scrapes_and_counts_nothing_twice() 
     whole = page("a", [5, 25, 45, 45], {*HOURS}, [0])
     gaps = part(whole, [*range(21), *range(30, 41), *range(51, 60)])
     for pages, count, hours in (([gaps], 4, 48), ([gaps, part(whole, range(60))], 8, 59)):
-        late = by_member(pages)["a"].late
+        late = series_by_member(pages)["a"].late
         assert sum(x.growth for x in late) == count
         assert sum(x.end_s - x.start_s for x in late) == 3600 * hours
 
 
 def test_a_newcomer_replaces_the_member_that_has_been_gone_for_longest() -> None:
     hours = {"a": range(241), "b": range(90), "c": range(50), "d": range(60, 241)}
-    pages = [part(page(id_, [], set(), [0]), own) for id_, own in hours.items()]
+    pages = [part(page(id_, [], set(), [0]), member_hours) for id_, member_hours in hours.items()]
     assert (removed_members(pages), removed_members(pages[:3])) == ({"c"}, set())

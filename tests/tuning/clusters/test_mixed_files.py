@@ -68,9 +68,9 @@ def data_of(folder, *contents):
     ids=len,
 )
 def test_a_log_is_recognised_in_every_form(tmp_path, content):
-    plain = data_of(tmp_path / "plain", LOG)
-    assert len(plain.stalls) == 6
-    assert data_of(tmp_path / "other", content) == plain
+    expected = data_of(tmp_path / "plain", LOG)
+    assert len(expected.stalls) == 6
+    assert data_of(tmp_path / "other", content) == expected
 
 
 @pytest.mark.slow

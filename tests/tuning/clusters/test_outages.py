@@ -137,8 +137,8 @@ def test_logs_that_were_filtered_for_a_word_show_an_outage(tmp_path, word):
 def edited(history, folder, edit):
     """Write a history of metrics without has_leader, with each value edited or, if None, lost."""
     path = Path(*history.write_prometheus(folder, 3))
-    answer = json.loads(path.read_text("utf-8"))
-    for series in answer["data"]["result"]:
+    response = json.loads(path.read_text("utf-8"))
+    for series in response["data"]["result"]:
         name, member = series["metric"]["__name__"], series["metric"]["instance"]
         values = (
             (s, edit(name, member, x) if DAY_S <= s - START_S <= 1.5 * DAY_S else x)
@@ -146,7 +146,7 @@ def edited(history, folder, edit):
         )
         series["values"] = [(s, x) for s, x in values if x is not None]
         series["metric"]["__name__"] = name.replace("has_leader", "other")
-    path.write_text(json.dumps(answer), "utf-8")
+    path.write_text(json.dumps(response), "utf-8")
     return [path]
 
 

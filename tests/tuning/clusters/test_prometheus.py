@@ -1,4 +1,4 @@
-"""What is read from a Prometheus: a real one on loopback, and one that gives bad answers.
+"""What is read from a Prometheus: a real one on loopback, and one that gives bad responses.
 
 Its data are invented: five days of three members, of which one leads at a time. Every six hours,
 the leader stalls for some 300 ms, and three times for so long that it is replaced.
@@ -208,31 +208,31 @@ def test_a_dump_of_the_prometheus_database_is_read(tmp_path: Path) -> None:
     assert_history(read_cluster([tmp_path / "dump"]))
 
 
-Answer = Callable[[http.server.BaseHTTPRequestHandler], None]
+Responder = Callable[[http.server.BaseHTTPRequestHandler], None]
 
 
-def reply(status: int, body: str, **headers: str) -> Answer:
+def reply(status: int, body: str, **headers: str) -> Responder:
     headers = {"Content_Length": str(len(body)), **headers}
 
-    def answer(request: http.server.BaseHTTPRequestHandler) -> None:
+    def respond(request: http.server.BaseHTTPRequestHandler) -> None:
         request.send_response(status)
         for name, value in headers.items():
             request.send_header(name.replace("_", "-"), value)
         request.end_headers()
         request.wfile.write(body.encode())
 
-    return answer
+    return respond
 
 
 EMPTY = json.dumps({"status": "success", "data": {"resultType": "vector", "result": []}})
-BAD: dict[str, tuple[Answer, str]] = {
+BAD: dict[str, tuple[Responder, str]] = {
     "a login": (reply(401, ""), "requires a login (401)"),
     "a tenant": (reply(401, "no org id"), "requires a tenant; add ?X-Scope-OrgID=NAME"),
     "a redirect": (
         reply(302, "", Location="http://u:p@127.0.0.1:1/graph"),
         "redirects to another address; if you trust it, use http://127.0.0.1:1/graph",
     ),
-    "half an answer": (
+    "half a response": (
         reply(200, EMPTY, Content_Length="9999", Connection="close"),
         "sent an incomplete response",
     ),
@@ -248,14 +248,14 @@ BAD: dict[str, tuple[Answer, str]] = {
 
 
 @contextmanager
-def server(answer: Answer, tls: ssl.SSLContext | None = None) -> Iterator[str]:
-    """The address of a server on loopback that answers every request in the same way."""
+def server(respond: Responder, tls: ssl.SSLContext | None = None) -> Iterator[str]:
+    """The address of a server on loopback that responds to every request in the same way."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
         def do_GET(self) -> None:
-            answer(self)
+            respond(self)
 
         def log_message(self, *_: object) -> None:
             pass
@@ -270,15 +270,15 @@ def server(answer: Answer, tls: ssl.SSLContext | None = None) -> Iterator[str]:
 
 @pytest.mark.parametrize("name", BAD)
 def test_bad_responses_are_refused(name: str) -> None:
-    answer, problem = BAD[name]
-    with server(answer) as address, pytest.raises(InputError) as caught:
+    respond, problem = BAD[name]
+    with server(respond) as address, pytest.raises(InputError) as caught:
         read_cluster(prometheus=f"http://admin:{PASSWORD}@{address}")
     assert problem in str(caught.value)
     assert PASSWORD not in str(caught.value)
     assert str(caught.value).startswith(f"http://{address}: ")
 
 
-def whole_answer(**more: object) -> Answer:
+def complete_response(**more: object) -> Responder:
     result = [
         {"metric": {"__name__": name, **labels}, "values": values[::4]}
         for name, labels, values in series()
@@ -291,11 +291,11 @@ def whole_answer(**more: object) -> Answer:
 @pytest.mark.parametrize("page", ["", "/", "/graph", "/api/v1/query_range"])
 def test_a_tenant_behind_a_proxy_is_read_despite_warnings(page: str) -> None:
     proxy = "/api/v1/namespaces/monitoring/services/query:9090/proxy"
-    answer, requests = whole_answer(warnings=["a store is down"]), []
+    respond, requests = complete_response(warnings=["a store is down"]), []
 
     def recording(request: http.server.BaseHTTPRequestHandler) -> None:
         requests.append((request.path, request.headers["X-Scope-OrgID"]))
-        answer(request)
+        respond(request)
 
     with server(recording) as address:
         data = read_cluster(prometheus=f"http://{address}{proxy}{page}?job=prod&X-Scope-OrgID=ops")
@@ -333,7 +333,7 @@ def test_a_private_ca_and_a_client_certificate_are_supported(tmp_path, monkeypat
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=certificate)
     tls.load_cert_chain(certificate, key)
     tls.verify_mode = ssl.CERT_REQUIRED
-    with server(whole_answer(), tls) as address:
+    with server(complete_response(), tls) as address:
         for name, value in (("SSL_CERT_FILE", certificate), ("RAFTFAST_CLIENT_CERT", certificate)):
             with pytest.raises(InputError, match=f"set {name}"):
                 read_cluster(prometheus=f"https://{address}")

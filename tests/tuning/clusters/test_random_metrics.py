@@ -11,7 +11,7 @@ import pytest
 from raftfast import InputError
 from raftfast.tuning.clusters.cluster_files import read_cluster
 from raftfast.tuning.clusters.etcd_metrics import FSYNC, IS_LEADER, LATE, LEADERS, MEMBER, STARTED
-from raftfast.tuning.inputs import of_data
+from raftfast.tuning.inputs import cluster_from_data
 
 from ...support.examples import seeds
 
@@ -37,21 +37,21 @@ def states(size, replaced_at):
             yield step, slot, {**member, "leads": int(slot == leader), "probes": {**probes[slot]}}
 
 
-def answer(rng, size, without=()):
-    """The answer of a Prometheus to a query of a range, with some of the faults."""
+def range_response(rng, size, without=()):
+    """A Prometheus response to a range query, with some of the faults."""
 
     def some_steps(chance):
         start = rng.randrange(50, STEPS - 400)
         return range(start, start + rng.randrange(20, 350)) if rng.random() < chance else ()
 
     replaced_at = {x: rng.randrange(100, 800) for x in rng.sample(range(size), rng.randrange(4))}
-    gap, own_gaps = some_steps(0.5), [some_steps(0.6 / size) for _ in range(size)]
+    gap, member_gaps = some_steps(0.5), [some_steps(0.6 / size) for _ in range(size)]
     relabelled_at = rng.choice([STEPS, rng.randrange(STEPS)])
     jobs = {"etcd": 0, **({"agent": rng.randrange(3)} if rng.random() < 0.5 else {})}
     is_local, keeps_address = rng.random() < 0.3, rng.random() < 0.5
     series = defaultdict(list)
     for step, slot, state in states(size, replaced_at):
-        if step in gap or step in own_gaps[slot]:
+        if step in gap or step in member_gaps[slot]:
             continue
         host = f"host-{slot if keeps_address else state['id']}"
         place = {"instance": "localhost:2381", "host": host} if is_local else {"instance": host}
@@ -66,9 +66,9 @@ def answer(rng, size, without=()):
         ]
         for job, lag in jobs.items():
             labels = {**place, "job": job, "env": "old" if step < relabelled_at else "new"}
-            for name, own, value in values:
+            for name, series_labels, value in values:
                 if step + lag < STEPS and name not in without:
-                    key = (("__name__", name), *labels.items(), *own.items())
+                    key = (("__name__", name), *labels.items(), *series_labels.items())
                     series[key].append([START_S + STEP_S * (step + lag), str(value)])
     result = [{"metric": dict(key), "values": values} for key, values in series.items()]
     rng.shuffle(result)
@@ -80,7 +80,7 @@ def answer(rng, size, without=()):
 def test_rates_from_random_metrics_match_the_true_rates(tmp_path, seed):
     rng = random.Random(seed)
     size = rng.choice([3, 3, 5])
-    (tmp_path / "answer.json").write_text(answer(rng, size), "utf-8")
+    (tmp_path / "answer.json").write_text(range_response(rng, size), "utf-8")
     data = read_cluster([tmp_path / "answer.json"])
     assert len(data.members) == size
     assert len(data.stalls) / data.leader_days == pytest.approx(STALLS_A_DAY, rel=0.1)
@@ -91,6 +91,8 @@ def test_rates_from_random_metrics_match_the_true_rates(tmp_path, seed):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [MEMBER, LATE, STARTED, f"{FSYNC}_bucket"])
 def test_a_missing_series_is_named(tmp_path, name):
-    (tmp_path / "answer.json").write_text(answer(random.Random(1), 3, without=[name]), "utf-8")
+    (tmp_path / "answer.json").write_text(
+        range_response(random.Random(1), 3, without=[name]), "utf-8"
+    )
     with pytest.raises(InputError, match=name):
-        of_data(read_cluster([tmp_path / "answer.json"]), (), None, None)
+        cluster_from_data(read_cluster([tmp_path / "answer.json"]), (), None, None)

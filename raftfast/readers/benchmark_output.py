@@ -1,4 +1,4 @@
-"""What one file of a benchmark tool states, before a metric is chosen."""
+"""The contents of a benchmark tool's output file, before a metric is chosen."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ STATISTICS = {
     "mean": "mean",
     "sd": "stddev",
 }
-"""What pytest-benchmark and Google Benchmark call each statistic."""
+"""The name of each statistic in pytest-benchmark and Google Benchmark."""
 
 _TIME_UNITS = {name for name, unit_ms in TIMES_MS.items() if unit_ms <= 1e3}
 
@@ -116,7 +116,7 @@ class Output:
     """The benchmarks in a tool's output file, and the parts of the file that were left out.
 
     Attributes:
-        processor: The model of the processor. Host names are useless, as CI draws them at random.
+        processor: The processor model. The host name is not recorded, because it is random in CI.
         commit: The id of the commit, followed by "+" if the working tree had changes.
         failed_packages: See `Method`.
     """
@@ -135,7 +135,7 @@ class Output:
         return self.benchmarks[name]
 
     def require(self, record: Mapping[str, Any], name: str, *columns: str) -> None:
-        """Raise InputError if one of these cells in a row of the benchmark `name` is empty."""
+        """Raise InputError if any of these columns is empty in a record of benchmark `name`."""
         for column in columns:
             if record.get(column) == "":
                 problem = f"a row of {name or 'a benchmark'} has an empty cell in {column}"

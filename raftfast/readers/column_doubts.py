@@ -1,4 +1,4 @@
-"""Doubts about the chosen column: a heading that may name a rate, or a baseline's lost column."""
+"""Reports ambiguities in the chosen column: it may be a rate, or differ from the baseline's."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from .._util.command_lines import quoted
 from .._util.units import TIMES_MS
 from .._util.wording import joined
-from .cells import Unit, has_unit, may_be_time
+from .cells import HEADING, Unit, has_unit, may_be_time
 from .headings import ChosenColumn, Wanted, is_named_by_user
 from .method import Method
 from .tables import TextTable
@@ -18,8 +18,8 @@ BASELINE = "the baseline"
 _HEADING_ROWS = 5
 
 
-def names_in(tables: Sequence[TextTable]) -> list[str]:
-    """Return the names of several tables, and those of their headings that may name a time.
+def alternative_names(tables: Sequence[TextTable]) -> list[str]:
+    """Return the names of several tables, and any of their headings that may name a time.
 
     The headings must still be among the rows.
     """
@@ -40,13 +40,13 @@ def checked_choice(
 ) -> Method:
     """Return how a column was chosen, and report if the user may mean another column.
 
-    Raises InputError if the baseline's column is missing, and this column stood beside it.
+    Raises InputError if the baseline's column is missing, and the baseline also had this column.
     """
-    rivals = [name for name in other_names if name not in (column.name, table.name)]
+    alternatives = [name for name in other_names if name not in (column.name, table.name)]
     is_table_named = wanted.column is not None and wanted.column.lower() == table.name.lower()
     method = Method(
         column=column.name,
-        other_columns=tuple(dict.fromkeys(name for name in rivals if not name.isdecimal())),
+        other_columns=tuple(dict.fromkeys(name for name in alternatives if not name.isdecimal())),
         is_column_named=is_table_named or is_named_by_user(column, wanted),
     )
     _check_choice(table, method, wanted)
@@ -55,26 +55,26 @@ def checked_choice(
 
 def _check_choice(table: TextTable, method: Method, wanted: Wanted) -> None:
     option = wanted.option("column")
-    earlier = [own for own in wanted.earlier if own.column and not own.tool]
+    earlier = [baseline for baseline in wanted.earlier if baseline.column and not baseline.tool]
     is_chosen = wanted.column is not None and method.is_column_named
-    if earlier and not is_chosen and all(own.column != method.column for own in earlier):
+    if earlier and not is_chosen and all(baseline.column != method.column for baseline in earlier):
         problem = f"has no column {earlier[0].column}, from which the baseline was read"
-        if any(method.column in own.other_columns for own in earlier):
+        if any(method.column in baseline.other_columns for baseline in earlier):
             remedy = f"restore the column, or name its successor with {option}"
             raise table.file.fail(f"{problem}, and {method.column} is another time; {remedy}")
         if method.is_guessed:
             remedy = f"confirm it with {option} {quoted(method.column)}"
-            table.doubt(f"{problem}, so {method.column} is read instead; {remedy}")
+            table.report_ambiguity(f"{problem}, so {method.column} is read instead; {remedy}")
     if method.passed_over:
         problem = f"read {method.column}, and took {joined(method.passed_over)} for a rate"
         remedy = f"choose the column with {option}, and add --unit s if its heading is ambiguous"
-        table.doubt(f"{problem}; {remedy}")
+        table.report_ambiguity(f"{problem}; {remedy}")
 
 
 def seconds_if_confirmed(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit:
     """Return the unit of a heading such as no_writes_s, or raise InputError if it may be a rate.
 
-    Read as a time, a loss of throughput would pass as a gain.
+    If a rate were read as a time, a loss of throughput would look like an improvement.
     """
     option = wanted.option("unit")
     second_ms = TIMES_MS["s"]
@@ -85,7 +85,7 @@ def seconds_if_confirmed(table: TextTable, column: ChosenColumn, wanted: Wanted)
     if any(method.is_unit_given and method.column == column.name for method in wanted.earlier):
         return Unit(second_ms, BASELINE)
     if any(has_unit(row.cell(column.at)) for row in table.rows):
-        return Unit(second_ms, "the heading")
+        return Unit(second_ms, HEADING)
     remedy = "if it is a time, add --unit s"
     if wanted.is_latency:
         remedy = 'if it is a time, add unit = "s"'

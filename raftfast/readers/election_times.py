@@ -16,10 +16,10 @@ class ElectionTimes(NamedTuple):
         times_ms: The time of each election in ms. It is inf if no leader was elected, and nan if
             the cell was empty.
         are_means: Whether each time is the mean of several elections.
-        method: How the times were measured and written down.
+        method: How the times were measured and recorded.
         stalls_ms: The length of each stall, if the rows are stalls of the leader. `times_ms` then
             holds each row's `outcome_of_stall`.
-        columns: Those of LATER_TIMES and INCIDENTS that a file of `raftfast measure` has.
+        columns: The LATER_TIMES and INCIDENTS columns, if `raftfast measure` wrote the file.
     """
 
     times_ms: Sequence[float]

@@ -14,7 +14,7 @@ from .._util.error_messages import Origin, listed
 from .._util.wording import counted
 from .benchmark_output import Output
 from .benchmark_times import benchmark_times
-from .cells import EMPTY, NEVER, truth_of
+from .cells import EMPTY, NEVER, parse_bool
 from .election_times import ElectionTimes
 from .groups import POOLED, check_groups, group_rows, per_columns, pooling_notes
 from .headings import Wanted
@@ -43,15 +43,16 @@ def read_elections(
 ) -> dict[str, ElectionTimes]:
     """Read and report the election times in a file, by benchmark or group, or under the key "".
 
-    `per` has the comma-separated headings to group by, or POOLED. Rows that seem to come from
-    different settings are refused. With `per`, a wanted column such as "nodes=3" selects a group.
+    `per` holds the comma-separated headings to group by, or POOLED. Rows that seem to come from
+    different configurations are rejected. With `per`, a wanted column such as "nodes=3" selects a
+    group.
     """
     contents = contents_of(path, at, Path(), spaces=False)
     if isinstance(contents, Output):
         if per not in (None, POOLED):
             raise contents.file.fail(f"is output of {contents.tool}, which --per cannot group")
         if set(wanted.failed_if) - {NONE}:
-            problem = f"is output of {contents.tool}, which has no column for a rule"
+            problem = f"is output of {contents.tool}, which has no columns to test"
             raise contents.file.fail(f"{problem}; use --failed-if none")
         return benchmark_times(contents, wanted)
     method = _method(contents[0])
@@ -62,16 +63,16 @@ def read_elections(
     has_stalls = wanted.column is None and _has_headings(contents, STALL_MS, LEADER_CHANGED)
     # The other columns of `raftfast measure` are known to be neither outcomes nor settings.
     has_later = _has_headings(contents, "election_ms", "failover_ms", "followed_ms", "settled_s")
-    is_own = bool(method.fault or has_stalls or has_later)
-    rules = (NONE, *wanted.failed_if) if is_own else wanted.failed_if
+    is_from_measure = bool(method.fault or has_stalls or has_later)
+    criteria = (NONE, *wanted.failed_if) if is_from_measure else wanted.failed_if
     default_column = "election_ms" if has_later else None
     column = STALL_MS if has_stalls else wanted.column or default_column
-    samples = samples_in(contents, wanted._replace(column=column, failed_if=rules, per=per))
-    if per is None and is_own:
+    samples = samples_in(contents, wanted._replace(column=column, failed_if=criteria, per=per))
+    if per is None and is_from_measure:
         per = VARIANT if VARIANT in map(str.lower, samples.names) else POOLED
     columns = per_columns(samples, per)
     groups = group_rows(samples, columns)
-    if columns and not is_own:
+    if columns and not is_from_measure:
         check_groups(samples, columns)
     if group and wanted.column is None:
         if group not in groups:
@@ -108,11 +109,11 @@ def read_elections(
         failed_if=wanted.failed_if,
         stall_ms=None,
     )
-    return {name: _times(samples, rows, method, is_own) for name, rows in groups.items()}
+    return {name: _times(samples, rows, method, is_from_measure) for name, rows in groups.items()}
 
 
 def outcome_of_stall(leader_changed: bool, election_ms: float | None) -> float:
-    """Return 0 if the leader survived a stall, 1 if it was replaced, or inf if nobody led."""
+    """Return 0 if the leader survived a stall, 1 if it was replaced, or inf if no server led."""
     return math.inf if election_ms == math.inf else float(leader_changed)
 
 
@@ -149,10 +150,12 @@ def _columns(samples: Samples, indices: Sequence[int]) -> dict[str, list[float]]
     return columns
 
 
-def _times(samples: Samples, indices: Sequence[int], method: Method, is_own: bool) -> ElectionTimes:
-    """Return the times in these rows. Only a file of `raftfast measure` has further columns."""
+def _times(
+    samples: Samples, indices: Sequence[int], method: Method, is_from_measure: bool
+) -> ElectionTimes:
+    """Return the times in these rows. Only `raftfast measure` files have further columns."""
     times_ms = [samples.times_ms[i] for i in indices]
-    columns = _columns(samples, indices) if is_own else {}
+    columns = _columns(samples, indices) if is_from_measure else {}
     return ElectionTimes(times_ms, method=method, columns=columns)
 
 
@@ -161,7 +164,7 @@ def _stalls(samples: Samples, indices: Sequence[int], method: Method) -> Electio
     lengths_ms = [samples.times_ms[i] for i in indices]
     for i, length_ms in zip(indices, lengths_ms, strict=True):
         cells = dict(zip(map(str.lower, samples.names), samples.rows[i].cells, strict=False))
-        changed = truth_of(cells.get(LEADER_CHANGED, ""))
+        changed = parse_bool(cells.get(LEADER_CHANGED, ""))
         if changed is None or not math.isfinite(length_ms):
             problem = f"must have a time in {STALL_MS}, and 0 or 1 in {LEADER_CHANGED}"
             raise samples.file.fail(problem, samples.rows[i].line)

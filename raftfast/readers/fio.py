@@ -20,8 +20,8 @@ _UNITS_MS = {"n": 1e-6, "u": 1e-3, "m": 1.0}
 _SAMPLES = 10_000
 
 Percentiles = list[tuple[float, float]]
-"""A list of (share, time in ms) pairs in ascending order. Each pair gives the share of disk syncs,
-from 0 to 1, that took no longer than that time."""
+"""A list of (fraction, time in ms) pairs in ascending order. Each pair gives the fraction of disk
+syncs, from 0 to 1, that took no longer than that time."""
 
 
 def is_fio(start: str) -> bool:
@@ -46,7 +46,7 @@ def sync_percentiles(text: str, source: str) -> Percentiles:
         problem = f"has sync percentiles of {len(tables)} jobs; keep one, or use --group_reporting"
         raise InputError(problem, source=source)
     ((cells, unit_ms),) = tables
-    percentiles = sorted((float(share) / 100, int(time) * unit_ms) for share, time in cells)
+    percentiles = sorted((float(fraction) / 100, int(time) * unit_ms) for fraction, time in cells)
     times_ms = [time_ms for _, time_ms in percentiles]
     if times_ms != sorted(times_ms) or percentiles[-1][0] > 1:
         raise InputError("has sync percentiles that are not in ascending order", source=source)
@@ -58,9 +58,9 @@ def as_samples(percentiles: Percentiles) -> tuple[float, ...]:
     """Return sample times in ms that match the percentiles and are evenly spaced between them."""
     points = [(0.0, percentiles[0][1]), *percentiles, (1.0, percentiles[-1][1])]
     samples = []
-    for share in ((i + 0.5) / _SAMPLES for i in range(_SAMPLES)):
-        at = bisect_left(points, (share, 0.0))
+    for fraction in ((i + 0.5) / _SAMPLES for i in range(_SAMPLES)):
+        at = bisect_left(points, (fraction, 0.0))
         low, low_ms = points[at - 1]
         high, high_ms = points[at]
-        samples.append(low_ms + (high_ms - low_ms) * (share - low) / (high - low))
+        samples.append(low_ms + (high_ms - low_ms) * (fraction - low) / (high - low))
     return tuple(samples)

@@ -1,4 +1,4 @@
-"""Reads the JSON and the CSV of Google Benchmark."""
+"""Reads Google Benchmark's JSON and CSV output."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from .._util.wording import counted
 from .benchmark_output import STATISTICS, Benchmark, Output, Records, nested
 
 _USUAL_AGGREGATES = ("mean", "median", "stddev", "cv")
-_OF_COMPLEXITY = ("BigO", "RMS")
+_COMPLEXITY_AGGREGATES = ("BigO", "RMS")
 _NUMBER = re.compile(r"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
 _CORES = re.compile(r"Run on \((\d+) X ")
 _CACHE = re.compile(r"\s+L\d Unified (\d{1,9}) KiB")
 _TIMES = ("real_time", "cpu_time")
-_NO_METRICS = {
+_NON_METRIC_FIELDS = {
     "iterations",
     "repetitions",
     "repetition_index",
@@ -31,8 +31,8 @@ _NO_METRICS = {
 Record = Mapping[str, Any]
 
 
-def context_of_csv(lines: Sequence[str]) -> dict[str, Any]:
-    """Return what the lines above a CSV table state, as the JSON format would state it."""
+def parse_csv_context(lines: Sequence[str]) -> dict[str, Any]:
+    """Parse the lines above a CSV table into the "context" object of the JSON format."""
     context: dict[str, Any] = {"caches": []}
     for line in lines:
         if line.startswith("Running "):
@@ -80,7 +80,7 @@ def read_google(output: Output, records: Records, document: Any) -> None:
 
 
 def _processor(document: Any) -> str:
-    """Describe the processor, whose model is not stated and whose frequency varies."""
+    """Describe the processor by cores and cache, as its model is unknown and its clock varies."""
     cores = nested(document, "context", "num_cpus")
     if not cores:
         return ""
@@ -92,18 +92,21 @@ def _processor(document: Any) -> str:
 
 
 def _is_aggregate(record: Record, sizes: Mapping[str, int], iterations: Mapping[str, Any]) -> bool:
-    """In CSV, only the other rows tell a statistic from a benchmark such as BM_running_median."""
+    """Return whether a record is a statistic of other records.
+
+    In CSV, only the other rows distinguish a statistic from a benchmark such as BM_running_median.
+    """
     if "run_type" in record:
         return bool(record["run_type"] == "aggregate")
     stem, _, statistic = record["name"].rpartition("_")
-    if statistic in _OF_COMPLEXITY:
-        return all(sizes[f"{stem}_{name}"] for name in _OF_COMPLEXITY)
+    if statistic in _COMPLEXITY_AGGREGATES:
+        return all(sizes[f"{stem}_{name}"] for name in _COMPLEXITY_AGGREGATES)
     # All aggregates of a benchmark state the number of its repetitions as their iterations.
-    of_mean = iterations.get(f"{stem}_mean")
+    mean_iterations = iterations.get(f"{stem}_mean")
     is_usual = statistic in _USUAL_AGGREGATES
     if sizes[record["name"]] < sizes[stem]:
-        return is_usual or record["iterations"] in (of_mean, str(sizes[stem]))
-    return is_usual and record["iterations"] == of_mean == iterations.get(f"{stem}_stddev")
+        return is_usual or record["iterations"] in (mean_iterations, str(sizes[stem]))
+    return is_usual and record["iterations"] == mean_iterations == iterations.get(f"{stem}_stddev")
 
 
 def _is_skipped(record: Record) -> bool:
@@ -118,7 +121,7 @@ def _units(record: Record) -> dict[str, str | None]:
     is_csv = "run_type" not in record
     for metric, value in record.items():
         is_number = type(value) in (int, float) or (is_csv and _NUMBER.fullmatch(str(value)))
-        if metric and is_number and metric not in _NO_METRICS:
+        if metric and is_number and metric not in _NON_METRIC_FIELDS:
             units.setdefault(metric, None)
     return units
 

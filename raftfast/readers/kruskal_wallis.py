@@ -9,7 +9,15 @@ from itertools import groupby
 
 
 def excess_over_chance(cells: Sequence[str], times_ms: Sequence[float]) -> float:
-    """Return how far the Kruskal-Wallis statistic exceeds its limit (p of about 0.001), or 0."""
+    """Return how far the Kruskal-Wallis statistic exceeds its critical value, or 0.
+
+    The critical value lies seven standard deviations above the mean of the chi-squared
+    distribution. That is p = 0.001 for two groups, 0.0003 for three and 0.00005 for six. Ties are
+    not corrected for, which makes the test more conservative.
+
+    scipy.stats.kruskal is not used, because importing scipy.stats takes most of a second, and its
+    tie correction would change which files are rejected.
+    """
     comparable_ms = (math.inf if math.isnan(time_ms) else time_ms for time_ms in times_ms)
     pairs = sorted(zip(comparable_ms, cells, strict=True))
     ranks = defaultdict(list)

@@ -23,11 +23,11 @@ from .cells import (
     rough_times_ms,
     unit_words,
 )
-from .latency_matrix import Latencies, folded
-from .other_columns import with_units
+from .latency_matrix import Latencies, normalise_name
+from .other_columns import cells_with_units
 from .outcomes import Outcomes
 from .reading import Reading, announce
-from .recognition import readable, tables_in
+from .recognition import read_each_table, tables_in
 from .tables import Row, TextTable, counts_up
 from .text_files import CELLS_MAX
 
@@ -41,21 +41,21 @@ _TYPICAL = re.compile(r"avg|average|mean|median|p50", re.IGNORECASE)
 _STATISTICS = re.compile(
     r"min|max|dev|sd|jitter|loss|p\d|count|sent|rec|best|worst|last", re.IGNORECASE
 )
-_NO_LATENCY = re.compile(r"jitter|dev|loss", re.IGNORECASE)
+_NOT_LATENCY = re.compile(r"jitter|dev|loss", re.IGNORECASE)
 
 
 def read_latencies(path: str, at: Origin, folder: PurePath, *, round_trip: bool) -> Latencies:
     """Read and report a square table of latencies, whose names and diagonal are optional.
 
-    Round-trip times are halved, and a missing one is taken from the opposite direction.
+    Round-trip times are halved, and a missing time is taken from the opposite direction.
     """
     tables = tables_in(path, at, folder, spaces=True)
-    matrices = readable(tables, lambda table: _read(table, round_trip))
+    matrices = read_each_table(tables, lambda table: _read(table, round_trip))
     if len(matrices) > 1:
         names = listed(table.name for table, _ in matrices)
         raise tables[0].file.fail(f"has several tables of latencies; keep one of them: {names}")
     table, (latencies, reading) = matrices[0]
-    others = [other.name for other in tables if other is not table and other.file.counts != "item"]
+    others = [other.name for other in tables if other is not table and not other.file.is_json]
     announce(reading._replace(left_out={**reading.left_out, "table": others}))
     return latencies
 
@@ -65,15 +65,15 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
     are_pairs = _arrange_pairs(table)
     _move_names(table.rows)
     _fill_triangle(table.rows)
-    corner, names, rows = _named(table)
+    corner, names, rows = _split_names(table)
     _check_kind(table, " ".join([corner, *table.titles]), round_trip)
     width = len(rows[0].cells)
     for row in rows:
         if len(row.cells) != width:
-            problem = f"has {len(row.cells)} entries, but the first row has {width}"
+            problem = f"has {counted(len(row.cells), 'cell')}, but the first row has {width}"
             raise file.fail(problem, row.line)
     if names and len(names) != width == len(rows):
-        raise file.fail(f"has {len(names)} headings for {width} columns")
+        raise file.fail(f"has {counted(len(names), 'heading')} for {counted(width, 'column')}")
     if len(rows) != width:
         raise file.fail(f"must have as many rows as columns, not {len(rows)} x {width}")
     remedy = "name the unit in the first cell, such as RTT (ms)"
@@ -88,36 +88,36 @@ def _read(table: TextTable, round_trip: bool) -> tuple[Latencies, Reading]:
 
     def row_ms(i: int, row: Row) -> list[float | None]:
         return [
-            None if cell.lower() in EMPTY else times.needed(cell, row.line, where(i, j))
+            None if cell.lower() in EMPTY else times.required_ms(cell, row.line, where(i, j))
             for j, cell in enumerate(row.cells)
         ]
 
-    given_ms = [row_ms(i, row) for i, row in enumerate(rows)]
-    _empty_zeros(table, given_ms, round_trip)
+    cells_ms = [row_ms(i, row) for i, row in enumerate(rows)]
+    _clear_zero_triangle(table, cells_ms, round_trip)
     if not are_pairs:
-        _check_diagonal(table, given_ms, rows)
-    share = 0.5 if round_trip else 1.0
+        _check_diagonal(table, cells_ms, rows)
+    factor = 0.5 if round_trip else 1.0
     matrix = [[0.0] * width for _ in rows]  # A server sends no messages to itself.
     for i, j in permutations(range(width), 2):
-        time_ms = given_ms[j][i] if round_trip and given_ms[i][j] is None else given_ms[i][j]
+        time_ms = cells_ms[j][i] if round_trip and cells_ms[i][j] is None else cells_ms[i][j]
         if time_ms is None:
             raise file.fail(f"{where(i, j)}the latency is missing", rows[i].line)
-        if round_trip and time_ms == 0 and (given_ms[j][i] or 0.0) > _ROUNDED_MS:
+        if round_trip and time_ms == 0 and (cells_ms[j][i] or 0.0) > _ROUNDED_MS:
             problem = (
-                f"a round trip of 0 contradicts the {given_ms[j][i]:g} ms in the other direction"
+                f"a round trip of 0 contradicts the {cells_ms[j][i]:g} ms in the other direction"
             )
             raise file.fail(f"{where(i, j)}{problem}; leave the cell empty", rows[i].line)
-        matrix[i][j] = share * time_ms
+        matrix[i][j] = factor * time_ms
     times.check_latencies([matrix[i][j] for i, j in permutations(range(width), 2)])
-    diagonal_ms = [given_ms[i][i] or 0.0 for i in range(width)]
-    within_ms = tuple(share * time_ms or _WITHIN_MS for time_ms in diagonal_ms)
+    diagonal_ms = [cells_ms[i][i] or 0.0 for i in range(width)]
+    within_ms = tuple(factor * time_ms or _WITHIN_MS for time_ms in diagonal_ms)
 
     notes = [*times.notes, *table.notes]
     if round_trip:
         notes.append("round trips are halved")
-    if mirrored := sum(given_ms[i][j] is None for i, j in permutations(range(width), 2)):
+    if mirrored := sum(cells_ms[i][j] is None for i, j in permutations(range(width), 2)):
         notes.append(f"{counted(mirrored, 'missing cell')} taken from the opposite direction")
-    used = {"place": width, "value": sum(ms is not None for row in given_ms for ms in row)}
+    used = {"place": width, "value": sum(ms is not None for row in cells_ms for ms in row)}
     reading = Reading(file.name, used, None, times.unit, tuple(notes), table.left_out)
     return Latencies(tuple(map(tuple, matrix)), tuple(names), within_ms), reading
 
@@ -129,12 +129,14 @@ def _check_diagonal(
     for i, row in enumerate(times_ms):
         nearest_ms = min((ms for j, ms in enumerate(row) if ms and j != i), default=math.inf)
         if (row[i] or 0.0) > 1.1 * nearest_ms + _ROUNDED_MS:
-            problem = f"the diagonal has {row[i]:g} ms, but must be the least value of its row"
+            problem = f"the diagonal has {row[i]:g} ms, but must be the smallest value in its row"
             remedy = "if each row is a pair of places, begin with the heading from,to,rtt_ms"
             raise table.file.fail(f"{problem}; {remedy}", rows[i].line)
 
 
-def _empty_zeros(table: TextTable, times_ms: list[list[float | None]], round_trip: bool) -> None:
+def _clear_zero_triangle(
+    table: TextTable, times_ms: list[list[float | None]], round_trip: bool
+) -> None:
     """Treat the upper or lower triangle of a matrix as empty if it contains only zeros.
 
     Raises InputError instead if the matrix contains one-way latencies.
@@ -151,26 +153,25 @@ def _empty_zeros(table: TextTable, times_ms: list[list[float | None]], round_tri
 
 
 def _arrange_pairs(table: TextTable) -> bool:
-    """If each row gives two places and their latency, convert the table to a matrix. Return whether
-    that was the case."""
+    """Convert a list of pairs of places to a matrix. Return whether the table was such a list."""
     first = table.rows[0]
     has_heading = first.is_text and not (len(first.cells) == 3 and first.cells[2].lower() in EMPTY)
     heading, rows = (first.cells, table.rows[1:]) if has_heading else ([], table.rows)
     pairs = [row for row in rows if not any(map(STATISTIC.fullmatch, row.cells[:2]))]
-    if not pairs or not (ends := _ends(heading, pairs)):
+    if not pairs or not (endpoints := _endpoint_columns(heading, pairs)):
         return False
     table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(0))]
     table.left_out["row"] += [row.text for row in rows if STATISTIC.fullmatch(row.cell(1))]
     width = len(heading or pairs[0].cells)
-    column = _latency_column(table, heading, [i for i in range(width) if i not in ends], pairs)
+    column = _latency_column(table, heading, [i for i in range(width) if i not in endpoints], pairs)
     headings = heading or [""] * width
-    texts = with_units(table, headings, pairs, column)
+    texts = cells_with_units(table, headings, pairs, column)
     times_ms = rough_times_ms(texts, None)
     failed = Outcomes(table, headings, pairs, column, times_ms, is_latency=True).failed()
     table.warn()
     latencies: dict[tuple[str, str], str] = {}
     for index, row in enumerate(pairs):
-        between = (row.cell(ends[0]), row.cell(ends[1]))
+        between = (row.cell(endpoints[0]), row.cell(endpoints[1]))
         if row.cell(width) or not all(between):
             problem = f"must have {width} cells, among them two names and a latency"
             raise table.file.fail(problem, row.line)
@@ -190,13 +191,13 @@ def _arrange_pairs(table: TextTable) -> bool:
     return True
 
 
-def _ends(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None:
+def _endpoint_columns(heading: Sequence[str], rows: Sequence[Row]) -> tuple[int, int] | None:
     """Return the "from" and "to" columns, or None if the table is not a list of pairs."""
     starts = [i for i, name in enumerate(heading) if _FROM.fullmatch(name)]
     ends = [i for i, name in enumerate(heading) if _TO.fullmatch(name)]
     if len(starts) == len(ends) == 1:
         return starts[0], ends[0]
-    # Numbered servers look like latencies, but the headings show that they are none.
+    # Numbered servers look like latencies, so rely on the headings to identify them.
     timed = [
         i
         for i, name in enumerate(heading)
@@ -232,14 +233,14 @@ def _latency_column(
         raise table.file.fail("has pairs of places, but no column with their latencies")
     if len(numeric) > 1 and heading:
         timed = [i for i in numeric if _LATENCY.search(heading[i]) or unit_words(heading[i])]
-        numeric = [i for i in timed if not _NO_LATENCY.search(heading[i])] or numeric
+        numeric = [i for i in timed if not _NOT_LATENCY.search(heading[i])] or numeric
     typical = [i for i in numeric if heading and _TYPICAL.search(heading[i])]
     untypical = [i for i in numeric if i not in typical]
     if typical and all(_STATISTICS.search(heading[i]) for i in untypical):
         numeric = [i for i in typical if re.search("median|p50", heading[i], re.I)] or typical
     if len(numeric) > 1:
-        some = joined([heading[i] if heading else f"column {i + 1}" for i in numeric], "or")
-        raise table.file.fail(f"the latencies could be in {some}; keep only one such column")
+        choices = joined([heading[i] if heading else f"column {i + 1}" for i in numeric], "or")
+        raise table.file.fail(f"the latencies could be in {choices}; keep only one such column")
     if heading:
         table.notes.append(f"the latencies are from column {heading[numeric[0]]}")
     others = [i for i in columns if i != numeric[0]]
@@ -274,7 +275,7 @@ def _check_kind(table: TextTable, heading: str, round_trip: bool) -> None:
         raise table.file.fail("has round trips; use network.matrix_rtt_ms")
 
 
-def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
+def _split_names(table: TextTable) -> tuple[str, list[str], list[Row]]:
     """Return the top-left cell, the names of the places, and the rows in column order."""
     rows = table.rows
     heading: list[str] = []
@@ -286,7 +287,8 @@ def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
     has_row_names = all(len(row.cells) > 1 and _is_name(row.cells[0]) for row in rows)
     if not has_row_names and not _has_numbered_names(table.rows):
         if heading and len(heading) != len(rows[0].cells):
-            problem = f"has {len(heading)} headings for {len(rows[0].cells)} columns"
+            columns = counted(len(rows[0].cells), "column")
+            problem = f"has {counted(len(heading), 'heading')} for {columns}"
             raise table.file.fail(problem)
         return "", heading, rows
     names = [row.cells[0] for row in rows]
@@ -294,7 +296,8 @@ def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
     if not heading:
         return "", names, rows
     if wide := [row for row in rows if row.cell(len(rows[0].cells))]:
-        problem = f"has {len(wide[0].cells)} entries, but the first row has {len(rows[0].cells)}"
+        cells = counted(len(wide[0].cells), "cell")
+        problem = f"has {cells}, but the first row has {len(rows[0].cells)}"
         raise table.file.fail(problem, wide[0].line)
     corner = heading[0] if len(heading) > len(rows[0].cells) else ""
     # If every column name ends with the same unit, use that unit for the whole table.
@@ -303,46 +306,46 @@ def _named(table: TextTable) -> tuple[str, list[str], list[Row]]:
     if len(units) == 1 and parts[0][0] and is_unit(parts[0][2]):
         corner = f"{corner} ({parts[0][2]})"
         heading = [name for name, _, _ in parts]
-    return corner, *_in_order(table, heading[-len(rows[0].cells) :], names, rows)
+    return corner, *_align_rows(table, heading[-len(rows[0].cells) :], names, rows)
 
 
-def _in_order(
+def _align_rows(
     table: TextTable, columns: list[str], names: list[str], rows: list[Row]
 ) -> tuple[list[str], list[Row]]:
     """Return the names and the rows in column order, without summary rows or columns."""
-    of_column = [folded(name) for name in columns]
-    of_row = [folded(name) for name in names]
+    column_keys = [normalise_name(name) for name in columns]
+    row_keys = [normalise_name(name) for name in names]
 
     def is_summary(name: str) -> bool:
-        if STATISTIC_OR_NAME.fullmatch(name) and name in of_column and name in of_row:
+        if STATISTIC_OR_NAME.fullmatch(name) and name in column_keys and name in row_keys:
             # A row of minima or maxima repeats values from the other rows. The row for a server
             # named "max" does not.
-            own = rows[of_row.index(name)]
-            cells = [(i, cell) for i, cell in enumerate(own.cells) if is_number(cell)]
-            others = [row for row in rows if row is not own]
+            named_row = rows[row_keys.index(name)]
+            cells = [(i, cell) for i, cell in enumerate(named_row.cells) if is_number(cell)]
+            others = [row for row in rows if row is not named_row]
             repeated = [any(row.cell(i) == cell for row in others) for i, cell in cells]
             return len(rows) > 3 and len({cell for _, cell in cells}) > 2 and all(repeated)
         return bool(STATISTIC.fullmatch(name) or STATISTIC_OR_NAME.fullmatch(name))
 
-    if of_column == of_row and not any(map(is_summary, of_row)):
+    if column_keys == row_keys and not any(map(is_summary, row_keys)):
         return columns, rows  # This also allows duplicate names.
     kept = []
-    for i, name in enumerate(of_column):
+    for i, name in enumerate(column_keys):
         if is_summary(name):
             continue
-        if name in of_row or not _is_remark(rows, i):
+        if name in row_keys or not _is_remark(rows, i):
             kept.append(i)
-    lines = {name: row for name, row in zip(of_row, rows, strict=True) if not is_summary(name)}
-    if len(lines) < sum(not is_summary(name) for name in of_row):
+    lines = {name: row for name, row in zip(row_keys, rows, strict=True) if not is_summary(name)}
+    if len(lines) < sum(not is_summary(name) for name in row_keys):
         raise table.file.fail("has several rows with the same name")
     table.left_out["other column"] += [name for i, name in enumerate(columns) if i not in kept]
-    table.left_out["row"] += [name for name in names if folded(name) not in lines]
-    if len(kept) == len(lines) and {of_column[i] for i in kept} != lines.keys():
+    table.left_out["row"] += [name for name in names if normalise_name(name) not in lines]
+    if len(kept) == len(lines) and {column_keys[i] for i in kept} != lines.keys():
         shown = f"columns are {listed(columns)}, rows {listed(names)}"
         raise table.file.fail(f"{shown}; must have the same names")
     if len(kept) != len(lines):
         return columns, rows  # The caller reports that the table is not square.
-    ordered = [lines[of_column[i]] for i in kept]
+    ordered = [lines[column_keys[i]] for i in kept]
     rows = [Row(row.line, [row.cells[i] for i in kept if i < len(row.cells)]) for row in ordered]
     return [columns[i] for i in kept], rows
 

@@ -24,12 +24,12 @@ class Latencies(NamedTuple):
 
         Raises ValueError if a place is not in the table.
         """
-        names = [folded(name) for name in self.names]
+        names = [normalise_name(name) for name in self.names]
         at = []
         for place in places:
-            if folded(place) not in names:
+            if normalise_name(place) not in names:
                 raise ValueError(place)
-            at.append(names.index(folded(place)))
+            at.append(names.index(normalise_name(place)))
 
         def latency_ms(sender: int, receiver: int) -> float:
             if sender == receiver:
@@ -42,6 +42,6 @@ class Latencies(NamedTuple):
         return tuple(tuple(latency_ms(i, j) for j in servers) for i in servers)
 
 
-def folded(name: str) -> str:
+def normalise_name(name: str) -> str:
     """Normalise a name for comparison. For example, R writes "us-east-1" as "us.east.1"."""
     return re.sub(r"[\s._-]+", " ", unicodedata.normalize("NFC", name).casefold()).strip()

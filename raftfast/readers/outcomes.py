@@ -1,4 +1,4 @@
-"""Decides which rows of a table are failed elections, by docs/reference/measured-times.md."""
+"""Decides which rows of a table are failed elections. See docs/reference/measured-times.md."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from statistics import median
 from .._util.command_lines import quoted
 from .._util.error_messages import Origin, listed, show
 from .._util.wording import counted
-from .cells import EMPTY, FAILURE, NEVER, is_number, numbers_in, truth_of, words_of
+from .cells import EMPTY, FAILURE, NEVER, is_number, numbers_in, parse_bool, split_words
 from .tables import Row, TextTable
 
 NONE = "none"
 """The value of --failed-if that makes every row with a time a successful election."""
-_OTHERWISE = "if these rows are ordinary elections, add --failed-if none"
-_RULE = re.compile(r"([^=<>!]+?)\s*(!=|==?)\s*(.*)")
+_ORDINARY_REMEDY = "if these rows are ordinary elections, add --failed-if none"
+_CRITERION = re.compile(r"([^=<>!]+?)\s*(!=|==?)\s*(.*)")
 _SUCCESS = re.compile(
     r"ok|success(?:ful)?|succeeded|pass(?:ed)?|elected|converged|recovered|completed?|finished|done"
     r"|valid|good|healthy|stable|won|found|(?:new[ _])?leader[ _]?(?:elected|found)|[✓✔✅].?",
@@ -33,26 +33,26 @@ _ERROR = re.compile(r"errors?|err|exception")
 _QUANTITY = re.compile(r"[±+-]?\d\S*(?: m?s)?")
 _LEADER = re.compile(r"(?:new |elected |found )?leader(?: id)?|winner|elected")
 _REMARK = re.compile(r"(?:note|comment|remark|detail|message)s?|msg|info|reason")
-_NOBODY = {"none", "null", "nil", "<nil>", "-1", "nobody", "no leader"}
-_NOTHING = {*EMPTY, "<nil>", "no error", "[]", "{}"} - {"x"}
+_NO_LEADER = {"none", "null", "nil", "<nil>", "-1", "nobody", "no leader"}
+_NO_VALUE = {*EMPTY, "<nil>", "no error", "[]", "{}"} - {"x"}
 _KILLED = {"137", "143", "-9", "-15"}
 """The exit codes after SIGKILL and SIGTERM, with which a harness may end every old leader."""
-# The factors by which times must differ from all other times to confirm a doubt.
-_SHORTER = 5
-_LONGER = 2
+# The factors by which times must differ from all other times to confirm a suspected failure.
+_SHORTER_FACTOR = 5
+_LONGER_FACTOR = 2
 _LIMIT_SPREAD = 1.02
 """Runs that end at a harness's time limit differ by less than this factor."""
-_AT_ONCE_MS = 50
+_IMMEDIATE_MS = 50
 """Runs that fail at once, as on a refused connection, are shorter than this."""
 
 
-def checked_rules(rules: str | Sequence[str] | None) -> tuple[str, ...]:
+def checked_rules(criteria: str | Sequence[str] | None) -> tuple[str, ...]:
     """Return the values of --failed-if. Raises InputError if one is invalid."""
-    if isinstance(rules, str):
-        rules = [rules]
-    texts = [str(rule).strip() for rule in rules or ()]
+    if isinstance(criteria, str):
+        criteria = [criteria]
+    texts = [str(criterion).strip() for criterion in criteria or ()]
     for text in texts:
-        if text.lower() != NONE and not _RULE.fullmatch(text):
+        if text.lower() != NONE and not _CRITERION.fullmatch(text):
             raise Origin("--failed-if").wrong(text, "must be COLUMN=VALUE, COLUMN!=VALUE or none")
     return tuple(NONE if text.lower() == NONE else text for text in texts)
 
@@ -68,22 +68,22 @@ class Outcomes:
     times_ms: Mapping[int, float]
     is_latency: bool = False
 
-    def failed(self, rules: Sequence[str] = ()) -> set[int]:
-        """Return the indices of the failed rows, by `rules` or else by the documented rules."""
-        matches = filter(None, map(_RULE.fullmatch, rules))
-        named = [rows for rows in map(self._by_rule, matches) if rows is not None]
+    def failed(self, criteria: Sequence[str] = ()) -> set[int]:
+        """Return the indices of the failed rows, by the user's or the default criteria."""
+        matches = filter(None, map(_CRITERION.fullmatch, criteria))
+        named = [rows for rows in map(self._matching_rows, matches) if rows is not None]
         failed: set[int] = set().union(*named)
-        is_named = bool(named) or NONE in rules
+        is_named = bool(named) or NONE in criteria
         for name, cells in self._columns():
             marks = _documented_marks(name, set(cells))
             if not marks or self._is_setting(name, cells, marks):
                 continue
             if not is_named:
-                failed |= self._marked(f"column {name}", cells, marks)
+                failed |= self._marked_rows(f"column {name}", cells, marks)
             elif others := {cells[i] for i in self.times_ms.keys() - failed} & marks:
                 self.table.notes.append(f"--failed-if overrules {name}={listed([min(others)])}")
         for name, cells in () if is_named else self._columns():
-            failed |= self._suspected(name, cells, failed)
+            failed |= self._suspected_rows(name, cells, failed)
         return failed
 
     def _columns(self) -> Iterator[tuple[str, list[str]]]:
@@ -91,25 +91,25 @@ class Outcomes:
             if i != self.column:
                 yield name, [row.cell(i) for row in self.rows]
 
-    def _marked(self, source: str, cells: Sequence[str], marks: set[str]) -> set[int]:
+    def _marked_rows(self, source: str, cells: Sequence[str], marks: set[str]) -> set[int]:
         rows = {i for i, cell in enumerate(cells) if cell in marks}
         self.table.notes.append(f"{source} marks {len(rows):,} as failed")
         return rows
 
-    def _by_rule(self, rule: re.Match[str]) -> set[int] | None:
-        heading, operator, value = rule.groups()
+    def _matching_rows(self, criterion: re.Match[str]) -> set[int] | None:
+        heading, operator, value = criterion.groups()
         if (column := column_named(heading, self.names)) is None:
             # JSON records may have a field only if they failed, and a plain list has no fields.
-            is_needed = len(self.names) > 1 and self.table.file.counts != "item"
-            problem = f"has no column {heading} for the rule {rule[0]}"
-            remedy = f"give --failed-if none, or a rule for one of {listed(self.names)}"
-            self.table.doubt(f"{problem}; {remedy}", is_confirmed=is_needed)
+            is_needed = len(self.names) > 1 and not self.table.file.is_json
+            problem = f"has no column {heading} for --failed-if {criterion[0]}"
+            remedy = f"give --failed-if none, or name one of {listed(self.names)}"
+            self.table.report_ambiguity(f"{problem}; {remedy}", is_confirmed=is_needed)
             return None
         cells = [row.cell(column) for row in self.rows]
         distinct = set(cells)
         equal = {cell for cell in distinct if _value(cell) == _value(value)}
         marks = distinct - equal if operator == "!=" else equal
-        return self._marked(f"the rule {rule[0]}", cells, marks)
+        return self._marked_rows(f"--failed-if {criterion[0]}", cells, marks)
 
     def _is_setting(self, name: str, cells: Sequence[str], marks: set[str]) -> bool:
         """Return whether a column such as timeout=1 marks every row, despite ordinary times."""
@@ -118,62 +118,73 @@ class Outcomes:
             return False
         is_ambiguous = bool(FAILURE.fullmatch(_topic(name))) or marks <= _KILLED
         vary = max(times_ms) > _LIMIT_SPREAD * min(times_ms)
-        return is_ambiguous and vary and median(times_ms) > _AT_ONCE_MS
+        return is_ambiguous and vary and median(times_ms) > _IMMEDIATE_MS
 
-    def _suspected(self, name: str, cells: Sequence[str], failed: set[int]) -> set[int]:
+    def _suspected_rows(self, name: str, cells: Sequence[str], failed: set[int]) -> set[int]:
         """Report a column that may mark failures. Return the rows whose times prove it."""
         timed = [(cells[i], ms) for i, ms in self.times_ms.items() if i not in failed]
         values = {cell for cell, _ in timed}
         topic = _topic(name)
         if marks := _documented_marks(name, values) & _documented_marks(name, set(cells)):
-            self._doubt(name, min(marks), "all rows")
+            self._report_suspect(name, min(marks), "all rows")
             return set()
         likely = _likely_marks(name, values)
-        is_worded = bool(
+        has_failure_words = bool(
             likely or _STATUS.fullmatch(topic) or _LEADER.fullmatch(topic.removesuffix(" changed"))
         )
         remarks = {cell for cell in values if _REMARK.fullmatch(topic) and FAILURE.search(cell)}
-        worded_marks = likely or remarks
-        candidates = [worded_marks] if worded_marks else _possible_marks(name, values)
-        doubts = []
+        word_marks = likely or remarks
+        candidates = [word_marks] if word_marks else _possible_marks(name, values)
+        suspects = []
         for marks in candidates:
-            own = [ms for cell, ms in timed if cell in marks]
-            rest = [ms for cell, ms in timed if cell not in marks]
-            if likely and rest and _stand_out(own, rest, 1, 1):
+            marked_ms = [ms for cell, ms in timed if cell in marks]
+            unmarked_ms = [ms for cell, ms in timed if cell not in marks]
+            if likely and unmarked_ms and _stand_out(marked_ms, unmarked_ms, 1, 1):
                 problem = f"column {name} seems to mark failures, and their times confirm it"
-                self.table.doubt(problem if self.is_latency else f"{problem}; {_OTHERWISE}")
-                return self._marked(f"column {name}", cells, marks)
-            # A few slow elections do not make all the others failures.
-            is_confirmed = len(rest) > (len(own) / 4 if is_worded else len(own))
-            is_confirmed = is_confirmed and _stand_out(own, rest, _SHORTER, _LONGER)
-            is_suggested = rest and (is_worded or remarks) and not failed
+                self.table.report_ambiguity(
+                    problem if self.is_latency else f"{problem}; {_ORDINARY_REMEDY}"
+                )
+                return self._marked_rows(f"column {name}", cells, marks)
+            # Require enough unmarked rows, so that a few slow elections cannot make all the other
+            # rows look like failures.
+            is_confirmed = len(unmarked_ms) > (
+                len(marked_ms) / 4 if has_failure_words else len(marked_ms)
+            )
+            is_confirmed = is_confirmed and _stand_out(
+                marked_ms, unmarked_ms, _SHORTER_FACTOR, _LONGER_FACTOR
+            )
+            is_suggested = unmarked_ms and (has_failure_words or remarks) and not failed
             if is_confirmed or is_suggested:
-                doubts.append((not is_confirmed, len(own), min(marks)))
-        if doubts:
-            is_open, count, value = min(doubts)
-            evidence = "" if is_open else ", whose times are far from all others"
-            self._doubt(name, value, counted(count, "row") + evidence, not is_open)
+                suspects.append((not is_confirmed, len(marked_ms), min(marks)))
+        if suspects:
+            is_unconfirmed, count, value = min(suspects)
+            evidence = "" if is_unconfirmed else ", whose times are far from all others"
+            self._report_suspect(name, value, counted(count, "row") + evidence, not is_unconfirmed)
         return set()
 
-    def _doubt(self, name: str, value: str, where: str, is_confirmed: bool = False) -> None:
+    def _report_suspect(
+        self, name: str, value: str, where: str, is_confirmed: bool = False
+    ) -> None:
         problem = f"{show(value, 30) if value else 'an empty cell'} in column {name}"
-        rule = quoted(f"{name}={value}")
-        remedy = f"if so, add --failed-if {rule}; {_OTHERWISE}"
+        criterion = quoted(f"{name}={value}")
+        remedy = f"if so, add --failed-if {criterion}; {_ORDINARY_REMEDY}"
         if self.is_latency:
             remedy = "if so, delete these rows"
             is_confirmed = False
-        self.table.doubt(f"{problem} may mark a failure in {where}; {remedy}", is_confirmed)
+        self.table.report_ambiguity(
+            f"{problem} may mark a failure in {where}; {remedy}", is_confirmed
+        )
 
 
 def column_named(heading: str, names: Sequence[str]) -> int | None:
     """Return the index of the column with a heading, or with a number that counts from 1."""
-    known = [name.lower() for name in names]
-    known += [str(i + 1) for i in range(len(names))]
-    return known.index(heading.lower()) % len(names) if heading.lower() in known else None
+    accepted = [name.lower() for name in names]
+    accepted += [str(i + 1) for i in range(len(names))]
+    return accepted.index(heading.lower()) % len(names) if heading.lower() in accepted else None
 
 
 def as_option(names: Sequence[str], *columns: int) -> str:
-    """Return the columns as one word for a shell. A number replaces a heading that would fail."""
+    """Return the columns as one word for a shell. An unusable heading becomes a number."""
     words = []
     for i in columns:
         is_usable = column_named(names[i], names) == i and not re.search(r",|\s\s", names[i])
@@ -182,15 +193,15 @@ def as_option(names: Sequence[str], *columns: int) -> str:
 
 
 def _topic(heading: str) -> str:
-    return _AFFIXES.sub("", " ".join(words_of(heading)))
+    return _AFFIXES.sub("", " ".join(split_words(heading)))
 
 
 def _documented_marks(heading: str, values: set[str]) -> set[str]:
     """Return the values that mark a failure under a documented heading."""
     topic = _topic(heading)
-    filled = {cell for cell in values if cell.lower() not in _NOTHING}
-    false = {cell for cell in filled if truth_of(cell) is False}
-    is_flag = all(truth_of(cell) is not None for cell in filled)
+    filled = {cell for cell in values if cell.lower() not in _NO_VALUE}
+    false = {cell for cell in filled if parse_bool(cell) is False}
+    is_flag = all(parse_bool(cell) is not None for cell in filled)
     if _EXIT_CODE.fullmatch(topic):
         http_ok = {"200"} if topic.startswith("err") else set()
         return {cell for cell in filled - false - http_ok if not _SUCCESS.fullmatch(cell)}
@@ -208,7 +219,7 @@ def _documented_marks(heading: str, values: set[str]) -> set[str]:
     # Under the remaining headings, 0 may be the id of a server or the code of a success.
     denials = {cell for cell in false if cell.isalpha()} if is_flag else set()
     if _LEADER.fullmatch(topic) and filled:
-        return denials | {cell for cell in values if cell.lower() in _NOBODY}
+        return denials | {cell for cell in values if cell.lower() in _NO_LEADER}
     if _STATUS.fullmatch(topic) or _SUCCESS.fullmatch(topic):
         return denials | _failed_statuses(filled)
     # A longer heading, such as first_write, names the outcome of something else.
@@ -237,7 +248,7 @@ def _is_failure(cell: str) -> bool:
 
 def _likely_marks(heading: str, values: set[str]) -> set[str]:
     """Return the marks of a column that resembles a documented one, such as leader_error."""
-    for word in words_of(heading):
+    for word in split_words(heading):
         if _SUCCESS.fullmatch(word):
             return _documented_marks("success", values)
         if FAILURE.fullmatch(word.removesuffix("s")):
@@ -247,23 +258,25 @@ def _likely_marks(heading: str, values: set[str]) -> set[str]:
 
 
 def _possible_marks(heading: str, values: set[str]) -> list[set[str]]:
-    """Return each value of a flag or of a status, and otherwise the values that mean nobody."""
-    is_flag = all(truth_of(cell) is not None or not cell for cell in values)
-    if set(words_of(heading)) & {"split", "round", "rounds", "retries"}:
+    """Return each value of a flag or of a status, or else the values that mean "no leader"."""
+    is_flag = all(parse_bool(cell) is not None or not cell for cell in values)
+    if set(split_words(heading)) & {"split", "round", "rounds", "retries"}:
         return []  # These columns explain why some elections take a multiple of the timeout.
     if is_flag or (_STATUS.fullmatch(_topic(heading)) and len(values) < 10):
         return [{cell} for cell in values if not _SUCCESS.fullmatch(cell)]
-    return [{cell} for cell in values if cell.lower() in _NOTHING or cell.lower() in _NOBODY]
+    return [{cell} for cell in values if cell.lower() in _NO_VALUE or cell.lower() in _NO_LEADER]
 
 
-def _stand_out(own: Sequence[float], rest: Sequence[float], shorter: float, longer: float) -> bool:
-    """Return whether times are what a harness writes if it gives up: very short, or its limit."""
-    short_ms = min(rest) / shorter
-    if not (late := [ms for ms in own if ms >= short_ms]):
+def _stand_out(
+    marked_ms: Sequence[float], unmarked_ms: Sequence[float], shorter: float, longer: float
+) -> bool:
+    """Return whether the marked times look like aborted runs: very short, or at a time limit."""
+    short_ms = min(unmarked_ms) / shorter
+    if not (late := [ms for ms in marked_ms if ms >= short_ms]):
         return True
     # One or two times show a limit only if they are near a multiple of 5 s.
     limit_ms = min(late) if len(late) > 2 else min(late) // 5000 * 5000
-    return min(late) > longer * max(rest) and max(late) < _LIMIT_SPREAD * limit_ms
+    return min(late) > longer * max(unmarked_ms) and max(late) < _LIMIT_SPREAD * limit_ms
 
 
 def _value(cell: str) -> object:
@@ -272,4 +285,4 @@ def _value(cell: str) -> object:
         return number[0]
     if cell.lower() == "null":  # The null of JSON is read as an empty cell.
         return ""
-    return cell.lower() if truth_of(cell) is None else truth_of(cell)
+    return cell.lower() if parse_bool(cell) is None else parse_bool(cell)

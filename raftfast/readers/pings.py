@@ -15,8 +15,8 @@ from .reading import Reading
 from .text_files import TextFile
 
 _SEQUENCES = 2**16
-_SHARE = 1 / 8
-"""The share of lines that must be ping replies for a file to count as ping output. The logs of
+_REPLY_FRACTION_MIN = 1 / 8
+"""The fraction of lines that must be ping replies for a file to count as ping output. The logs of
 other programs can contain a few lines that look like replies."""
 _PING_FORM = "'64 bytes from 10.0.0.2: icmp_seq=1 ttl=64 time=0.43 ms'"
 
@@ -94,7 +94,7 @@ class _Run:
         return index
 
     def counts(self) -> tuple[int, int]:
-        """Return how many requests were sent and answered, using ping's summary if there is one."""
+        """Return how many requests were sent and got a reply, preferring ping's summary."""
         if self.summary is not None:
             sent, received = self.summary
             # Windows counts a router's "Destination host unreachable" as received.
@@ -126,9 +126,9 @@ class PingedHost(NamedTuple):
 
 def is_ping_line(line: str) -> bool:
     runs = [_Run()]
-    if _opens_or_closes(runs, line) or _FPING_ROW.match(line.rstrip()):
+    if _record_header_or_summary(runs, line) or _FPING_ROW.match(line.rstrip()):
         return True
-    if "DUP!" in line or _CLOSING.search(line.strip()) or _note(runs, line) is not None:
+    if "DUP!" in line or _CLOSING.search(line.strip()) or _record_line(runs, line) is not None:
         return True
     return runs[0].counts()[0] > 0 and _FAILURE.search(line) is not None
 
@@ -139,10 +139,10 @@ def is_ping(start: str) -> bool:
     if any(map(_HEADER.match, lines)):
         return True
     # Searching for a time is much faster than parsing a line, and most lines of a log have none.
-    parts = (_parts(line)[0] for line in lines)
+    parts = (_split_fping_row(line)[0] for line in lines)
     timed = (part for part in parts if _TIME.search(part) or _FPING.match(part))
-    replies = sum(_note([_Run()], part) is not None for part in timed)
-    return replies > _SHARE * len(lines)
+    replies = sum(_record_line([_Run()], part) is not None for part in timed)
+    return replies > _REPLY_FRACTION_MIN * len(lines)
 
 
 def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost], Reading]:
@@ -154,13 +154,15 @@ def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost
     """
     file.check_lines()
     addresses: dict[str, str] = {}
-    lines_of: dict[str, list[tuple[int, str]]] = defaultdict(list)
-    for address, number, line in _with_hosts(file.lines, addresses):
-        lines_of[address] += [(number, part) for part in _parts(line)]
-    if "" in lines_of and len(lines_of) > 1:  # Some requests failed before a line named the host.
-        unnamed = lines_of.pop("")
-        next(iter(lines_of.values()))[:0] = unnamed
-    links = [_link(file, name, lines) for name, lines in lines_of.items()]
+    lines_by_host: dict[str, list[tuple[int, str]]] = defaultdict(list)
+    for address, number, line in _assign_hosts(file.lines, addresses):
+        lines_by_host[address] += [(number, part) for part in _split_fping_row(line)]
+    if (
+        "" in lines_by_host and len(lines_by_host) > 1
+    ):  # Some requests failed before a line named the host.
+        unnamed = lines_by_host.pop("")
+        next(iter(lines_by_host.values()))[:0] = unnamed
+    links = [_link(file, name, lines) for name, lines in lines_by_host.items()]
     links = [link for link in links if link.sent]
     replied = {number for link in links for number, _ in link.replies}
     others = (line for number, line in enumerate(file.lines, 1) if number not in replied)
@@ -178,14 +180,16 @@ def read_links(file: TextFile, host: str | None = None) -> tuple[list[PingedHost
     if not replies:
         raise file.fail(_mtr_problem(file) or _no_reply_problem(sent, answered))
     if not answered:
-        raise file.fail(f"has {replies} replies, but its summary says 0 received")
-    notes = [f"{counted(sent - answered, 'ping')} got no answer"] if sent > answered else []
-    notes += [f"{link.host} never answered" for link in links if not link.replies]
+        raise file.fail(f"has {counted(replies, 'round trip')}, but its summary says 0 received")
+    notes = [f"{counted(sent - answered, 'ping')} got no reply"] if sent > answered else []
+    notes += [f"{link.host} never replied" for link in links if not link.replies]
     used = {"round trip": replies, "host": len(links)}
     return links, Reading(file.name, used, None, "ms", tuple(notes), left_out)
 
 
-def _with_hosts(lines: Iterable[str], addresses: dict[str, str]) -> Iterator[tuple[str, int, str]]:
+def _assign_hosts(
+    lines: Iterable[str], addresses: dict[str, str]
+) -> Iterator[tuple[str, int, str]]:
     """Yield the host that each line refers to, the line number and the line.
 
     The address of each host name is recorded in `addresses`.
@@ -194,17 +198,17 @@ def _with_hosts(lines: Iterable[str], addresses: dict[str, str]) -> Iterator[tup
     is_opened = False
     for number, line in enumerate(lines, 1):
         header = _HEADER.search(line)
-        known = _ADDRESS.findall(line)
+        line_addresses = _ADDRESS.findall(line)
         if header:
             name = header["name"] or header["host"] or header["windows"] or ""
-            host = known[-1 if "-->" in line else 0] if known else name
+            host = line_addresses[-1 if "-->" in line else 0] if line_addresses else name
             addresses[name] = host
             is_opened = True
         elif _FPING.match(line) or _FPING_ROW.match(line.rstrip()) or ": xmt/rcv" in line:
             host = line.split()[0]
-        elif _note([_Run()], line) is not None:
+        elif _record_line([_Run()], line) is not None:
             sender = _SENDER.search(line)
-            name = known[0] if known else sender[1] if sender else host
+            name = line_addresses[0] if line_addresses else sender[1] if sender else host
             # Attribute the first reply to the host in the opening line, even if the reply comes
             # from another address.
             if is_opened and name not in addresses.values():
@@ -220,7 +224,10 @@ def _link(file: TextFile, host: str, lines: Iterable[tuple[int, str]]) -> Pinged
     runs = [_Run()]
     replies = []
     for number, line in lines:
-        if not _opens_or_closes(runs, line) and (round_trip_ms := _note(runs, line)) is not None:
+        if (
+            not _record_header_or_summary(runs, line)
+            and (round_trip_ms := _record_line(runs, line)) is not None
+        ):
             if round_trip_ms > 2 * MS_MAX:
                 raise file.fail(f"a round trip of {round_trip_ms:g} ms is too long", number)
             replies.append((number, round_trip_ms / 2))
@@ -228,7 +235,7 @@ def _link(file: TextFile, host: str, lines: Iterable[tuple[int, str]]) -> Pinged
     return PingedHost(host, replies, sent or len(replies), answered)
 
 
-def _parts(line: str) -> list[str]:
+def _split_fping_row(line: str) -> list[str]:
     """Split a line of `fping -C` output, such as "10.0.0.2 : 0.4 - 0.5", into one line per ping.
 
     Any other line is returned unchanged.
@@ -239,7 +246,7 @@ def _parts(line: str) -> list[str]:
     return [f"a : [{i}], {reply}" for i, reply in enumerate(replies)]
 
 
-def _opens_or_closes(runs: list[_Run], line: str) -> bool:
+def _record_header_or_summary(runs: list[_Run], line: str) -> bool:
     """Record a line if it is ping's opening line or summary, and return whether it was recorded."""
     if _HEADER.search(line):
         runs.append(_Run(first=0 if _FROM_ZERO.search(line) else 1))
@@ -255,7 +262,7 @@ def _opens_or_closes(runs: list[_Run], line: str) -> bool:
     return True
 
 
-def _note(runs: list[_Run], line: str) -> float | None:
+def _record_line(runs: list[_Run], line: str) -> float | None:
     """Record the request in a line. If the line is a reply, return its round trip in ms.
 
     A new run begins after a summary. A new run also begins at a second reply to the same request,
@@ -263,8 +270,8 @@ def _note(runs: list[_Run], line: str) -> float | None:
     contains several runs without their opening lines.
     """
     if match := _FPING.match(line):
-        answer = f"ttl=0 time={match[2]} ms" if match[2] else "no answer"
-        line = f"icmp_seq={match[1]} {answer}"
+        reply = f"ttl=0 time={match[2]} ms" if match[2] else "no answer"
+        line = f"icmp_seq={match[1]} {reply}"
     reply_from = _WINDOWS_REPLY.search(line) is not None
     heard = reply_from or _REPLY.search(line) is not None
     time = _TIME.search(line) if heard else None
@@ -303,12 +310,12 @@ def _mtr_problem(file: TextFile) -> str | None:
     if not hops or not any(map(_MTR.search, file.lines)):
         return None
     half_ms = float(hops[-1][1]) / 2
-    return f"is a report of mtr, with averages only; save the output of ping, or use {half_ms:g} ms"
+    return f"is an mtr report, with averages only; save the output of ping, or use {half_ms:g} ms"
 
 
 def _no_reply_problem(sent: int, answered: int) -> str:
     if answered:
         return f"has a summary but no replies (ping -q?); must have lines such as {_PING_FORM}"
     if sent:
-        return f"none of its {sent} pings was answered; must have lines such as {_PING_FORM}"
+        return f"has {counted(sent, 'ping')} but no replies; must have lines such as {_PING_FORM}"
     return f"has no ping replies; must have lines such as {_PING_FORM}"

@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 from .._util.error_messages import NAMES_WIDTH
 from .._util.wording import counted, joined
 
-_NAMES = 10
-_EXAMPLES = 4
+_NAMES_MAX = 10
+_EXAMPLES_MAX = 4
 _EXAMPLE_WIDTH = 30
 _SELECTABLE = ("other column", "other metric", "benchmark", "table", "key")
 
@@ -66,17 +66,17 @@ class Reading(NamedTuple):
 def in_brief(read: Sequence[Reading]) -> list[str]:
     """Return one line for all files that were read in full, and a line for each other file."""
     complete = [reading for reading in read if not any(reading.left_out.values())]
-    plain = [reading for reading in complete if reading.is_routine or not reading.notes]
-    if len(plain) < 2:
+    routine = [reading for reading in complete if reading.is_routine or not reading.notes]
+    if len(routine) < 2:
         return [str(reading) for reading in read]
-    folders = {os.path.dirname(reading.file) for reading in plain}
+    folders = {os.path.dirname(reading.file) for reading in routine}
     folder = folders.pop() if len(folders) == 1 else ""
-    names = [os.path.basename(reading.file) if folder else reading.file for reading in plain]
-    if len(names) > _NAMES:
-        names[_NAMES - 1 :] = [f"{len(names) - _NAMES + 1:,} more"]
+    names = [os.path.basename(reading.file) if folder else reading.file for reading in routine]
+    if len(names) > _NAMES_MAX:
+        names[_NAMES_MAX - 1 :] = [f"{len(names) - _NAMES_MAX + 1:,} more"]
     where = f" in {folder}" if folder else ""
-    others = [str(reading) for reading in read if reading not in plain]
-    return [f"read {len(plain):,} files{where}: {joined(names)}", *others]
+    others = [str(reading) for reading in read if reading not in routine]
+    return [f"read {len(routine):,} files{where}: {joined(names)}", *others]
 
 
 def as_one(read: Sequence[Reading]) -> Reading:
@@ -102,19 +102,19 @@ def as_one(read: Sequence[Reading]) -> Reading:
 
 
 def _merged_notes(read: Sequence[Reading]) -> tuple[str, ...]:
-    """Return the notes of all files, and then a few other notes with the files that have them."""
+    """Return the notes that all files share, and then a few other notes with their files."""
     files: dict[str, list[str]] = defaultdict(list)
     for reading in read:
         for note in reading.notes:
             files[note].append(reading.file)
-    shared = [note for note, own in files.items() if len(own) == len(read)]
+    shared = [note for note, sources in files.items() if len(sources) == len(read)]
     others = [
-        f"in {own[0] if len(own) == 1 else counted(len(own), 'version')}, {note}"
-        for note, own in files.items()
+        f"in {sources[0] if len(sources) == 1 else counted(len(sources), 'version')}, {note}"
+        for note, sources in files.items()
         if note not in shared
     ]
-    if len(others) > _EXAMPLES:
-        others[_EXAMPLES:] = [counted(len(others) - _EXAMPLES, "other note")]
+    if len(others) > _EXAMPLES_MAX:
+        others[_EXAMPLES_MAX:] = [counted(len(others) - _EXAMPLES_MAX, "other note")]
     return *shared, *others
 
 
@@ -122,7 +122,7 @@ def _examples(noun: str, labels: Iterable[str]) -> list[str]:
     different = list(dict.fromkeys(filter(None, labels)))
     width = NAMES_WIDTH if noun in _SELECTABLE else _EXAMPLE_WIDTH
     shown = [label if len(label) <= width else f"{label[:width]}..." for label in different]
-    return shown[:_EXAMPLES] + (["..."] if len(shown) > _EXAMPLES else [])
+    return shown[:_EXAMPLES_MAX] + (["..."] if len(shown) > _EXAMPLES_MAX else [])
 
 
 _collected: ContextVar[dict[str, Reading] | None] = ContextVar("readings", default=None)

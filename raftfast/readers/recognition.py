@@ -19,7 +19,7 @@ from .workbooks import is_workbook, sheets
 _Result = TypeVar("_Result")
 
 _HEADER_MAX = 500
-_OWN_REPORTS = (
+_RAFTFAST_REPORTS = (
     {"raftfast", "scenario", "digest", "metrics", "rates"},
     {"raftfast", "system", "unplanned", "metrics", "rates"},
     {"raftfast", "paired", "correction", "sides", "comparisons"},
@@ -57,22 +57,22 @@ def contents_of(
     file = load(file)
     if decoded := decode(file):
         document, cut_off = decoded
-        _refuse_report(file, document if isinstance(document, dict) else ())
-        contents = benchmarks.of_json(file, document) or json_tables(file, document)
+        _reject_report(file, document if isinstance(document, dict) else ())
+        contents = benchmarks.read_json_output(file, document) or json_tables(file, document)
         for part in contents if isinstance(contents, list) else [contents]:
             part.left_out["incomplete line"] += cut_off
         return contents
-    _refuse_report(file, re.findall(r"\w+", "".join(file.lines[:1])[:_HEADER_MAX]))
-    return benchmarks.of_text(file) or [split_table(file, spaces=spaces)]
+    _reject_report(file, re.findall(r"\w+", "".join(file.lines[:1])[:_HEADER_MAX]))
+    return benchmarks.read_text_output(file) or [split_table(file, spaces=spaces)]
 
 
-def _refuse_report(file: TextFile, names: Iterable[str]) -> None:
-    if any(map(set(names).issuperset, _OWN_REPORTS)):
+def _reject_report(file: TextFile, names: Iterable[str]) -> None:
+    if any(map(set(names).issuperset, _RAFTFAST_REPORTS)):
         remedy = "give the scenario itself, or the times that run or measure write with -o FILE.csv"
         raise file.fail(f"is a summary that raftfast wrote, not a list of times; {remedy}")
 
 
-def readable(
+def read_each_table(
     tables: Sequence[TextTable], read: Callable[[TextTable], _Result]
 ) -> list[tuple[TextTable, _Result]]:
     """Apply `read` to each table, and return a (table, result) pair for each success.

@@ -24,16 +24,17 @@ from .cells import (
     NEVER,
     ONE_WAY,
     ROUND_TRIP,
+    TITLE,
     TimeReader,
     Unit,
     may_be_time,
     named_unit,
     rough_times_ms,
 )
-from .column_doubts import BASELINE, checked_choice, names_in, seconds_if_confirmed
-from .headings import ChosenColumn, Wanted, column_names, why_no_time
+from .column_doubts import BASELINE, alternative_names, checked_choice, seconds_if_confirmed
+from .headings import ChosenColumn, Wanted, column_names, non_time_reason
 from .method import Method, methods_in
-from .other_columns import check_individual, check_no_clock, with_units
+from .other_columns import cells_with_units, check_individual_times, check_no_clock
 from .outcomes import Outcomes, as_option
 from .reading import Reading, announce
 from .recognition import tables_in
@@ -46,7 +47,7 @@ _MS_MIN = 20.0
 """If every failover in a file is shorter than this many ms, the numbers are probably seconds."""
 _MS_MAX = 120_000.0
 """If most failovers are longer than this, the numbers are probably in a smaller unit."""
-_OF_OUTAGES = re.compile(r"unavail|outage|downtime", re.IGNORECASE)
+_OUTAGE_HEADING = re.compile(r"unavail|outage|downtime", re.IGNORECASE)
 _TALLY = re.compile(
     r"\b(?:failed(?: \w+s)?|failures|timeouts|timed out|errors|no leader)(?: count)?"
     r"[ :=]+(\d{1,6})(?! ?[-\d.%]| ?(?:m?s|to)\b)"
@@ -63,7 +64,7 @@ _NO_LEADER = re.compile(
 )
 _REMEDY = 'write "timeout" as the time of each failed election, or add --failed-if none'
 _EMPTY_MIN = 3
-"""Empty lines in fewer places than this more likely separate sessions than replace times."""
+"""If empty lines occur in fewer places than this, they probably just separate sessions."""
 
 
 class Samples(NamedTuple):
@@ -108,19 +109,19 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     Round-trip times are halved, and rows without a latency are left out. The time of an election is
     inf if no leader was elected (a cell such as "timeout"), and nan if its cell is empty.
     """
-    all_names = names_in(tables)
+    all_names = alternative_names(tables)
     table, column = choose_table(tables, wanted)
     rows = sample_rows(table, column, wanted)
     if not rows:
         raise table.file.fail("has only statistics, but no individual times")
     width = max(table.width, len(column.heading.cells) if column.heading else 0)
     names = column_names(column.heading, width)
-    check_individual(
+    check_individual_times(
         table, names, rows, column.at, None if wanted.column else wanted.option("column")
     )
     may_lack_rows = not (wanted.is_latency or wanted.trusts_rows)
-    if may_lack_rows and width == 1 and table.file.counts != "item":
-        rows = with_empty_lines(table, column.heading, rows)
+    if may_lack_rows and width == 1 and not table.file.is_json:
+        rows = insert_empty_rows(table, column.heading, rows)
     others = [name for i, name in enumerate(names) if i != column.at]
     method = checked_choice(table, column, [*others, *all_names], wanted)
     unit = _unit(table, column, wanted)
@@ -128,10 +129,10 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     timed = [(row, cell) for row, cell in cells if wanted.is_latency or not _is_missing(cell)]
     if not timed and wanted.is_latency:
         raise table.file.fail("the latency is missing", rows[0].line)
-    every = (row.cell(column.at) for row in (*table.rows, *table.unselected))
+    all_cells = (row.cell(column.at) for row in (*table.rows, *table.unselected))
     texts = (cell for _, cell in timed)
-    times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=every)
-    values_ms = [times.needed(cell, row.line) for row, cell in timed]
+    times = TimeReader(table.file, texts, unit=unit, is_latency=wanted.is_latency, others=all_cells)
+    values_ms = [times.required_ms(cell, row.line) for row, cell in timed]
     if wanted.is_latency:
         times.check_latencies(values_ms)
         if _is_round_trip(table, column):
@@ -144,13 +145,13 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
             _check_zero(table, column, values_ms, timed[values_ms.index(0)][0])
         if wanted.column is None:
             check_no_clock(table, names, [row for row, _ in timed], column.at, values_ms)
-            if not column.is_named and (reason := why_no_time(table, column.name)):
+            if not column.is_named and (reason := non_time_reason(table, column.name)):
                 remedy = f"confirm it with --column {as_option(names, column.at)}"
                 raise table.file.fail(f"{reason}; rename it to failover_ms, or {remedy}")
-        values_ms = _with_failures(table, [cell for _, cell in cells], values_ms)
+        values_ms = _insert_failures(table, [cell for _, cell in cells], values_ms)
     if may_lack_rows:
         check_remarks(table, rows, len(cells) - len(timed))
-    _check_rules(table, wanted)
+    _check_criteria(table, wanted)
     table.warn()
     name = names[column.at] if others or column.name else None
     notes = (*times.notes, *table.notes)
@@ -163,10 +164,12 @@ def samples_in(tables: Sequence[TextTable], wanted: Wanted) -> Samples:
     return Samples(values_ms, rows, names, column.at, table.file, reading, method)
 
 
-def _check_rules(table: TextTable, wanted: Wanted) -> None:
-    earlier_rules = {rule for method in wanted.earlier for rule in method.failed_if}
-    if earlier := earlier_rules - set(wanted.failed_if):
-        table.doubt(f"is read without --failed-if {quoted(min(earlier))}, unlike the baseline")
+def _check_criteria(table: TextTable, wanted: Wanted) -> None:
+    earlier_criteria = {criterion for method in wanted.earlier for criterion in method.failed_if}
+    if earlier := earlier_criteria - set(wanted.failed_if):
+        table.report_ambiguity(
+            f"is read without --failed-if {quoted(min(earlier))}, unlike the baseline"
+        )
 
 
 def _cells(
@@ -178,7 +181,7 @@ def _cells(
     unit: Unit | None,
 ) -> list[tuple[Row, str]]:
     """Return each sample's row and cell, with the unit and the outcome from other columns."""
-    texts = with_units(table, names, rows, column)
+    texts = cells_with_units(table, names, rows, column)
     times_ms = rough_times_ms(texts, unit) if len(names) > 1 else {}
     outcomes = Outcomes(table, names, rows, column, times_ms, wanted.is_latency)
     failed = outcomes.failed(wanted.failed_if)
@@ -189,11 +192,11 @@ def _cells(
         elif index in failed:
             cells.append((row, "failed"))
         elif cell == "-1" and not wanted.is_latency:
-            rule = quoted(f"{names[column]}=-1")
-            problem = f"-1 is no time; if it means no leader, add --failed-if {rule}"
+            criterion = quoted(f"{names[column]}=-1")
+            problem = f"-1 is not a time; if it means no leader, add --failed-if {criterion}"
             raise table.file.fail(problem, row.line)
         elif len(row.cells) <= column:
-            problem = f"must have {len(names)} column(s), not {len(row.cells)}"
+            problem = f"must have {counted(len(names), 'column')}, not {len(row.cells)}"
             raise table.file.fail(problem, row.line)
         elif wanted.is_latency and cell.lower() in EMPTY and (len(row.cells) > 1 or cell == "-"):
             table.left_out["empty cell"].append("")
@@ -214,12 +217,12 @@ def _unit(table: TextTable, column: ChosenColumn, wanted: Wanted) -> Unit | None
     remedy = f"name the unit with {option}"
     if wanted.unit_ms is None:
         unit = named_unit(table.file, column.name, table.captions, remedy)
-        given = [
+        baseline_units = [
             method.unit
             for method in wanted.earlier
             if method.is_unit_given and method.unit in TIMES_MS
         ]
-        return unit or (Unit(TIMES_MS[given[0]], BASELINE) if given else None)
+        return unit or (Unit(TIMES_MS[baseline_units[0]], BASELINE) if baseline_units else None)
     try:
         unit = named_unit(table.file, column.name, (), remedy)
     except InputError:
@@ -240,7 +243,7 @@ def _check_unit(table: TextTable, times: TimeReader, values_ms: list[float]) -> 
     if not times.has_units and 0 < max(values_ms) < _MS_MIN:
         problem = "the times look like seconds; name their unit in a heading, as in failover_s or"
         raise table.file.fail(f"{problem} failover_ms, or with --unit")
-    if times.unit_source in ("", "the title") and median(values_ms) > _MS_MAX:
+    if times.unit_source in ("", TITLE) and median(values_ms) > _MS_MAX:
         problem = f"the median would be {duration(median(values_ms) / 1000)}, which is implausible"
         raise table.file.fail(
             f"{problem}; name the unit in a heading, as in failover_us, or with --unit"
@@ -248,29 +251,29 @@ def _check_unit(table: TextTable, times: TimeReader, values_ms: list[float]) -> 
 
 
 def _check_zero(table: TextTable, column: ChosenColumn, values_ms: list[float], row: Row) -> None:
-    """Raise InputError if a time of 0, which first occurs in `row`, is probably no time."""
+    """Raise InputError if a time of 0, which first occurs in `row`, is probably not a real time."""
     remedy = "to count 0 as a time, add --failed-if none"
     is_first = len(values_ms) > 2 and min(values_ms[1:]) > 0
-    if is_first and column.heading is None and table.file.counts == "line":
+    if is_first and column.heading is None and table.file.is_text_table:
         problem = "0 could be a time, or the heading that pandas writes"
         raise table.file.fail(
             f"{problem}; begin the file with the heading failover_ms, or {remedy}", 1
         )
-    # A cluster can have no outage at all, but it cannot elect a leader in no time.
-    if not _OF_OUTAGES.search(column.name) and not methods_in(table.comments):
-        rule = quoted(f"{column.name or column.at + 1}=0")
-        problem = f"an election cannot take 0 ms; if 0 means no leader, add --failed-if {rule}"
+    # A cluster can have no outage at all, but it cannot elect a leader instantly.
+    if not _OUTAGE_HEADING.search(column.name) and not methods_in(table.comments):
+        criterion = quoted(f"{column.name or column.at + 1}=0")
+        problem = f"an election cannot take 0 ms; if 0 means no leader, add --failed-if {criterion}"
         raise table.file.fail(f"{problem}; {remedy}", row.line)
 
 
-def _with_failures(
+def _insert_failures(
     table: TextTable, cells: Sequence[str], values_ms: Sequence[float]
 ) -> list[float]:
     """Return the times, with inf for each election without a leader and nan for each empty cell."""
     missing = ["empty" if cell.lower() in EMPTY else cell for cell in cells if _is_missing(cell)]
     if missing:
-        words = joined(list(dict.fromkeys(missing))[:3])
-        table.notes.append(f"{counted(len(missing), 'more election')} without a time ({words})")
+        examples = joined(list(dict.fromkeys(missing))[:3])
+        table.notes.append(f"{counted(len(missing), 'more election')} without a time ({examples})")
     timed = iter(values_ms)
 
     def missing_ms(cell: str) -> float:
@@ -279,8 +282,8 @@ def _with_failures(
     return [missing_ms(cell) if _is_missing(cell) else next(timed) for cell in cells]
 
 
-def with_empty_lines(table: TextTable, heading: Row | None, rows: list[Row]) -> list[Row]:
-    """Add a row for each empty line within a single column, unless these lines are its layout."""
+def insert_empty_rows(table: TextTable, heading: Row | None, rows: list[Row]) -> list[Row]:
+    """Add a row for each empty line within a single column, unless these lines are just layout."""
     gaps = {}
     for i, (above, below) in enumerate(pairwise([heading or rows[0], *rows])):
         between = table.file.lines[above.line : below.line - 1]
@@ -291,16 +294,19 @@ def with_empty_lines(table: TextTable, heading: Row | None, rows: list[Row]) -> 
         return rows
     edges = [0, *places, len(rows)]
     *sizes, last = (end - start for start, end in pairwise(edges))
-    # Batches have one size. Blocks of 4 or 9 times are rather batches that each lack a time.
+    # Batches are of equal size. However, blocks of 4 or 9 times are more likely batches that each
+    # lack one time.
     are_batches = False
     if len(set(sizes)) == 1:
         are_batches = sizes[0] % 5 == 0 or (sizes[0] == last and last % 5 != 4)
     empty = [Row(line, [""]) for gap in gaps.values() for line in gap]
     what = f"{counted(len(empty), 'empty line')} among the times"
     if are_batches or len(gaps) < _EMPTY_MIN:
-        table.doubt(f"left out {what}; {_REMEDY}")
+        table.report_ambiguity(f"left out {what}; {_REMEDY}")
         return rows
-    table.doubt(f"{what} count as elections without a time; to skip them, add --failed-if none")
+    table.report_ambiguity(
+        f"{what} count as elections without a time; to skip them, add --failed-if none"
+    )
     return sorted(rows + empty, key=lambda row: row.line)
 
 
@@ -318,9 +324,11 @@ def check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
             total = str(len(rows) + lacking)
             has_total = any(total in re.findall(r"[\d.]*\d", other) for other in texts)
             problem = f"{show(text, 40)} may count failed elections, but the times show {failures}"
-            # A JSON field that is only named "failed" can count nothing but the runs beside it.
-            is_plain = text in table.fields and text.lower().startswith("failed:")
-            table.doubt(f"{problem}; {_REMEDY}", is_plain or has_total or _lacks_runs(rows))
+            # A JSON field named just "failed" must count the runs in the same document.
+            is_failed_field = text in table.fields and text.lower().startswith("failed:")
+            table.report_ambiguity(
+                f"{problem}; {_REMEDY}", is_failed_field or has_total or _lacks_runs(rows)
+            )
             return
     messages = [text for text in texts if _NO_LEADER.search(text)]
     below = [*table.left_out["comment"][len(table.comments) :], *table.left_out["note"]]
@@ -328,8 +336,8 @@ def check_remarks(table: TextTable, rows: Sequence[Row], failures: int) -> None:
     others = [text for text in below if FAILURE.search(text) and not _TALLY.search(text)]
     lines = messages or table.strays or others
     if len(lines) > failures:
-        problem = f"{show(lines[0], 40)} is no time, and may stand for a failed election"
-        table.doubt(f"{problem}; {_REMEDY}", bool(messages) or _lacks_runs(rows))
+        problem = f"{show(lines[0], 40)} is not a time, and may stand for a failed election"
+        table.report_ambiguity(f"{problem}; {_REMEDY}", bool(messages) or _lacks_runs(rows))
 
 
 def _lacks_runs(rows: Sequence[Row]) -> bool:

@@ -25,7 +25,7 @@ _DATE = re.compile(r"\d{1,4}([-./])\d\d?\1\d{1,4}")
 def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[Row]:
     """Return the rows that contain samples, and report the other rows as left out.
 
-    A row with more cells than headings is refused, and so is an unlabelled final sum or mean.
+    A row with more cells than headings is rejected, and so is an unlabelled final sum or mean.
     """
     rows = table.rows
     if column.heading is not None:
@@ -34,16 +34,16 @@ def sample_rows(table: TextTable, column: ChosenColumn, wanted: Wanted) -> list[
         rows = [row for row in rows if row.cell(column.at) != column.name or not column.name]
     _check_widths(table, rows, len(column.heading.cells) if column.heading else table.width)
     if table.width == 1:
-        return _without_labelled_lines(table, rows, wanted)
+        return _drop_trailing_remarks(table, rows, wanted)
     labelled = _Rows(rows, column.at)
-    found = labelled.summaries()
-    for i in () if wanted.trusts_rows else labelled.doubtful:
+    summary_rows = labelled.summaries()
+    for i in () if wanted.trusts_rows else labelled.ambiguous:
         problem = f"{show(rows[i].text, 40)} could be a measurement or a summary"
         if i < labelled.last_numbered:
             raise table.file.fail(f"{problem}; {_remedy(wanted, 'number it')}", rows[i].line)
-        table.doubt(f"{problem}, and is left out; {_remedy(wanted, 'number it')}")
-        found.add(i)
-    summaries = sorted(found)
+        table.report_ambiguity(f"{problem}, and is left out; {_remedy(wanted, 'number it')}")
+        summary_rows.add(i)
+    summaries = sorted(summary_rows)
     untimed = (i for i in summaries if not is_number(rows[i].cell(column.at)))
     table.strays += (rows[i].text for i in untimed if i < labelled.last_numbered)
     table.left_out["row"] += [_label(rows[i], column.at) or rows[i].text for i in summaries]
@@ -70,7 +70,7 @@ def _check_widths(table: TextTable, rows: Sequence[Row], width: int) -> None:
             raise table.file.fail(f"{problem}; {remedy}", row.line)
 
 
-def _without_labelled_lines(table: TextTable, rows: list[Row], wanted: Wanted) -> list[Row]:
+def _drop_trailing_remarks(table: TextTable, rows: list[Row], wanted: Wanted) -> list[Row]:
     """Drop remarks below a single column, such as "Mean: 1281" or "Source: our own"."""
     end = len(rows)
     while end > 1 and len(rows) - end < _SUMMARY_MAX and _is_remark(rows[end - 1].text):
@@ -78,8 +78,8 @@ def _without_labelled_lines(table: TextTable, rows: list[Row], wanted: Wanted) -
     table.left_out["row"] += [row.text for row in rows[end:]]
     rows = rows[:end]
     is_checked = end > _SAMPLES_MIN + 1 and not wanted.trusts_rows
-    if is_checked and (what := _Rows(rows, 0).statistic(end - 1, range(end - 1))):
-        problem = f"{rows[-1].text} could be a sample or the {what} of those above it"
+    if is_checked and (statistic := _Rows(rows, 0).statistic(end - 1, range(end - 1))):
+        problem = f"{rows[-1].text} could be a sample or the {statistic} of those above it"
         raise table.file.fail(f"{problem}; {_remedy(wanted, 'move it up')}", rows[-1].line)
     return rows
 
@@ -106,7 +106,7 @@ class _Rows:
         self._counters = [row.cell(0 if column else 1) for row in rows]
         self._texts = [row.text for row in rows]
         self.last_numbered = 0
-        self.doubtful: list[int] = []
+        self.ambiguous: list[int] = []
         """The rows that `summaries` found to be neither samples nor a known kind of summary."""
 
     @cached_property
@@ -133,7 +133,7 @@ class _Rows:
                 # A label that occurs in several rows may be data, such as an "average" load.
                 is_sure = self._counts[label] == 1 and label != "average"
                 follows = i - 1 in labelled and self._labels[i - 1] != label
-                if is_sure or follows or self._fits(i, range(start, i)):
+                if is_sure or follows or self._matches_label(i, range(start, i)):
                     labelled.add(i)
                 start = i + 1
         # Rows with the same label must either all be summaries or all be samples.
@@ -155,14 +155,14 @@ class _Rows:
         return {i for i, cell in enumerate(cells) if i > last or cell[:1].isalpha()}
 
     def _recognised(self, unnumbered: set[int], labelled: set[int]) -> set[int]:
-        """Return the unnumbered rows that are summaries or remarks. People also stop numbering."""
-        found = set(labelled)
+        """Return the unnumbered rows that are summaries or remarks, rather than samples."""
+        summary_rows = set(labelled)
         samples = [i for i in range(len(self._cells)) if i not in unnumbered]
         values = self._values(samples)
-        figures = []
+        statistics = []
         if len(set(values)) >= _SAMPLES_MIN:
             total = math.fsum(values)
-            figures = [total, total / len(values), stdev(values), pstdev(values)]
+            statistics = [total, total / len(values), stdev(values), pstdev(values)]
         for i in sorted(unnumbered - labelled):
             label = self._labels[i]
             cell = self._cells[i]
@@ -171,31 +171,31 @@ class _Rows:
             )
             if not is_number(cell):
                 # A second heading must not pass as a remark, because it may change the unit.
-                is_remark = has_label or i - 1 in found
+                is_remark = has_label or i - 1 in summary_rows
                 if (
                     is_remark
                     and not unit_words(self._texts[i])
-                    and (cell[:1] != "#" or i - 1 in found)
+                    and (cell[:1] != "#" or i - 1 in summary_rows)
                 ):
-                    found.add(i)
+                    summary_rows.add(i)
                 continue
-            matches = any(self._is_rounded(i, figure) for figure in figures)
-            if has_label and figures:
+            matches = any(self._is_rounded(i, statistic) for statistic in statistics)
+            if has_label and statistics:
                 # A value far below all samples is a measure of their spread.
                 matches |= 2 * max(self._values([i]), default=math.inf) < min(values)
                 matches |= any(
-                    self._is_rounded(i, figure) for figure in (median(values), len(values))
+                    self._is_rounded(i, statistic) for statistic in (median(values), len(values))
                 )
             is_name = STATISTIC_OR_NAME.fullmatch(label) or STATISTIC.fullmatch(
                 label.partition(" ")[0]
             )
-            is_below = i - 1 in found and is_number(self._cells[i - 1]) and i > samples[-1]
-            is_statistic = matches and (has_label or i - 1 == samples[-1] or i - 1 in found)
+            is_below = i - 1 in summary_rows and is_number(self._cells[i - 1]) and i > samples[-1]
+            is_statistic = matches and (has_label or i - 1 == samples[-1] or i - 1 in summary_rows)
             if is_name or _WARM_UP.match(label) or is_below or is_statistic:
-                found.add(i)
+                summary_rows.add(i)
             elif has_label and not any(map(str.isdigit, label)):
-                self.doubtful.append(i)
-        return found
+                self.ambiguous.append(i)
+        return summary_rows
 
     def _last_block(self, labelled: set[int]) -> set[int]:
         """Return the block of summary rows at the end of the table.
@@ -213,7 +213,11 @@ class _Rows:
         for i in range(top, size):
             samples = [j for j in range(i) if j not in labelled]
             is_name = STATISTIC_OR_NAME.fullmatch(labels[i]) is not None
-            if i in labelled or (is_name and self._fits(i, samples)) or self.statistic(i, samples):
+            if (
+                i in labelled
+                or (is_name and self._matches_label(i, samples))
+                or self.statistic(i, samples)
+            ):
                 # A label such as "n4" resembles the label of a sample such as "n3".
                 stems = {labels[j].rstrip(_DIGITS) for j in samples} - {""}
                 unknown = (label for label in labels[i:] if not STATISTIC_OR_NAME.fullmatch(label))
@@ -244,7 +248,7 @@ class _Rows:
         is_finer = decimals[0] > max(decimals[1:])
         return "mean" if is_finer and self._is_rounded(row, total / len(values)) else ""
 
-    def _fits(self, row: int, above: Sequence[int]) -> bool:
+    def _matches_label(self, row: int, above: Sequence[int]) -> bool:
         """Return whether a row's value matches the statistic that its label names.
 
         The statistic is computed from the rows listed in `above`.

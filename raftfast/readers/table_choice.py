@@ -11,7 +11,7 @@ from .._util.arguments import for_caller
 from .._util.command_lines import quoted
 from .._util.error_messages import listed
 from ..errors import InputError, Notice
-from .cells import is_plain_rate, may_be_time
+from .cells import is_definite_rate, may_be_time
 from .headings import (
     ELECTIONS,
     ChosenColumn,
@@ -22,7 +22,7 @@ from .headings import (
     may_hold_elections,
 )
 from .json_tables import LIST, joined_lists
-from .recognition import readable
+from .recognition import read_each_table
 from .tables import Row, TextTable
 
 _SUMMARY = re.compile(
@@ -43,8 +43,8 @@ def choose_table(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable
             return lists
         raise
     are_lists = table.rows[0].cell(column.at) == LIST
-    is_doubtful = _SUMMARY.search(column.name) or not may_hold_elections(column.name)
-    if are_lists or (wanted.per and is_doubtful and not column.is_named):
+    is_ambiguous = _SUMMARY.search(column.name) or not may_hold_elections(column.name)
+    if are_lists or (wanted.per and is_ambiguous and not column.is_named):
         return _choose_lists(tables, wanted) or (table, column)
     return table, column
 
@@ -54,26 +54,28 @@ def _choose_lists(
 ) -> tuple[TextTable, ChosenColumn] | None:
     """Return the joined lists of times, if there are any. Raises InputError without --per."""
     file = tables[0].file
-    found = []
+    candidates = []
     for table in () if wanted.is_latency else joined_lists(file, tables[0].document):
         with suppress(InputError):
-            _, column = _choose([table], _within(table, wanted) or wanted)
-            column = column._replace(is_named=column.is_named or bool(_within(table, wanted)))
-            # A short list such as rpc_ms, which is no table of its own, may describe one election.
+            _, column = _choose([table], _strip_table_name(table, wanted) or wanted)
+            column = column._replace(
+                is_named=column.is_named or bool(_strip_table_name(table, wanted))
+            )
+            # A short list such as rpc_ms that is not a table by itself may describe one election.
             is_likely = may_hold_elections(column.name, unit_suffices=len(tables) > 1)
             is_time = column.is_named or (is_likely and not wanted.column)
-            if is_time and table.rows[0].cell(column.at) != LIST and _separating(table):
-                found.append((table, column))
-    if not found:
+            if is_time and table.rows[0].cell(column.at) != LIST and _separating_keys(table):
+                candidates.append((table, column))
+    if not candidates:
         return None
     if wanted.per is None:
         problem = "has a list of times in each record"
-        remedy = f"use --per {_separating(found[0][0])} to separate the lists"
+        remedy = f"use --per {_separating_keys(candidates[0][0])} to separate the lists"
         if tables[1:]:
-            offered = [table.name for table in tables if not is_plain_rate(table.name)]
+            offered = [table.name for table in tables if not is_definite_rate(table.name)]
             remedy += f", or choose one with --column: {listed(offered)}"
         raise file.fail(f"{problem}; {remedy}")
-    return _only(found, wanted)
+    return _single_choice(candidates, wanted)
 
 
 def add_outer_cells(table: TextTable, rows: Sequence[Row]) -> list[str]:
@@ -91,7 +93,7 @@ def _outer_keys(table: TextTable) -> list[str]:
     return [key for key in keys if not _SUMMARY.search(key)]
 
 
-def _separating(table: TextTable) -> str:
+def _separating_keys(table: TextTable) -> str:
     """Return a value of --per that separates the joined lists, or "" if their records are alike."""
     keys: list[str] = []
     groups = 1
@@ -104,21 +106,21 @@ def _separating(table: TextTable) -> str:
     return quoted(",".join(keys)) if keys else ""
 
 
-def _within(table: TextTable, wanted: Wanted) -> Wanted | None:
+def _strip_table_name(table: TextTable, wanted: Wanted) -> Wanted | None:
     """Remove the table's name from --column. Return None if the option does not name the table."""
     if wanted.column and f"{wanted.column}.".lower().startswith(f"{table.name}.".lower()):
         return wanted._replace(column=wanted.column[len(table.name) + 1 :] or None)
     return None
 
 
-def _only(
+def _single_choice(
     columns: Sequence[tuple[TextTable, ChosenColumn]], wanted: Wanted
 ) -> tuple[TextTable, ChosenColumn]:
     columns = [(table, column) for table, column in columns if column.is_named] or columns
     columns = [pair for pair in columns if not may_be_time(pair[1].name)] or columns
     if len(columns) > 1:
-        some = listed(table.name for table, _ in columns)
-        problem = f"has several tables; choose one with {wanted.option('column')}: {some}"
+        choices = listed(table.name for table, _ in columns)
+        problem = f"has several tables; choose one with {wanted.option('column')}: {choices}"
         raise columns[0][0].file.fail(problem)
     return columns[0]
 
@@ -126,16 +128,18 @@ def _only(
 def _choose(tables: Sequence[TextTable], wanted: Wanted) -> tuple[TextTable, ChosenColumn]:
     names = [table.name for table in tables]
     for table in tables if tables[1:] else ():
-        if within := _within(table, wanted):
+        if within := _strip_table_name(table, wanted):
             tables = [table]
             wanted = within
             break
     is_selected = len(tables) < len(names)
     timed = [table for table in tables if tables[1:] and has_times(table)]
-    table, column = _only(_candidates(tables, timed, wanted, is_selected=is_selected), wanted)
+    table, column = _single_choice(
+        _candidates(tables, timed, wanted, is_selected=is_selected), wanted
+    )
     if not wanted.column:
-        _warn_if_doubtful(table, column, timed, wanted)
-    if table.file.counts != "item":
+        _warn_if_ambiguous(table, column, timed, wanted)
+    if not table.file.is_json:
         table.left_out["table"] += [name for name in names if name != table.name]
     if table.name and table.name != column.name:
         table.notes.insert(0, f"used the table named {table.name}")
@@ -147,17 +151,17 @@ def _candidates(
 ) -> list[tuple[TextTable, ChosenColumn]]:
     """Return each table that may hold the samples, with its column.
 
-    `timed` lists the tables that seem to hold times. A table does not win merely because the column
-    of a likelier table is ambiguous.
+    `timed` lists the tables that seem to hold times. If a more likely table has no clear column,
+    its error is raised instead of falling back on another table.
     """
-    rivals: list[tuple[TextTable, InputError]] = []
+    failed_tables: list[tuple[TextTable, InputError]] = []
 
-    def column_of(table: TextTable) -> ChosenColumn:
+    def checked_column(table: TextTable) -> ChosenColumn:
         try:
             column = find_column(table, wanted)
         except InputError as error:
             if any(table is other for other in timed):
-                rivals.append((table, error))
+                failed_tables.append((table, error))
             raise
         is_chosen = is_selected or (wanted.column and column.is_named)
         if not is_chosen and _is_range(table, column, timed):
@@ -169,17 +173,17 @@ def _candidates(
             )
         return column
 
-    found = readable(tables, column_of)
-    if rivals:
-        rival, error = max(rivals, key=lambda pair: len(pair[0].rows))
-        if all(_is_less_likely(table, column, rival) for table, column in found):
+    candidates = read_each_table(tables, checked_column)
+    if failed_tables:
+        alternative, error = max(failed_tables, key=lambda pair: len(pair[0].rows))
+        if all(_is_less_likely(table, column, alternative) for table, column in candidates):
             raise error
-    return found
+    return candidates
 
 
 def _is_range(table: TextTable, column: ChosenColumn, timed: Sequence[TextTable]) -> bool:
     """Return whether a short JSON list is a setting, such as election_timeout_ms = [150, 300]."""
-    if table.file.counts != "item" or not table.name or len(table.rows) > 2:
+    if not table.file.is_json or not table.name or len(table.rows) > 2:
         return False
     if column.name not in ELECTIONS:
         return is_setting(table, column)
@@ -194,20 +198,20 @@ def _may_be_timeouts(table: TextTable) -> bool:
     return table.name.endswith("election_ms") and len(table.rows) <= 2
 
 
-def _is_less_likely(table: TextTable, column: ChosenColumn, rival: TextTable) -> bool:
+def _is_less_likely(table: TextTable, column: ChosenColumn, alternative: TextTable) -> bool:
     if column.is_named:
         return False
     if is_setting(table, column):
         return True
-    if len(table.rows) > len(rival.rows) or _is_convincing(table, column):
+    if len(table.rows) > len(alternative.rows) or _is_convincing(table, column):
         return False
-    if _TRIALS.search(rival.name) or not may_hold_elections(column.name):
+    if _TRIALS.search(alternative.name) or not may_hold_elections(column.name):
         return True
     return _seems_configured(table, column)
 
 
 def _is_convincing(table: TextTable, column: ChosenColumn) -> bool:
-    """Return whether the name and the length of a column suffice to take it for measured times."""
+    """Return whether the name and the length of a column show that it holds measured times."""
     if column.is_named:
         return not _may_be_timeouts(table)
     size = len(table.rows)
@@ -244,7 +248,7 @@ def _warn_of_omission(table: TextTable, wanted: Wanted) -> None:
     warnings.warn(f"warning: {table.file.name}: {problem}; {remedy}", Notice, 2)
 
 
-def _warn_if_doubtful(
+def _warn_if_ambiguous(
     table: TextTable, column: ChosenColumn, timed: Sequence[TextTable], wanted: Wanted
 ) -> None:
     largest = max(timed, key=lambda other: len(other.rows), default=table)

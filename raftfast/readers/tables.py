@@ -29,7 +29,7 @@ _NUMBER_HEADING = re.compile(r"#\s*[,;\t|]\s*\w")
 _MARKDOWN_RULE = re.compile(r"[\s|:+-]+")
 _EMPHASIS = re.compile(r"(\*\*|__|`)(.*)\1")
 _SETTING = re.compile(r"[^\W\d][^\d:=,;|\t]{0,60}[:=] *\d[^ ,;|\t]*(?: \w+)?[\s,;]*")
-"""Matches a line such as "timeout: 1000". Above the times, it is no failed election."""
+"""Matches a line such as "timeout: 1000". Above the times, it is not a failed election."""
 _CELL_LINES_MAX = _SETTINGS_MAX = 20
 _WIDE = {0xFF00 + code: 0x20 + code for code in range(1, 0x5F)} | {0x200B: None}
 """A translation table that converts full-width characters to ASCII and removes zero-width
@@ -82,7 +82,7 @@ class TextTable:
         left_out: The labels of unused parts, for the `Reading` of the file.
         fields: The other fields of a JSON document, each as "key: value".
         strays: The rows that were left out, although they are not summaries.
-        doubts: The warnings to give if the table is used.
+        ambiguities: The warnings to issue if the table is used.
         is_hidden: Whether the table is a hidden sheet.
         document: The JSON document that contains the table.
         unselected: The rows of other groups, which still show how the file writes its numbers.
@@ -98,7 +98,7 @@ class TextTable:
     left_out: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
     fields: list[str] = field(default_factory=list)
     strays: list[str] = field(default_factory=list)
-    doubts: list[str] = field(default_factory=list)
+    ambiguities: list[str] = field(default_factory=list)
     is_hidden: bool = False
     document: object = None
     outer: list[dict[str, str]] = field(default_factory=list)
@@ -116,14 +116,16 @@ class TextTable:
         )
         return [*self.titles, *self.comments, *filter(_STATES_UNIT.search, below)]
 
-    def doubt(self, problem: str, is_confirmed: bool = False, line: int | None = None) -> None:
-        """Raise InputError if the data confirm a doubt, and otherwise keep it for `warn`."""
+    def report_ambiguity(
+        self, problem: str, is_confirmed: bool = False, line: int | None = None
+    ) -> None:
+        """Raise InputError if the data confirm the problem, and otherwise keep it for `warn`."""
         if is_confirmed:
             raise self.file.fail(problem, line)
-        self.doubts.append(problem)
+        self.ambiguities.append(problem)
 
     def warn(self) -> None:
-        for problem in self.doubts:
+        for problem in self.ambiguities:
             warnings.warn(f"warning: {self.file.name}: {for_caller(problem)}", Notice, 2)
 
     def take_titles(self, count: int) -> None:
@@ -217,7 +219,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     table = TextTable(file, [])
     lines: list[tuple[int, str]] = []
     separators = _SEPARATORS
-    for number, line in enumerate(_unboxed(file), 1):
+    for number, line in enumerate(_normalised_lines(file), 1):
         if not lines and (match := _SEPARATOR_LINE.fullmatch(line.strip())):
             separators = match[1] if match[1] not in '"\r\n' else separators
             continue
@@ -226,7 +228,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
             table.left_out["comment"].append(comment)
             table.comments += [] if lines else [comment]
             line = line[:start]  # noqa: PLW2901
-        if line.strip() and not _is_rule(line):
+        if line.strip() and not _is_markdown_line(line):
             lines.append((number, line))
     if not lines:
         raise file.fail("has comments but no numbers")
@@ -238,7 +240,7 @@ def split_table(file: TextFile, *, spaces: bool) -> TextTable:
     marks = _SEPARATORS + (" " if spaces else "")
     file.check_cells(max(sum(line.count(mark) for _, line in lines) for mark in marks))
     cells = _split([line for _, line in lines], separators, spaces)
-    table.rows = [Row(lines[i][0], list(map(plain, row))) for i, row in cells]
+    table.rows = [Row(lines[i][0], list(map(clean_cell, row))) for i, row in cells]
     _keep_missing_values(table.rows)
     return table.trim()
 
@@ -262,7 +264,7 @@ def _keep_missing_values(rows: Sequence[Row]) -> None:
             row.cells[0] = row.cells[0] or "-"
 
 
-def _unboxed(file: TextFile) -> Sequence[str]:
+def _normalised_lines(file: TextFile) -> Sequence[str]:
     """Return the lines with box-drawing characters replaced, or one line per item of a list."""
     text = "\n".join(file.lines)
     if text.lstrip().startswith("[") and not re.search(r"[^\s,\[\]]", _LIST.sub("", text)):
@@ -274,7 +276,7 @@ def _unboxed(file: TextFile) -> Sequence[str]:
     return text.translate(_BOX).split("\n") if any(map(text.__contains__, "│┃║")) else file.lines
 
 
-def _is_rule(line: str) -> bool:
+def _is_markdown_line(line: str) -> bool:
     """Return whether a line is a Markdown code fence or the rule below a header row."""
     return line.startswith("```") or ("--" in line and _MARKDOWN_RULE.fullmatch(line) is not None)
 
@@ -288,14 +290,14 @@ def _split(texts: list[str], separators: str, spaces: bool) -> _Lines:
     for separator in separators:
         if separator in unquoted:
             split = _cells(texts, separator)
-            if (share := _share_of_table(split, separator)) > best:
-                best = share
+            if (fraction := _regular_fraction(split, separator)) > best:
+                best = fraction
                 chosen = separator
                 cells = split
     if not chosen or (chosen == "," and _has_decimal_commas(texts)):
         words = [(i, _words(text)) for i, text in enumerate(texts)]
-        share = _share_of_table(words, " ")
-        if share and share >= best and (spaces or _are_columns(texts, words)):
+        fraction = _regular_fraction(words, " ")
+        if fraction and fraction >= best and (spaces or _are_columns(texts, words)):
             return words
     # Strip trailing separators, which a spreadsheet adds even to a single column.
     return cells if chosen else [(i, [text.rstrip(",;\t")]) for i, text in enumerate(texts)]
@@ -318,7 +320,7 @@ def _are_columns(texts: Sequence[str], words: _Lines) -> bool:
     wide = [row for row in rows if len(row) > 1]
     if 2 * len(wide) <= len(rows) or len(texts) < 2:
         return False
-    if not all(is_number(plain(" ".join(row))) for row in wide):
+    if not all(is_number(clean_cell(" ".join(row))) for row in wide):
         return True
     # A single heading, or a number below 1000, suggests that there is only one column.
     above = [row for _, row in words[: len(words) - len(rows)]]
@@ -360,8 +362,8 @@ def _cells(texts: list[str], separator: str) -> _Lines:
     return cells
 
 
-def _share_of_table(lines: _Lines, separator: str) -> float:
-    """Return the share of lines with the most common number of cells, or 0 if there is no table."""
+def _regular_fraction(lines: _Lines, separator: str) -> float:
+    """Return the fraction of lines with the most common width, or 0 if there is no table."""
     cells = [row for _, row in lines]
     titles = 0
     for row in cells:
@@ -390,7 +392,7 @@ def _has_decimal_commas(texts: list[str]) -> bool:
     return not any(re.search(r"(?<!\d),|,(?!\d)", text) for text in texts)
 
 
-def plain(cell: str) -> str:
+def clean_cell(cell: str) -> str:
     """Return a cell without quotes, emphasis or unusual spaces."""
     if cell.isascii() and cell.replace(".", "").isalnum():
         return cell

@@ -25,16 +25,23 @@ class TextFile:
         name: The path of the file.
         origin: The option or key that named the file.
         lines: The lines of the file, or an empty tuple if they are not loaded.
-        counts: The word that error messages put before a position, such as "line" or "item".
+        position_noun: The word that error messages put before a position, such as "line".
+        is_json: Whether the file's tables come from a JSON document.
     """
 
     name: str
     origin: Origin
     lines: tuple[str, ...] = ()
-    counts: str = "line"
+    position_noun: str = "line"
+    is_json: bool = False
+
+    @property
+    def is_text_table(self) -> bool:
+        """Whether the file's tables come from lines of text, rather than JSON or a workbook."""
+        return bool(self.lines)
 
     def fail(self, problem: str, line: int | None = None) -> InputError:
-        at = "" if line is None else f" {self.counts} {line}"
+        at = "" if line is None else f" {self.position_noun} {line}"
         return self.origin.error(f"{self.name}{at}: {problem}")
 
     def check_lines(self) -> None:

@@ -1,4 +1,4 @@
-"""Scans the XML of a workbook for what python-calamine does not tell, or tells too late.
+"""Scans the XML of a workbook for details that python-calamine omits or reports too late.
 
 The library allocates every cell up to the last value before it reports a sheet's size. It also
 returns error cells as empty cells, and ignores units in number formats.
@@ -17,8 +17,8 @@ from .cells import is_unit
 from .text_files import MIB_MAX, TextFile
 
 Marks = dict[str, dict[tuple[int, int], str]]
-"""By sheet, and by row and column from 0: a cell's error, such as #N/A, or the unit that it
-shows."""
+"""Each cell's error, such as #N/A, or its displayed unit. The keys are the sheet name, and then the
+row and the column, counted from 0."""
 
 _REFERENCE = re.compile(r"([A-Z]{1,3})(\d{1,9})")
 _Attributes = Mapping[str, str]
@@ -28,9 +28,9 @@ def scan(file: TextFile, archive: zipfile.ZipFile) -> Marks:
     """Return the marks of an .xlsx or .ods file. Raises InputError if it has too many cells."""
     scanner = _Scanner(file, archive)
     if "content.xml" in archive.namelist():
-        scanner.open_document()
+        scanner.scan_open_document()
     elif "xl/workbook.xml" in archive.namelist():
-        scanner.excel()
+        scanner.scan_excel()
     return scanner.marks
 
 
@@ -47,90 +47,98 @@ class _Scanner:
         self.last = (-1, -1)
         self.earlier_cells = self.characters = 0
 
-    def excel(self) -> None:
+    def scan_excel(self) -> None:
         targets: dict[str, str] = {}
         sheets: dict[str, str] = {}
         formats: dict[str, str] = {}
         styles: list[str] = []
         lengths: list[int] = []
 
-        def about(tag: str, given: _Attributes, text: str) -> None:
+        def read_metadata(tag: str, attributes: _Attributes, text: str) -> None:
             if tag == "Relationship":
-                targets[given["Id"]] = posixpath.normpath(posixpath.join("/xl", given["Target"]))
+                targets[attributes["Id"]] = posixpath.normpath(
+                    posixpath.join("/xl", attributes["Target"])
+                )
             elif tag == "sheet":
-                sheets[given["name"]] = targets.get(given["id"], "")
+                sheets[attributes["name"]] = targets.get(attributes["id"], "")
             elif tag == "numFmt":
-                literals = re.findall(r'"([^"]*)"|\\(.)', given["formatCode"].partition(";")[0])
-                formats[given["numFmtId"]] = "".join(map("".join, literals)).strip()
+                literals = re.findall(
+                    r'"([^"]*)"|\\(.)', attributes["formatCode"].partition(";")[0]
+                )
+                formats[attributes["numFmtId"]] = "".join(map("".join, literals)).strip()
             elif tag == "cellStyleXfs":
                 styles.clear()
             elif tag == "xf":
-                styles.append(formats.get(given.get("numFmtId", ""), ""))
+                styles.append(formats.get(attributes.get("numFmtId", ""), ""))
             elif tag == "si":
                 lengths.append(len(text))
 
-        def begin(tag: str, given: _Attributes) -> None:
+        def begin(tag: str, attributes: _Attributes) -> None:
             if tag == "row":
-                self.row = int(given.get("r", self.row + 2)) - 1
+                self.row = int(attributes.get("r", self.row + 2)) - 1
                 self.column = -1
-            elif tag == "c" and (match := _REFERENCE.fullmatch(given.get("r", "").upper())):
+            elif tag == "c" and (match := _REFERENCE.fullmatch(attributes.get("r", "").upper())):
                 letters = enumerate(reversed(match[1]))
                 self.column = sum((ord(letter) - 64) * 26**i for i, letter in letters) - 1
                 self.row = int(match[2]) - 1
             elif tag == "c":
                 self.column += 1
 
-        def cell(tag: str, given: _Attributes, text: str) -> None:
-            if tag == "c" and (text or given.get("t") in ("str", "inlineStr", "e")):
-                style = int(given.get("s", 0))
-                kind = given.get("t")
+        def read_cell(tag: str, attributes: _Attributes, text: str) -> None:
+            if tag == "c" and (text or attributes.get("t") in ("str", "inlineStr", "e")):
+                style = int(attributes.get("s", 0))
+                kind = attributes.get("t")
                 unit = styles[style] if style < len(styles) and kind in (None, "n") else ""
                 error = text[text.rfind("#") :].strip() if kind == "e" else ""
                 size = lengths[int(text)] if kind == "s" else len(text)
                 self._add(1, 1, size, error or (unit if is_unit(unit) else ""))
 
         for part in ("_rels/workbook.xml.rels", "workbook.xml", "styles.xml", "sharedStrings.xml"):
-            self._parse(f"xl/{part}", about, "si")
+            self._parse(f"xl/{part}", read_metadata, "si")
         for name, target in sheets.items():
             self._begin_sheet(name, row=-1)
-            self._parse(target.lstrip("/"), cell, "c", begin)
+            self._parse(target.lstrip("/"), read_cell, "c", begin)
 
-    def open_document(self) -> None:
+    def scan_open_document(self) -> None:
         units: dict[str, str] = {}
         defaults: list[tuple[int, str]] = []
         rows = 1
 
-        def begin(tag: str, given: _Attributes) -> None:
+        def begin(tag: str, attributes: _Attributes) -> None:
             nonlocal rows
             if tag == "table":
-                self._begin_sheet(given.get("name", ""), row=0)
+                self._begin_sheet(attributes.get("name", ""), row=0)
                 self.first = (0, 0)
                 defaults.clear()
             elif tag == "table-row":
                 self.column = 0
-                rows = int(given.get("number-rows-repeated", 1))
+                rows = int(attributes.get("number-rows-repeated", 1))
 
-        def end(tag: str, given: _Attributes, text: str) -> None:
-            columns = int(given.get("number-columns-repeated", 1))
+        def end(tag: str, attributes: _Attributes, text: str) -> None:
+            columns = int(attributes.get("number-columns-repeated", 1))
             if tag == "number-style" and is_unit(text.strip()):
-                units[given["name"]] = text.strip()
-            elif tag == "style" and given.get("data-style-name") in units:
-                units[given["name"]] = units[given["data-style-name"]]
+                units[attributes["name"]] = text.strip()
+            elif tag == "style" and attributes.get("data-style-name") in units:
+                units[attributes["name"]] = units[attributes["data-style-name"]]
             elif tag == "table-column" and len(defaults) < 100:
                 last = columns + (defaults[-1][0] if defaults else 0)
-                defaults.append((last, given.get("default-cell-style-name", "")))
+                defaults.append((last, attributes.get("default-cell-style-name", "")))
             elif tag == "table-row":
                 self.row += rows
             elif tag in ("table-cell", "covered-table-cell"):
-                if text or {"value-type", "formula", "value"} & given.keys():
+                if text or {"value-type", "formula", "value"} & attributes.keys():
                     usual = next((default for last, default in defaults if self.column < last), "")
-                    unit = units.get(given.get("style-name", usual), "") if "value" in given else ""
-                    is_error = given.get("value-type") == "error"
-                    size = len(text) + len(given.get("string-value", ""))
+                    unit = (
+                        units.get(attributes.get("style-name", usual), "")
+                        if "value" in attributes
+                        else ""
+                    )
+                    is_error = attributes.get("value-type") == "error"
+                    size = len(text) + len(attributes.get("string-value", ""))
                     self._add(rows, columns, size, f"#{text.lstrip('#')}" if is_error else unit)
                 self.column += columns
             elif tag == "s":
-                self._add_characters(int(given.get("c", 1)))
+                self._add_characters(int(attributes.get("c", 1)))
 
         for part in ("styles.xml", "content.xml"):
             self._parse(part, end, "table-cell number-style", begin)
@@ -147,7 +155,7 @@ class _Scanner:
         return height * width
 
     def _add(self, rows: int, columns: int, characters: int, mark: str) -> None:
-        """Count a block of equal cells that begins at the current place."""
+        """Count a block of equal cells that begins at the current position."""
         top, left = self.first
         bottom, right = self.last
         self.first = min(top, self.row), min(left, self.column)
@@ -168,7 +176,7 @@ class _Scanner:
         part: str,
         end: Callable[[str, _Attributes, str], None],
         with_text: str,
-        begin: Callable[[str, _Attributes], None] = lambda tag, given: None,
+        begin: Callable[[str, _Attributes], None] = lambda tag, attributes: None,
     ) -> None:
         """Call `begin` and `end` for each element of a part, without prefixes in the names.
 
@@ -180,18 +188,18 @@ class _Scanner:
         texts: list[str] = []
         collecting = with_text.split()
 
-        def start(name: str, attributes: _Attributes) -> None:
-            given = {key.rpartition(":")[2]: value for key, value in attributes.items()}
-            opened.append((name.rpartition(":")[2], given))
+        def start(name: str, prefixed: _Attributes) -> None:
+            attributes = {key.rpartition(":")[2]: value for key, value in prefixed.items()}
+            opened.append((name.rpartition(":")[2], attributes))
             if opened[-1][0] in collecting:
                 texts.clear()
             begin(*opened[-1])
 
         def close(_: str) -> None:
-            tag, given = opened.pop()
-            end(tag, given, "".join(texts).strip() if tag in collecting else "")
+            tag, attributes = opened.pop()
+            end(tag, attributes, "".join(texts).strip() if tag in collecting else "")
 
-        def refuse(*_: object) -> None:
+        def reject_entity(*_: object) -> None:
             raise ValueError("entities could expand without limit")
 
         parser = expat.ParserCreate()
@@ -199,6 +207,6 @@ class _Scanner:
         parser.StartElementHandler = start
         parser.EndElementHandler = close
         parser.CharacterDataHandler = texts.append
-        parser.EntityDeclHandler = refuse
+        parser.EntityDeclHandler = reject_entity
         with self.archive.open(self.parts[part.lower()]) as stream:
             parser.ParseFile(stream)

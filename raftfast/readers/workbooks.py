@@ -14,7 +14,7 @@ from .._util import extras
 from .._util.outputs import check_input
 from ..errors import InputError
 from .cells import has_unit, is_number
-from .json_tables import cell_of
+from .json_tables import to_cell
 from .tables import Row, TextTable
 from .text_files import MIB_MAX, TextFile, first_bytes
 from .workbook_xml import Marks, scan
@@ -61,7 +61,7 @@ def sheets(file: TextFile) -> list[TextTable]:
                     cells[column - left] += f" {mark}"
         rows = [Row(number, cells) for number, cells in enumerate(grid, top + 1)]
         if any(row.filled for row in rows):
-            place = replace(file, counts=f"sheet {name}, row")
+            place = replace(file, position_noun=f"sheet {name}, row")
             tables.append(TextTable(place, rows, name, is_hidden=name in hidden).trim())
     if not tables:
         raise file.fail("is empty")
@@ -100,5 +100,5 @@ def _text(value: Any) -> str:
         if value > datetime.timedelta(hours=1):
             return f"at {value}"  # A time of day must not be read as a duration.
     if isinstance(value, datetime.timedelta):
-        return f"{cell_of(value.total_seconds())} s"
-    return cell_of(value)
+        return f"{to_cell(value.total_seconds())} s"
+    return to_cell(value)

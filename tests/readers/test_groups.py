@@ -48,7 +48,7 @@ def test_rows_are_grouped_by_headings_and_by_numbers(tmp_path):
 def test_times_that_clearly_vary_with_a_setting_are_refused(tmp_path, heading, labels, is_refused):
     rows = [f"{x},{(200 if x == 'p' else 900) + i * i}" for i, x in enumerate(labels)]
     if is_refused:
-        with pytest.raises(InputError, match="seems to mix 2 settings"):
+        with pytest.raises(InputError, match="seems to mix 2 configurations"):
             read(tmp_path, f"{heading},failover_ms", *rows)
     else:
         assert len(read(tmp_path, f"{heading},failover_ms", *rows)[""].times_ms) == len(rows)
@@ -125,9 +125,9 @@ def test_records_with_lists_of_times_are_groups(tmp_path, layout, size):
         assert [groups[f"nodes={n}"].times_ms for n in times_ms] == [*times_ms.values()]
 
 
-@pytest.mark.parametrize(("own", "other"), [("took_ms", "samples"), ("value", "rpc_ms")])
-def test_a_record_with_its_own_time_is_one_election(tmp_path, own, other):
-    lines = [json.dumps({"n": n, own: 99 * n, other: [30, 50]}) for n in (3, 5)]
+@pytest.mark.parametrize(("time_key", "other"), [("took_ms", "samples"), ("value", "rpc_ms")])
+def test_a_record_with_its_own_time_is_one_election(tmp_path, time_key, other):
+    lines = [json.dumps({"n": n, time_key: 99 * n, other: [30, 50]}) for n in (3, 5)]
     assert read(tmp_path, *lines, per="n")["n=3"].times_ms == [297]
     assert read(tmp_path, *lines, per="n", column=other)["n=3"].times_ms == [30, 50]
 

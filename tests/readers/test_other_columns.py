@@ -90,7 +90,7 @@ def test_a_sorted_list_is_read_as_individual_times(tmp_path, form):
         (rows("# in s\nfailover", "{ms}"), "implausible; name the unit"),
         (rows("run,failover", "{i},{ms}000"), "implausible; name the unit"),
         (rows("failover_ms", "{ms}", [*TIMES, 0]), "line 10: an election cannot take 0 ms"),
-        (json.dumps({"outage": 6, "series": TIMES}), "nothing names series as times"),
+        (json.dumps({"outage": 6, "series": TIMES}), "the name series does not suggest times"),
         (json.dumps({"throughput": TIMES}), "throughput is a rate"),
         (rows("failover_ms,election_ms", "{ms},{rest}"), "choose failover_ms or election_ms"),
         (json.dumps({"mean_ms": 1200, "nodes": 3}), "is a summary"),

@@ -1,4 +1,4 @@
-"""Which rows are failed elections, which doubts only warn, and what --failed-if changes."""
+"""Which rows are failed elections, which ambiguities only warn, and what --failed-if changes."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ def test_a_column_that_describes_the_experiment_is_no_outcome(column):
         "status,ok,timeout_then_ok",
     ],
 )
-def test_a_doubt_about_ordinary_times_is_a_warning(column):
+def test_an_ambiguity_with_ordinary_times_is_a_warning(column):
     with pytest.warns(Notice, match="--failed-if none"):
         assert read(table(*column.split(","))) == TIMES
     assert read(table(*column.split(",")), failed_if="none") == TIMES
@@ -177,7 +177,7 @@ def test_commands_take_the_rule_and_the_baseline_remembers_it(tmp_path):
         "check --measured b.csv --save b.json",
     ):
         done = command(*line.split(), "--failed-if", "x=a", cwd=tmp_path)
-        assert "the rule x=a marks 6 as failed" in done.stderr
+        assert "--failed-if x=a marks 6 as failed" in done.stderr
     raftfast.check(measured="a.csv", save="a.json", failed_if="x!=a")
     assert raftfast.check(measured="a.csv", against="a.json", save="a.json")
     assert command("check", "--measured=b.csv", "--against=a.json", cwd=tmp_path).returncode == 3

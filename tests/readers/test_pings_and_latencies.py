@@ -114,7 +114,7 @@ def matrix(folder: Path, text: str, *, round_trip: bool = False) -> tuple[tuple[
         (MACOS, (14.202, 15.744, 13), 3 / 5),
         (BSD_IPV6, (166.345,), 1 / 2),
         (BUSYBOX, (12.345, 11.115), 2 / 3),
-        # A time below one millisecond counts as half of one; a router's reply is no answer.
+        # A time below one millisecond counts as half of one; a router's reply does not count.
         (WINDOWS + WINDOWS_SUMMARY, (14, 0.5), 2 / 4),
         (WINDOWS + WINDOWS_SUMMARY.replace("Received = 3", "Received = 2"), (14, 0.5), 2 / 4),
         (WINDOWS, (14, 0.5), 2 / 4),
@@ -301,8 +301,8 @@ def test_ping_with_and_without_a_summary_agree(
     ("text", "says"),
     [
         ("hello\n", "has no ping replies; must have lines such as '64 bytes from"),
-        ("no answer yet for icmp_seq=1\nno answer yet for icmp_seq=2\n", "none of its 2 pings"),
-        ("Request timed out.\n" * 3, "none of its 3 pings"),
+        ("no answer yet for icmp_seq=1\nno answer yet for icmp_seq=2\n", "2 pings but no replies"),
+        ("Request timed out.\n" * 3, "3 pings but no replies"),
         (LINUX_SUMMARY, "has a summary but no replies (ping -q?)"),
         (
             "64 bytes from a: icmp_seq=1 time=1 ms\n1 packets transmitted, 0 received\n",
@@ -430,7 +430,7 @@ def test_a_matrix_is_read_exactly(
         ("0,1,2\n3,0,4\n", "must have as many rows as columns, not 2 x 3"),
         (",a,b,c\na,0,1,2\nb,3,0,4\n", "not 2 x 3"),
         ("1\n2\n3\n", "not 3 x 1"),
-        ("0,1,2\n\n3,0\n4,5,0\n", "data line 3: has 2 entries, but the first row has 3"),
+        ("0,1,2\n\n3,0\n4,5,0\n", "data line 3: has 2 cells, but the first row has 3"),
         (",a,b\na,0,\nb,2,0\n", "data line 2: row 1 (a), column 2 (b): the latency is missing"),
         ("a;b\n0;-\n2;0\n", "data line 2: row 1 (a), column 2 (b): the latency is missing"),
         ("0 1\nnan 0\n", "data line 2: row 2, column 1: the latency is missing"),

@@ -1,7 +1,7 @@
 """Applies thresholds to the output of benchmark tools.
 
-Folders are judged run by run. The rounds of single files may be elections, so they are tested like
-measured elections, except for the limits that no test can decide.
+Folders are evaluated run by run. The rounds in a single file may be elections, so they are tested
+like measured elections, except for thresholds to which no statistical test applies.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from ..comparisons.benchmark_runs import (
     MINIMUM,
     are_runs,
     are_single_means,
+    available_statistics_message,
     fails_more_often,
     failure_rate,
     finite,
     has_single_value,
-    only_known,
     run_metrics,
 )
 from ..comparisons.elections import CENSORED, Elections, applies_to
@@ -42,135 +42,160 @@ from .thresholds import (
     limits_slowdown,
 )
 
-CALIBRATION = "the runs differ in their iterations, so the timer may hide or explain a change"
+_TIMER_OVERHEAD = (
+    "the runs differ in their iterations, so timer overhead may hide or explain a change"
+)
 NO_BASELINE = "there is no baseline"
-_ONE_ROUND = "a single round may double by chance, so only a limit that you set applies"
+_ONE_ROUND = "a single round may double by chance, so only a threshold that you set applies"
 
 
-def check_benchmark(name: str, own: ByMetric, sides: Sequence[Elections]) -> list[CheckResult]:
+def check_benchmark(
+    name: str, configured: ByMetric, sides: Sequence[Elections]
+) -> list[CheckResult]:
     """Return a result for each threshold. The baseline, if there is one, is the first side."""
-    given = [limit for limit in chain(*own.values()) if applies_to(limit.metric, sides[-1])]
+    applicable = [
+        threshold
+        for threshold in chain(*configured.values())
+        if applies_to(threshold.metric, sides[-1])
+    ]
     if are_runs(sides):
-        return [_of_runs(name, limit, sides) for limit in _for_folders(given, own, sides)]
-    return _check_single_files(name, given, own, sides)
+        return [
+            _check_runs(name, threshold, sides)
+            for threshold in _folder_thresholds(applicable, configured, sides)
+        ]
+    return _check_single_files(name, applicable, configured, sides)
 
 
-def _for_folders(
-    given: Sequence[Threshold], own: ByMetric, sides: Sequence[Elections]
+def _folder_thresholds(
+    applicable: Sequence[Threshold], configured: ByMetric, sides: Sequence[Elections]
 ) -> list[Threshold]:
-    known = run_metrics(sides)
-    limits = list(given)
-    is_replaced = any(limits_slowdown(limit) and limit.metric in known for limit in given)
-    if not is_replaced and own.get(known[0]) != ():
-        limits.insert(0, _slowdown_limit(known[0], TOLERANCE))
-    if CENSORED not in own and failure_rate(sides[-1]):
-        limits.append(Threshold(CENSORED, "<= +0", "change", None, 0.0))
-    return limits
+    available = run_metrics(sides)
+    thresholds = list(applicable)
+    is_replaced = any(
+        limits_slowdown(threshold) and threshold.metric in available for threshold in applicable
+    )
+    if not is_replaced and configured.get(available[0]) != ():
+        thresholds.insert(0, _slowdown_threshold(available[0], TOLERANCE))
+    if CENSORED not in configured and failure_rate(sides[-1]):
+        thresholds.append(Threshold(CENSORED, "<= +0", "change", None, 0.0))
+    return thresholds
 
 
-def _slowdown_limit(metric: str, tolerance: float) -> Threshold:
+def _slowdown_threshold(metric: str, tolerance: float) -> Threshold:
     return Threshold(metric, f"<= +{tolerance:.0%}", "ratio", None, tolerance)
 
 
 def _check_single_files(
-    name: str, given: Sequence[Threshold], own: ByMetric, sides: Sequence[Elections]
+    name: str, applicable: Sequence[Threshold], configured: ByMetric, sides: Sequence[Elections]
 ) -> list[CheckResult]:
-    untested = [limit for limit in given if _has_no_test(limit, sides)]
-    tested = [limit for limit in for_measured(own, *sides) if limit not in untested]
-    defaults = [limit for limit in tested if limit not in given and not is_rate(limit.metric)]
-    is_replaced = any(limits_slowdown(limit) for limit in untested)
+    untested = [threshold for threshold in applicable if _has_no_test(threshold, sides)]
+    tested = [
+        threshold for threshold in for_measured(configured, *sides) if threshold not in untested
+    ]
+    defaults = [
+        threshold
+        for threshold in tested
+        if threshold not in applicable and not is_rate(threshold.metric)
+    ]
+    is_replaced = any(limits_slowdown(threshold) for threshold in untested)
     has_single_means = are_single_means(sides)
     has_no_spread = all(has_single_value(side) for side in sides)
     if is_replaced or has_single_means or has_no_spread:
-        tested = [limit for limit in tested if limit not in defaults]
+        tested = [threshold for threshold in tested if threshold not in defaults]
 
-    results = evaluate_measured(name, tested, own, sides)
-    results += [_of_runs(name, limit, sides) for limit in untested]
-    if is_replaced or not any(limit.metric == MEAN for limit in defaults):
+    results = evaluate_measured(name, tested, configured, sides)
+    results += [_check_runs(name, threshold, sides) for threshold in untested]
+    if is_replaced or not any(threshold.metric == MEAN for threshold in defaults):
         return results
-    default = _slowdown_limit(MEAN, SINGLE_VALUE_TOLERANCE)
+    default = _slowdown_threshold(MEAN, SINGLE_VALUE_TOLERANCE)
     if has_single_means:
-        results.append(_of_runs(name, default, sides))
+        results.append(_check_runs(name, default, sides))
     elif has_no_spread:
         results.append(CheckResult(name, MEAN, default, UNCHECKED, words=_ONE_ROUND))
     return results
 
 
-def _has_no_test(limit: Threshold, sides: Sequence[Elections]) -> bool:
-    """Return whether a limit applies to the values of single files as they stand."""
-    compared = sides if limit.is_relative else sides[-1:]
-    if limit.metric == MINIMUM:
+def _has_no_test(threshold: Threshold, sides: Sequence[Elections]) -> bool:
+    """Return whether a threshold is compared directly with the files' values, without a test."""
+    compared = sides if threshold.is_relative else sides[-1:]
+    if threshold.metric == MINIMUM:
         return True
-    if limit.metric not in run_metrics(compared):
+    if threshold.metric not in run_metrics(compared):
         return False
     if any(map(has_single_value, compared)):
         return True
-    is_stated = any(side.method.is_summary for side in compared)
+    is_summary = any(side.method.is_summary for side in compared)
     are_means = all(side.are_means for side in compared)
     # A median of means cannot be compared with a median of single rounds, which may be random.
-    return limit.metric == MEDIAN and (is_stated or are_means)
+    return threshold.metric == MEDIAN and (is_summary or are_means)
 
 
-def _of_runs(name: str, limit: Threshold, sides: Sequence[Elections]) -> CheckResult:
+def _check_runs(name: str, threshold: Threshold, sides: Sequence[Elections]) -> CheckResult:
     old, new = sides[0], sides[-1]
-    result = CheckResult(name, limit.metric, limit, UNCHECKED, trials=len(new.runs), counted=RUNS)
-    if limit.is_relative and len(sides) < 2:
+    result = CheckResult(
+        name, threshold.metric, threshold, UNCHECKED, trials=len(new.runs), counted=RUNS
+    )
+    if threshold.is_relative and len(sides) < 2:
         return replace(result, words=NO_BASELINE, reason=Reason.NO_BASELINE)
-    if limit.metric == CENSORED:
-        return _of_failures(result, limit, old, new)
-    compared = sides if limit.is_relative else [new]
-    if limit.metric not in run_metrics(compared):
-        return replace(result, words=only_known(compared))
-    return _of_times(result, limit, judgements(limit, sides))
+    if threshold.metric == CENSORED:
+        return _check_failures(result, threshold, old, new)
+    compared = sides if threshold.is_relative else [new]
+    if threshold.metric not in run_metrics(compared):
+        return replace(result, words=available_statistics_message(compared))
+    return _check_times(result, threshold, judgements(threshold, sides))
 
 
-def judgements(limit: Threshold, sides: Sequence[Elections]) -> list[Judgement]:
-    """Judge each bound of a threshold on a time."""
-    old = sides[0].runs if limit.is_relative else ()
-    statistic = Metric.of(limit.metric).statistic
-    return [judge(old, sides[-1].runs, statistic, bound) for bound in limits_of(limit)]
+def judgements(threshold: Threshold, sides: Sequence[Elections]) -> list[Judgement]:
+    """Evaluate each bound of a threshold on a time metric."""
+    old = sides[0].runs if threshold.is_relative else ()
+    statistic = Metric.of(threshold.metric).statistic
+    return [judge(old, sides[-1].runs, statistic, bound) for bound in limits_of(threshold)]
 
 
-def _of_times(result: CheckResult, limit: Threshold, bounds: Sequence[Judgement]) -> CheckResult:
+def _check_times(
+    result: CheckResult, threshold: Threshold, bounds: Sequence[Judgement]
+) -> CheckResult:
     result = replace(result, value=finite(bounds[0].new.best))
-    if limit.is_relative:
+    if threshold.is_relative:
         result = replace(result, reference=finite(bounds[0].old.best))
         if result.reference is None:
             return replace(result, words="it failed in the baseline")
     if any(bound.is_breached for bound in bounds):
         return replace(result, status=BREACHED)
     if any(bound.depends_on_timer for bound in bounds):
-        return replace(result, status=UNDECIDED, words=CALIBRATION, reason=Reason.TIMER_OVERHEAD)
+        return replace(
+            result, status=UNDECIDED, words=_TIMER_OVERHEAD, reason=Reason.TIMER_OVERHEAD
+        )
     if any(bound.may_be_breached for bound in bounds):
         return replace(result, status=UNDECIDED)
     return replace(result, status=OK)
 
 
-def _of_failures(
-    result: CheckResult, limit: Threshold, old: Elections, new: Elections
+def _check_failures(
+    result: CheckResult, threshold: Threshold, old: Elections, new: Elections
 ) -> CheckResult:
-    reference = failure_rate(old) if limit.is_relative else None
+    reference = failure_rate(old) if threshold.is_relative else None
     rate = failure_rate(new)
     result = replace(result, reference=reference, value=rate)
-    low, high = limit.bounds(reference)
+    low, high = threshold.bounds(reference)
     change = rate - (reference or 0.0)
     meets_high = high is None or change <= high
     meets_low = low is None or change >= low
     if meets_high and meets_low:
         return replace(result, status=OK)
-    is_clear = reference is None or fails_more_often(new, old) or fails_more_often(old, new)
-    return replace(result, status=BREACHED if is_clear else UNDECIDED)
+    is_significant = reference is None or fails_more_often(new, old) or fails_more_often(old, new)
+    return replace(result, status=BREACHED if is_significant else UNDECIDED)
 
 
 def hides_doubling(results: Sequence[CheckResult], sides: Sequence[Elections]) -> bool:
-    """Return whether the baseline's runs vary so much that twice their best time would pass."""
+    """Return whether the baseline is so noisy that a doubling of its best time would pass."""
     hidden = []
     for result in results:
-        limit = result.threshold
-        if result.counted == RUNS and result.reference and limit and limits_slowdown(limit):
-            old = judgements(limit, sides)[0].old
-            margin = (limit.bounds(old.best)[1] or 0.0) / old.best
-            if margin >= 1:  # This limit allows a doubling, which then only needs to show.
+        threshold = result.threshold
+        if result.counted == RUNS and result.reference and threshold and limits_slowdown(threshold):
+            old = judgements(threshold, sides)[0].old
+            margin = (threshold.bounds(old.best)[1] or 0.0) / old.best
+            if margin >= 1:  # Doubling is allowed, so it only has to be detectable.
                 margin = 0.0
             doubled = old.moved(Limit(0.0, 2.0))
             hidden.append(not doubled.exceeds(old.moved(Limit(0.0, 1 + margin))))

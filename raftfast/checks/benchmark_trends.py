@@ -1,4 +1,4 @@
-"""Finds the steps and drifts of a benchmark of code, and judges its last version."""
+"""Finds the steps and drifts in a code benchmark, and gives a verdict on its last version."""
 
 from __future__ import annotations
 
@@ -34,15 +34,15 @@ _NEARBY = 3
 
 
 def run_trends(
-    name: str, sides: Sides, metrics: Sequence[str], limits: ByMetric
+    name: str, sides: Sides, metrics: Sequence[str], thresholds: ByMetric
 ) -> Iterator[Trend]:
-    """Follow the best run of each version. `metrics` defaults to those that have a limit."""
-    known = benchmark_runs.run_metrics(sides.values())
-    gated = [metric for metric in known if limits.get(metric)]
+    """Yield trends of each version's best run. `metrics` defaults to those with a threshold."""
+    available = benchmark_runs.run_metrics(sides.values())
+    gated = [metric for metric in available if thresholds.get(metric)]
     for metric in benchmark_runs.chosen_metrics(list(sides.values()), metrics or gated):
         if points := best_points(sides, metric):
             trend = Trend(name, metric, points, None, [], is_drift=False)
-            yield with_steps(trend, sides, limits)
+            yield with_steps(trend, sides, thresholds)
 
 
 def best_points(sides: Sides, metric: str) -> list[HistoryPoint]:
@@ -54,34 +54,34 @@ def best_points(sides: Sides, metric: str) -> list[HistoryPoint]:
     return points
 
 
-def slowdown_limits(limits: ByMetric, metric: str) -> list[Threshold]:
-    """Return the upper bounds on the change of a time that an unchanged benchmark meets."""
+def slowdown_thresholds(thresholds: ByMetric, metric: str) -> list[Threshold]:
+    """Return a metric's relative upper bounds, except those that require a speedup."""
     return [
-        replace(limit, low=None)
-        for limit in limits.get(metric, ())
-        if limits_slowdown(limit) and limit.allows_no_change
+        replace(threshold, low=None)
+        for threshold in thresholds.get(metric, ())
+        if limits_slowdown(threshold) and threshold.allows_no_change
     ]
 
 
-def with_steps(trend: Trend, sides: Sides, limits: ByMetric) -> Trend:
-    """Give a trend the steps, the outliers and the drift that its limit implies."""
-    search = _StepSearch(sides, trend.metric, slowdown_limits(limits, trend.metric))
+def with_steps(trend: Trend, sides: Sides, thresholds: ByMetric) -> Trend:
+    """Return the trend with the steps, outliers and drift that its threshold implies."""
+    search = _StepSearch(sides, trend.metric, slowdown_thresholds(thresholds, trend.metric))
     points = trend.course
-    lasting = search.without_outliers(points)
-    steps = search.steps(lasting)
+    kept = search.without_outliers(points)
+    steps = search.steps(kept)
     is_gradual = not steps and len(points) == len(sides)
     return replace(
         trend,
         steps=steps,
         is_drift=is_gradual and search.has_moved(points[0], points[-1]),
-        outliers=[point.version for point in points if point not in lasting],
-        limit=" and ".join(limit.text for limit in search.limits),
+        outliers=[point.version for point in points if point not in kept],
+        limit=" and ".join(threshold.text for threshold in search.limits),
     )
 
 
 @dataclass(frozen=True)
 class _StepSearch:
-    """Finds the places at which `check` would fail the versions on one side against the other."""
+    """Finds the points at which `check` would fail when comparing earlier and later versions."""
 
     sides: Sides
     metric: str
@@ -94,29 +94,30 @@ class _StepSearch:
         return self.change(old, new) in (SLOWER, FASTER)
 
     def jumps(self, old: HistoryPoint, new: HistoryPoint) -> bool:
-        """Return whether two values differ by more than the limit, whatever their noise."""
+        """Return whether two values differ by more than the threshold, ignoring their noise."""
         low, high = sorted([old.value, new.value])
-        margins = [limit.bounds(low)[1] or 0.0 for limit in self.limits]
+        margins = [threshold.bounds(low)[1] or 0.0 for threshold in self.limits]
         return high - low > min(margins, default=TOLERANCE * low)
 
     def without_outliers(self, points: Sequence[HistoryPoint]) -> list[HistoryPoint]:
-        """Leave out the versions of a single run that stand out between equal neighbours."""
-        lasting = list(points)
+        """Drop single-run versions that stand out between two similar neighbours."""
+        kept = list(points)
         singles = [point for point in points[1:-1] if len(self.sides[point.version].runs) == 1]
-        # Judge the slowest runs first, because a normal run between two slow runs stands out, too.
+        # Examine the slowest runs first, because a normal run between two slow runs stands out,
+        # too.
         for point in sorted(singles, key=lambda point: -point.value):
-            place = lasting.index(point)
-            before, after = lasting[place - 1], lasting[place + 1]
+            index = kept.index(point)
+            before, after = kept[index - 1], kept[index + 1]
             low, high = sorted([before.value, after.value])
             stands_out = self.jumps(before, point) or self.jumps(point, after)
             if stands_out and not low <= point.value <= high and not self.has_moved(before, after):
-                del lasting[place]
-        return lasting
+                del kept[index]
+        return kept
 
     def steps(self, points: Sequence[HistoryPoint]) -> list[HistoryStep]:
         """Return the jumps that a pair of nearby versions confirms.
 
-        The versions next to a jump do not suffice, because one slow run in them can hide it.
+        The two adjacent versions are not enough, because one slow run in either can hide the jump.
         """
         levels = [[points[0]]]
         for before, after in pairwise(points):
@@ -133,27 +134,27 @@ class _StepSearch:
         return steps
 
 
-def _change(old: Elections, new: Elections, metric: str, limits: Sequence[Threshold]) -> str:
-    """Return the verdict of the metric's limits, or of the default tolerance for runs."""
-    if not limits:
+def _change(old: Elections, new: Elections, metric: str, thresholds: Sequence[Threshold]) -> str:
+    """Return the verdict under the metric's thresholds, or under the default tolerance."""
+    if not thresholds:
         return benchmark_runs.change_of(old, new, metric).verdict
-    forward = _statuses(limits, old, new)
+    forward = _statuses(thresholds, old, new)
     if BREACHED in forward:
         return SLOWER
-    backward = _statuses(limits, new, old)
+    backward = _statuses(thresholds, new, old)
     if BREACHED in backward:
         return FASTER
     return SAME if forward | backward == {OK} else UNDECIDED
 
 
-def _statuses(limits: Sequence[Threshold], old: Elections, new: Elections) -> set[str]:
-    results = check_benchmark("", {limits[0].metric: tuple(limits)}, [old, new])
+def _statuses(thresholds: Sequence[Threshold], old: Elections, new: Elections) -> set[str]:
+    results = check_benchmark("", {thresholds[0].metric: tuple(thresholds)}, [old, new])
     settled = AlarmBudget.of(results, speeds=0, looks=1).settled(results)
-    return {result.status for result in settled if result.threshold in limits}
+    return {result.status for result in settled if result.threshold in thresholds}
 
 
-def verdict_of(trend: Trend, sides: Sides, latest: int, limits: ByMetric) -> str:
-    """Say how the version `latest` compares with the first version that has the benchmark."""
+def trend_verdict(trend: Trend, sides: Sides, latest: int, thresholds: ByMetric) -> str:
+    """Return the verdict on version `latest` relative to the benchmark's first version."""
     if latest not in sides:
         return REMOVED
     first, last = sides[min(sides)], sides[latest]
@@ -165,13 +166,13 @@ def verdict_of(trend: Trend, sides: Sides, latest: int, limits: ByMetric) -> str
         return MORE_FAILURES
     if trend.metric == CENSORED:
         return FEWER_FAILURES if benchmark_runs.fails_more_often(first, last) else UNDECIDED
-    return _of_times(trend, sides, limits)
+    return _time_verdict(trend, sides, thresholds)
 
 
-def _of_times(trend: Trend, sides: Sides, limits: ByMetric) -> str:
+def _time_verdict(trend: Trend, sides: Sides, thresholds: ByMetric) -> str:
     first, last = sides[min(sides)], sides[max(sides)]
     if trend.limit or benchmark_runs.are_runs(sides.values()):
-        return _change(first, last, trend.metric, slowdown_limits(limits, trend.metric))
+        return _change(first, last, trend.metric, slowdown_thresholds(thresholds, trend.metric))
     if trend.metric == MEAN and benchmark_runs.are_single_means([first, last]):
         verdict = benchmark_runs.change_of(first, last, MEAN, SINGLE_VALUE_TOLERANCE).verdict
         if verdict in (SLOWER, FASTER):

@@ -1,4 +1,4 @@
-"""The results of a whole check, what they leave open, and their exit code."""
+"""The results of a whole check, with their caveats and the exit code."""
 
 from __future__ import annotations
 
@@ -30,16 +30,17 @@ class CheckRun:
 
     Attributes:
         engine: The name of the backend that ran the scenarios.
-        missing: The benchmarks of the baseline that some or all measured runs lack.
+        missing: The baseline's benchmarks that are missing from some or all measured runs.
         may_miss: Whether the check passes without those benchmarks.
         is_strict: Whether any of the `gaps` fails the check.
-        too_small: The parts whose samples could not have shown a doubling.
-        removed: The baseline's times of each benchmark that no measured run has.
+        too_small: The parts whose samples are too small to detect a doubling.
+        removed: The baseline's times for each benchmark that is missing from all measured runs.
         may_change: Whether the measured runs may come from several commits or processors.
-        packages: The packages of Go whose failure is a breach.
+        packages: The Go packages whose failure counts as a breach.
         doubts: A clause for each of the `gaps` that comes from a guess or a failed package.
-        doubled: The parts in which a median that no test watches has doubled.
-        as_read: The measured times under their own names, even if they were matched by a guess.
+        doubled: The parts in which a median has doubled, but is not covered by a statistical test.
+        as_read: The measured times under their original names, even if they were matched by a
+            guess.
     """
 
     checklist: Checklist
@@ -77,14 +78,14 @@ class CheckRun:
 
     @property
     def origins(self) -> list[str]:
-        """A clause for each sign that the runs come from unlike commits or machines."""
+        """A clause for each sign that the runs come from different commits or machines."""
         old = [part.before for part in self.benchmarks if part.before]
         new = [part.elections for part in self.benchmarks]
         return origin_caveats({"the baseline": old, "the measured files": new})
 
     @property
     def is_mixed(self) -> bool:
-        """Whether a stray run may have become the best new run, and so hide any regression."""
+        """Whether a run from another commit or processor may be the best and hide a regression."""
         results = (result for part in self.benchmarks for result in part.results)
         if self.may_change or all(result.status == UNCHECKED for result in results):
             return False
@@ -92,11 +93,11 @@ class CheckRun:
 
     @property
     def origin_of_limits(self) -> list[str]:
-        """A sentence if measured times have limits from a file that the command did not name."""
+        """A note if thresholds for measured times come from a file that the user did not name."""
         checklist = self.checklist
         if checklist.is_named or not checklist.has_measured_limits:
             return []
-        return [f"The limits in [measured.thresholds] of {checklist.source} apply."]
+        return [f"The thresholds in [measured.thresholds] of {checklist.source} apply."]
 
     @property
     def not_given(self) -> list[str]:
@@ -111,7 +112,7 @@ class CheckRun:
 
     @property
     def corrections(self) -> list[str]:
-        """The rules that were corrected since the baseline, and that can have caused a breach."""
+        """The election rules that were corrected since the baseline and may explain a breach."""
         rules: list[str] = []
         for part in self.checked:
             for breach in part.breaches:
@@ -133,18 +134,19 @@ class CheckRun:
 
     @property
     def untested_limits(self) -> list[str]:
-        """The absolute limits that could be missed twofold without the sample showing it."""
-        limits = []
+        """The absolute thresholds for which the sample cannot rule out a twofold breach."""
+        labels = []
         for result in self.results:
-            if result.threshold and result.counted != RUNS and power.hides_twice_the_limit(result):
-                limits.append(f"{result.label} {result.threshold.text}")
-        return list(dict.fromkeys(limits))
+            if result.threshold and result.counted != RUNS and power.hides_twofold_breach(result):
+                labels.append(f"{result.label} {result.threshold.text}")
+        return list(dict.fromkeys(labels))
 
     @property
     def unknown_metrics(self) -> list[str]:
-        """The metrics with a limit that censored trials hide.
+        """The metrics that have a threshold, but are unknown because of censored trials.
 
-        Relative limits on measured elections are left out, as their failures have their own limit.
+        Relative thresholds on measured elections are excluded, because failed elections have a
+        separate threshold.
         """
         results: list[CheckResult] = []
         for scenario in self.checked:
@@ -170,39 +172,41 @@ class CheckRun:
         if self.doubled and not self.breaches:
             gaps.append(f"the median time of {_first(self.doubled)} has doubled, perhaps by chance")
         has_folders = any(part.are_runs for part in self.measured)
-        few = sum(part.has_few_runs for part in self.measured)
-        if few and has_folders:
-            benchmarks = counted(few, "benchmark")
+        undersampled = sum(part.has_few_runs for part in self.measured)
+        if undersampled and has_folders:
+            benchmarks = counted(undersampled, "benchmark")
             gaps.append(f"a side has fewer than {benchmark_runs.RUNS} runs of {benchmarks}")
-        elif few:
+        elif undersampled:
             gaps += self.single_runs
-        if unlike := len(self.unlike_iterations):
-            gaps.append(f"the runs of {counted(unlike, 'benchmark')} differ in their iterations")
+        if mismatched := len(self.unlike_iterations):
+            gaps.append(
+                f"the runs of {counted(mismatched, 'benchmark')} differ in their iterations"
+            )
         if has_folders and not self.may_change:
             gaps += self.origins
         if self.untested_limits and not self.breaches:
-            limits = joined(self.untested_limits)
-            gaps.append(f"the sample is too small to rule out a twofold breach of {limits}")
+            thresholds = joined(self.untested_limits)
+            gaps.append(f"the sample is too small to rule out a twofold breach of {thresholds}")
         return gaps
 
     def _unchecked(self) -> int:
         """Return the number of unchecked thresholds that could hide a regression."""
-        excused = 0
+        exempt = 0
         if self.baseline is None:
-            # A user who sets absolute limits has not asked for the default "*".
+            # A user who sets absolute thresholds has not asked for the default "*".
             for entry in self.checklist.entries:
                 if len(entry.thresholds) > 1 and entry.thresholds[-1] is DEFAULTS[0]:
-                    excused += 1
+                    exempt += 1
         else:
             # A pull request may add a benchmark.
             for part in self.measured:
                 if part.are_runs and not part.before:
-                    excused += sum(result.reason is Reason.NO_BASELINE for result in part.results)
-        return sum(result.status == UNCHECKED for result in self.results) - excused
+                    exempt += sum(result.reason is Reason.NO_BASELINE for result in part.results)
+        return sum(result.status == UNCHECKED for result in self.results) - exempt
 
     @property
     def unlike_iterations(self) -> list[str]:
-        """The benchmarks whose verdict depends on the time of the timer itself."""
+        """The benchmarks whose verdict depends on timer overhead."""
         return [
             part.benchmark
             for part in self.measured
@@ -211,7 +215,7 @@ class CheckRun:
 
     @property
     def caveats(self) -> list[str]:
-        """A clause for each doubt about benchmarks that is not among the `gaps`."""
+        """A clause for each caveat about benchmarks that is not among the `gaps`."""
         gaps = self.gaps
         return [clause for clause in self.origins + self.single_runs if clause not in gaps]
 
@@ -221,18 +225,18 @@ class CheckRun:
         counts = []
         for checked in self.checked:
             if old := checked.reference:
-                what = f"trials of {checked.name} found no leader"
+                description = f"trials of {checked.name} found no leader"
                 new = checked.record
-                counts.append((what, new.censored, new.trials, old.censored, old.trials))
+                counts.append((description, new.censored, new.trials, old.censored, old.trials))
         for part in self.measured:
             if part.before and not part.is_benchmark:
                 name = f"elections of {part.benchmark}" if part.benchmark else part.name
-                what = f"{name} found no leader"
+                description = f"{name} found no leader"
                 now, then = part.elections, part.before
-                counts.append((what, now.failures, now.size, then.failures, then.size))
+                counts.append((description, now.failures, now.size, then.failures, then.size))
         clauses = [
-            f"{failures:,} of {size:,} {what} ({before:,} of {total:,} in the baseline)"
-            for what, failures, size, before, total in counts
+            f"{failures:,} of {size:,} {description} ({before:,} of {total:,} in the baseline)"
+            for description, failures, size, before, total in counts
             if failures * total > before * size
         ]
         compared = (part.sides for part in self.benchmarks if part.before and not part.are_runs)
@@ -276,12 +280,13 @@ class CheckRun:
     def save(self, path: str) -> bool:
         """Save these results as a baseline. Raises InputError if the file cannot be written.
 
-        Returns False instead if the check failed against that very file, as a retry would pass.
+        Returns False instead if the check failed against the same file, since a retry would then
+        pass.
         """
         if self.exit_code and self.baseline and is_same_file(path, self.baseline.source):
             return False
         for problem in self.mostly_failed:
-            warning = f"warning: {problem}, so this baseline can hardly show a regression"
+            warning = f"warning: {problem}, so this baseline is unlikely to reveal a regression"
             warnings.warn(warning, Notice, 2)
         time_scenarios(part for part in self.checked if not part.rerun)
         records = {part.name: part.rerun() if part.rerun else part.record for part in self.checked}

@@ -1,4 +1,4 @@
-"""Joins the files that are consecutive runs of one commit, and maps trends back to the files."""
+"""Merges consecutive runs of the same commit, and maps trends back to the individual files."""
 
 from __future__ import annotations
 
@@ -17,16 +17,17 @@ from .benchmark_trends import best_points
 from .history import HistoryPoint, HistoryStep, Trend, Version
 
 _NO_COMMITS = ("", "unversioned", "unknown")
-"""What a file states instead of a commit. pytest-benchmark writes the last two outside of git."""
+"""Placeholders for a missing commit. pytest-benchmark writes the last two outside of git."""
 
 
-def with_reruns(files: Sequence[Version], metrics: Sequence[str]) -> list[Version]:
+def mark_reruns(files: Sequence[Version], metrics: Sequence[str]) -> list[Version]:
     """Mark the consecutive runs of one commit.
 
-    The files stay apart if only one version would remain, or if a metric cannot represent a run.
+    The files stay separate if only one version would remain, or if a metric is not available per
+    run.
     """
-    known = run_metrics(side for file in files for side in file.measured.values())
-    if any(full_metric(metric) not in (*known, CENSORED) for metric in metrics):
+    available = run_metrics(side for file in files for side in file.measured.values())
+    if any(full_metric(metric) not in (*available, CENSORED) for metric in metrics):
         return list(files)
     groups: list[list[Version]] = []
     for file in files:
@@ -60,7 +61,10 @@ def _are_reruns(file: Version, other: Version) -> bool:
         return False
     shared = file.measured.keys() & other.measured.keys()
     methods = [(file.measured[name].method, other.measured[name].method) for name in shared]
-    return not any(own.conflict(its) or _differ_in_processor(own, its) for own, its in methods)
+    return not any(
+        method.conflict(other_method) or _differ_in_processor(method, other_method)
+        for method, other_method in methods
+    )
 
 
 def _differ_in_processor(method: Method, other: Method) -> bool:
@@ -91,26 +95,26 @@ def by_file(trend: Trend, files: Sequence[Version]) -> Trend:
     """Convert a trend over the `joined_versions` to a trend with a point for each file."""
     spans = _spans(files)
 
-    def moved(points: Sequence[HistoryPoint]) -> list[HistoryPoint]:
+    def remap_points(points: Sequence[HistoryPoint]) -> list[HistoryPoint]:
         return [point._replace(version=spans[point.version].start) for point in points]
 
-    def moved_steps(steps: Sequence[HistoryStep]) -> list[HistoryStep]:
+    def remap_steps(steps: Sequence[HistoryStep]) -> list[HistoryStep]:
         return [step._replace(version=spans[step.version].start) for step in steps]
 
     points = []
     for point in trend.points:
         span = spans[point.version]
         if len(span) == 1:
-            points += moved([point])
+            points += remap_points([point])
         else:
             points += _file_points(trend, {index: files[index] for index in span})
     return replace(
         trend,
         points=points,
-        levels=moved(trend.course),
-        bounds=moved(trend.bounds),
-        steps=moved_steps(trend.steps),
-        processor_changes=moved_steps(trend.processor_changes),
+        levels=remap_points(trend.course),
+        bounds=remap_points(trend.bounds),
+        steps=remap_steps(trend.steps),
+        processor_changes=remap_steps(trend.processor_changes),
         step_ranges={
             spans[version].start: (spans[earliest].start, spans[latest].start)
             for version, (earliest, latest) in trend.step_ranges.items()
@@ -119,26 +123,28 @@ def by_file(trend: Trend, files: Sequence[Version]) -> Trend:
     )
 
 
-def with_trends_of_files(joined: Sequence[Trend], of_files: Sequence[Trend]) -> list[Trend]:
-    """Keep the names and the default metrics that the files have if they stay apart.
+def add_file_trends(joined: Sequence[Trend], file_trends: Sequence[Trend]) -> list[Trend]:
+    """Keep the names and default metrics that the files would have if they were not merged.
 
     Scripts read these entries. They get the steps and the verdict of the `joined` runs, whose
     minimum is less noisy.
     """
-    names = {trend.benchmark: trend.name for trend in of_files}
+    names = {trend.benchmark: trend.name for trend in file_trends}
     by_benchmark = {trend.benchmark: trend for trend in joined}
-    followed = {(trend.benchmark, trend.metric) for trend in joined}
+    tracked = {(trend.benchmark, trend.metric) for trend in joined}
     kept = []
-    for trend in of_files:
-        judged = by_benchmark.get(trend.benchmark)
-        if judged is None or judged.limit or (trend.benchmark, trend.metric) in followed:
+    for trend in file_trends:
+        joined_trend = by_benchmark.get(trend.benchmark)
+        if joined_trend is None or joined_trend.limit or (trend.benchmark, trend.metric) in tracked:
             continue
-        kept.append(_judged_as(trend, judged) if Metric.of(trend.metric).is_time else trend)
+        kept.append(
+            _copy_verdict(trend, joined_trend) if Metric.of(trend.metric).is_time else trend
+        )
     return kept + [replace(trend, name=names.get(trend.benchmark, trend.name)) for trend in joined]
 
 
-def _judged_as(trend: Trend, judged: Trend) -> Trend:
-    stepped = {step.version for step in judged.steps}
+def _copy_verdict(trend: Trend, source: Trend) -> Trend:
+    stepped = {step.version for step in source.steps}
     steps = [
         HistoryStep(after.version, before.value, after.value)
         for before, after in pairwise(trend.points)
@@ -147,9 +153,9 @@ def _judged_as(trend: Trend, judged: Trend) -> Trend:
     return replace(
         trend,
         steps=steps,
-        step_ranges=judged.step_ranges,
-        is_drift=judged.is_drift,
-        verdict=judged.verdict,
+        step_ranges=source.step_ranges,
+        is_drift=source.is_drift,
+        verdict=source.verdict,
         is_shown=False,
     )
 

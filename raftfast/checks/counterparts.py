@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from .._util.command_lines import quoted
 from .._util.error_messages import listed, show
-from ..comparisons.election_files import matched
+from ..comparisons.election_files import match_benchmarks
 from ..comparisons.elections import Elections
 from ..errors import BaselineError, Notice
 from ..readers.benchmark_times import selected
@@ -46,7 +46,7 @@ class StaleError(BaselineError):
 
 
 def with_stored_fault(baseline: Baseline, scenario: Scenario) -> Scenario:
-    """Return the scenario with the unit of time that its built-in fault has in the baseline."""
+    """Return the scenario with the time unit that its built-in scenario has in the baseline."""
     record = baseline.scenarios.get(scenario.name)
     fault = fault_of(scenario)
     if record is None or fault is None:
@@ -57,7 +57,7 @@ def with_stored_fault(baseline: Baseline, scenario: Scenario) -> Scenario:
     adapted = with_time_unit(scenario, unit_ms)
     if adapted is not scenario:
         note = (
-            f"{baseline.source}: {scenario.name} faces the fault as raftfast "
+            f"{baseline.source}: {scenario.name} uses the fault as raftfast "
             f"{baseline.raftfast.version} saved it; that release let the fault grow with the "
             f"timeout, as {TIME_UNIT}=own does now"
         )
@@ -65,46 +65,52 @@ def with_stored_fault(baseline: Baseline, scenario: Scenario) -> Scenario:
     return adapted
 
 
-def reference_of(baseline: Baseline, scenario: Scenario, *, changed: bool) -> Reference:
+def find_reference(baseline: Baseline, scenario: Scenario, *, changed: bool) -> Reference:
     """Return the record that a scenario is compared with, and how the two differ.
 
-    Raises BaselineError if there is no suitable record. Only `changed` permits other keys,
-    another seed or another number of trials.
+    Raises BaselineError if there is no suitable record. The keys, the seed and the number of trials
+    may differ only if `changed` is True.
     """
     record = baseline.scenarios.get(scenario.name)
     where = f"{baseline.source}: scenario {show(scenario.name)}"
     if record is None:
         problem = f"{where} is not in the baseline; {baseline.start_anew}"
         raise StaleError(problem, scenario, "name")
-    own, corrected = changes(scenario, record)
-    if own and not changed:
-        more = f", and {len(own) - 1} more" if len(own) > 1 else ""
+    user_changes, corrected = changes(scenario, record)
+    if user_changes and not changed:
+        more = f", and {len(user_changes) - 1} more" if len(user_changes) > 1 else ""
         problem = (
-            f"{where} differs from the baseline: {own[0]}{more}; add --allow-changed to "
+            f"{where} differs from the baseline: {user_changes[0]}{more}; add --allow-changed to "
             f"compare it, or {baseline.start_anew}"
         )
-        raise StaleError(problem, scenario, own[0].key)
+        raise StaleError(problem, scenario, user_changes[0].key)
     if record.trials > max(scenario.trials, _TRIALS_MAX):
         problem = f"has {record.trials:,} trials in the baseline; run at least as many"
         raise BaselineError(f"{where} {problem} with -n {record.trials}")
-    others: list[KeyChange | str] = []
+    other_causes: list[KeyChange | str] = []
     for change in corrected:
         subject = _CORRECTED_PARTS.get(change.key, "preset")
-        others.append(change._replace(note=f"raftfast corrected the {subject}"))
+        other_causes.append(change._replace(note=f"raftfast corrected the {subject}"))
     code = scenario.timeouts.code
-    if code is not None and not own and record.scenario.get(STRATEGY) not in code.references:
-        others.append(f"the source of {code.name} has changed")
+    if (
+        code is not None
+        and not user_changes
+        and record.scenario.get(STRATEGY) not in code.references
+    ):
+        other_causes.append(f"the source of {code.name} has changed")
     version = baseline.raftfast.version
     if version == VERSION:
-        return Reference(record, own, others)
-    others.append(KeyChange("raftfast", version, VERSION, PLACES))
+        return Reference(record, user_changes, other_causes)
+    other_causes.append(KeyChange("raftfast", version, VERSION, PLACES))
     forms = scenario, *scenario.with_earlier_presets(since=version)
     earlier = min(forms, key=lambda form: len(key_differences(form, record)))
-    return Reference(record, own, others, version, None if earlier is scenario else earlier)
+    return Reference(
+        record, user_changes, other_causes, version, None if earlier is scenario else earlier
+    )
 
 
 class Pairing(NamedTuple):
-    """The measured benchmarks beside those of the baseline.
+    """The measured benchmarks, matched with the baseline's benchmarks.
 
     Attributes:
         now: The measured times, under the names by which they were matched.
@@ -119,7 +125,7 @@ class Pairing(NamedTuple):
     guesses: Sequence[str] = ()
 
 
-def paired(
+def pair_benchmarks(
     elections: Mapping[str, Elections],
     baseline: Baseline | None,
     columns: Sequence[str],
@@ -127,42 +133,42 @@ def paired(
 ) -> Pairing:
     if not (baseline and elections):
         return Pairing(elections)
-    (known, now), guesses = matched([baseline.elections(), elections])
-    pairs = _benchmark_pairs(baseline, known, now, changed=allow_changed)
-    before = {new: known[old] for new, old in pairs.items()}
-    expected = _expected(known, now, columns) - set(pairs.values())
-    removed = {name: times for name, times in known.items() if name in expected}
+    (stored, now), guesses = match_benchmarks([baseline.elections(), elections])
+    pairs = _benchmark_pairs(baseline, stored, now, changed=allow_changed)
+    before = {new: stored[old] for new, old in pairs.items()}
+    expected = _expected(stored, now, columns) - set(pairs.values())
+    removed = {name: times for name, times in stored.items() if name in expected}
     return Pairing(now, before, removed, guesses)
 
 
 def _expected(
-    known: Mapping[str, Elections], now: Mapping[str, Elections], columns: Sequence[str]
+    stored: Mapping[str, Elections], now: Mapping[str, Elections], columns: Sequence[str]
 ) -> set[str]:
     """Return the benchmarks of the baseline that the measured files should have."""
-    methods = [times.method for times in (*now.values(), *known.values())]
+    methods = [times.method for times in (*now.values(), *stored.values())]
     metrics = dict.fromkeys(method.column for method in methods if method.tool)
     if not columns or not metrics:
-        return set(known)
-    return {name for column in columns for name in selected(column, [*known, *now], metrics)}
+        return set(stored)
+    return {name for column in columns for name in selected(column, [*stored, *now], metrics)}
 
 
 def _benchmark_pairs(
     baseline: Baseline,
-    known: Mapping[str, Elections],
+    stored: Mapping[str, Elections],
     now: Mapping[str, Elections],
     *,
     changed: bool,
 ) -> dict[str, str]:
-    """Return, for each benchmark of `now` that has one, the name of its counterpart in `known`.
+    """Return, for each benchmark of `now` that has one, the name of its counterpart in `stored`.
 
-    `known` holds the baseline's times. If `changed` is True, the baseline's main benchmark is
+    `stored` holds the baseline's times. If `changed` is True, the baseline's main benchmark is
     used even if it has a different name, and the experiments may differ. Raises BaselineError
     if the baseline has no matching times.
     """
-    if not known:
+    if not stored:
         raise BaselineError(f"{baseline.source}: has no measured times; {baseline.start_anew}")
-    pairs = {name: name for name in now if name in known}
-    new, old = main_name(now), main_name(known)
+    pairs = {name: name for name in now if name in stored}
+    new, old = main_name(now), main_name(stored)
     if new is not None and old is not None:
         are_unpaired = new not in pairs and old not in pairs
         is_one_unnamed = UNNAMED in (new, old)
@@ -170,17 +176,17 @@ def _benchmark_pairs(
             pairs[new] = old
     if not pairs:
         if all(times.method.tool and not times.sample.seen for times in now.values()):
-            # These failures breach any check, and a tool may have garbled their names.
+            # These failures fail any check, and a tool may have garbled their names.
             return {}
-        raise BaselineError(f"{baseline.source}: {_why_unpaired(baseline, known, now)}")
+        raise BaselineError(f"{baseline.source}: {_why_unpaired(baseline, stored, now)}")
     for new, old in pairs.items():
-        if known[old].are_stalls != now[new].are_stalls:
+        if stored[old].are_stalls != now[new].are_stalls:
             raise BaselineError(
                 f"{baseline.source}: only one side has stalls; {baseline.start_anew}"
             )
         if changed:
             continue
-        if conflict := known[old].method.conflict(now[new].method):
+        if conflict := stored[old].method.conflict(now[new].method):
             problem = _OTHER_EXPERIMENT.format(*conflict)
             raise BaselineError(
                 f"{baseline.source}: {problem}; add --allow-changed, or {baseline.start_anew}"
@@ -189,33 +195,33 @@ def _benchmark_pairs(
 
 
 def _why_unpaired(
-    baseline: Baseline, known: Mapping[str, Elections], now: Mapping[str, Elections]
+    baseline: Baseline, stored: Mapping[str, Elections], now: Mapping[str, Elections]
 ) -> str:
-    """Explain why no benchmark of `now` has a counterpart in `known`, and what to do."""
-    if len(now) == len(known) == 1:
-        faults = [times.method.fault for times in (*known.values(), *now.values())]
+    """Explain why no benchmark of `now` has a counterpart in `stored`, and what to do."""
+    if len(now) == len(stored) == 1:
+        faults = [times.method.fault for times in (*stored.values(), *now.values())]
         if all(faults) and faults[0] != faults[1]:
             problem = _OTHER_EXPERIMENT.format("fault", *faults)
             return f"{problem}; {baseline.start_anew}"
-    old_names, new_names = (listed(side) or "times without a name" for side in (known, now))
-    remedies = ", or ".join([*_ways_to_match(known, now), baseline.start_anew])
+    old_names, new_names = (listed(side) or "times without a name" for side in (stored, now))
+    remedies = ", or ".join([*_matching_advice(stored, now), baseline.start_anew])
     return f"has {old_names}, not {new_names}; {remedies}"
 
 
-def _ways_to_match(known: Mapping[str, Elections], now: Mapping[str, Elections]) -> list[str]:
+def _matching_advice(stored: Mapping[str, Elections], now: Mapping[str, Elections]) -> list[str]:
     """Return the advice, if any, for benchmarks whose names all differ from the baseline's."""
-    if main_name(known) is not None:
+    if main_name(stored) is not None:
         is_chosen = main_name(now) is not None
         return ["add --allow-changed" if is_chosen else "choose one with --column"]
-    old_headings = _group_headings(known)
+    old_headings = _group_headings(stored)
     new_headings = _group_headings(now)
-    is_table = not any(times.method.tool for times in (*known.values(), *now.values()))
+    is_table = not any(times.method.tool for times in (*stored.values(), *now.values()))
     if is_table and old_headings and old_headings != new_headings:
         return [f"use --per {quoted(','.join(old_headings))}"]
     return []
 
 
 def _group_headings(measured: Mapping[str, Elections]) -> list[str]:
-    """Return the columns that grouped the rows, which a name such as "a=1, b=2" shows."""
+    """Return the columns that grouped the rows, parsed from a name such as "a=1, b=2"."""
     first_name = next(iter(measured))
     return re.findall(r"(?:^|, )([^=,]+)=", first_name)

@@ -18,11 +18,11 @@ from ..readers.reading import announce, collecting, readings
 _NO_BLOB = "0" * 40
 _LINK_MODE = "120000"
 _LINKS_MAX = 8
-"""A longer chain of symbolic links is taken for a loop."""
+"""A longer chain of symbolic links is treated as a loop."""
 _BROKEN_LINKS = {
-    b"symlink": "it is a link that leads out of the repository",
+    b"symlink": "it is a link that points outside the repository",
     b"dangling": "it is a link to a file that this revision lacks",
-    b"loop": "it is a link that leads in a circle",
+    b"loop": "it is part of a symbolic link loop",
 }
 _SETTINGS = (
     "log.diffMerges=first-parent",
@@ -31,7 +31,7 @@ _SETTINGS = (
     "i18n.logOutputEncoding=UTF-8",
     "color.ui=never",
 )
-"""These override the user's settings, which must not change the history."""
+"""Overrides for the git settings that would otherwise change the history."""
 
 
 class NotInRevisionError(InputError):
@@ -52,14 +52,14 @@ class Commit(NamedTuple):
     is_link: bool = False
 
 
-def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
+def _git(folder: str, *arguments: str, source: str, stdin: bytes = b"") -> bytes:
     """Run git and return its output. On failure, raise InputError with git's first error line."""
     command = ["git"]
     for setting in _SETTINGS:
         command += ["-c", setting]
-    command += ["--literal-pathspecs", "-C", folder or ".", *words]
+    command += ["--literal-pathspecs", "-C", folder or ".", *arguments]
     try:
-        done = subprocess.run(
+        process = subprocess.run(
             command,
             input=stdin,
             capture_output=True,
@@ -68,20 +68,20 @@ def _git(folder: str, *words: str, source: str, stdin: bytes = b"") -> bytes:
         )
     except OSError:
         raise InputError("needs git, which is not installed", source=source) from None
-    if done.returncode:
-        line = done.stderr.decode(errors="replace").partition("\n")[0]
+    if process.returncode:
+        line = process.stderr.decode(errors="replace").partition("\n")[0]
         raise InputError(f"git: {line.removeprefix('fatal: ')}", source=source)
-    return done.stdout
+    return process.stdout
 
 
 def _environment() -> dict[str, str]:
-    """Return the environment for git. Hooks set GIT_DIR, which must hold in other folders, too."""
+    """Return the environment for git. Hooks set GIT_DIR, which must work from other folders."""
     environment = {**os.environ, "LC_ALL": "C"}
-    if store := os.environ.get("GIT_DIR"):
-        parent, name = os.path.split(os.path.abspath(store))
+    if git_dir := os.environ.get("GIT_DIR"):
+        parent, name = os.path.split(os.path.abspath(git_dir))
         default_tree = parent if name == ".git" else "."
         tree = os.environ.get("GIT_WORK_TREE") or default_tree
-        environment |= {"GIT_DIR": os.path.abspath(store), "GIT_WORK_TREE": os.path.abspath(tree)}
+        environment |= {"GIT_DIR": os.path.abspath(git_dir), "GIT_WORK_TREE": os.path.abspath(tree)}
     return environment
 
 
@@ -104,9 +104,9 @@ def subfolder() -> str:
 def resolved(name: str) -> str:
     """Return the name of the file to read for REVISION:PATH, with a notice if that is not obvious.
 
-    To git, PATH starts at the root of the repository, but users also mean the current folder.
+    Git resolves PATH from the repository root, but users may mean the current folder.
     """
-    name = name.replace(os.sep, "/")  # Git knows only this separator.
+    name = name.replace(os.sep, "/")  # Git accepts only this separator.
     revision, _, path = name.partition(":")
     here = f"{revision}:./{path}"
     if path.startswith(("./", "../")):
@@ -117,8 +117,8 @@ def resolved(name: str) -> str:
     if not _exists(name):
         warnings.warn(f"{name} is read as {here}, which is {folder}{path}", Notice, 2)
         return here
-    read = f"{name} is the file in the root of the repository"
-    warnings.warn(f"{read}; for {folder}{path}, write {here}", Notice, 2)
+    notice = f"{name} is the file in the root of the repository"
+    warnings.warn(f"{notice}; for {folder}{path}, write {here}", Notice, 2)
     return name
 
 
@@ -146,14 +146,14 @@ def content(name: str, most_mib: int) -> bytes:
 
 
 def _link_target(name: str) -> str:
-    """Return the id of the object to which REVISION:PATH leads, or `name` if there is none."""
-    words = ["cat-file", "--batch-check", "--follow-symlinks"]
-    output = _git(".", *words, source=name, stdin=os.fsencode(name))
+    """Return the id of the object that REVISION:PATH resolves to, or `name` if there is none."""
+    arguments = ["cat-file", "--batch-check", "--follow-symlinks"]
+    output = _git(".", *arguments, source=name, stdin=os.fsencode(name))
     kind = output.partition(b" ")[0]
     if kind in _BROKEN_LINKS:
         raise InputError(_BROKEN_LINKS[kind], source=name)
-    found = re.fullmatch(rb"(\w+) \w+ \d+\n", output)
-    return found[1].decode() if found else name
+    match = re.fullmatch(rb"(\w+) \w+ \d+\n", output)
+    return match[1].decode() if match else name
 
 
 @contextmanager
@@ -188,32 +188,32 @@ def commits(path: str) -> list[Commit]:
     """
     real_path = os.path.realpath(path)
     folder = os.path.dirname(real_path)
-    listed = []
+    history = []
     if os.path.islink(path):
         link = os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
-        listed = _through_links(path, _log(folder, link, path))
-    if not listed:
-        listed = _through_links(path, _log(folder, real_path, path))
-    if listed and real_path != os.path.abspath(path):
-        listed = _as_each_commit_resolves(path, listed)
-    if not listed:
+        history = _expand_links(path, _log(folder, link, path))
+    if not history:
+        history = _expand_links(path, _log(folder, real_path, path))
+    if history and real_path != os.path.abspath(path):
+        history = _resolve_per_commit(path, history)
+    if not history:
         remedy = "commit it, or list several files from oldest to newest"
         raise InputError(f"git does not track this file; {remedy}", source=path)
-    return listed
+    return history
 
 
 def _log(folder: str, name: str, source: str) -> list[Commit]:
-    """Return the commits of one file, oldest first. A link counts with its own text."""
-    words = ["log", "--follow", "--first-parent", "-m", "--raw", "--no-abbrev", "-z"]
-    form = ["--no-show-signature", "--format=%x01%H%x00%cs%x00%s"]
+    """Return the commits of one file, oldest first. Symbolic links are not resolved."""
+    arguments = ["log", "--follow", "--first-parent", "-m", "--raw", "--no-abbrev", "-z"]
+    format_options = ["--no-show-signature", "--format=%x01%H%x00%cs%x00%s"]
     try:
-        output = _git(folder, *words, *form, "--", name, source=source)
+        output = _git(folder, *arguments, *format_options, "--", name, source=source)
     except InputError as error:
         untracked = ("not a git repository", "any commits", "outside repository", "Invalid path")
-        if not any(words in error.problem for words in untracked):
+        if not any(fragment in error.problem for fragment in untracked):
             raise
         output = b""
-    listed = []
+    history = []
     for entry in output.decode(errors="replace").split("\1")[1:]:
         fields = entry.rstrip("\0\n").split("\0")
         if len(fields) <= 4:
@@ -222,36 +222,36 @@ def _log(folder: str, name: str, source: str) -> list[Commit]:
         _, mode, _, blob, status = raw_diff.split()[:5]
         if blob.startswith(_NO_BLOB):
             continue
-        listed.append(Commit(commit_id, date, subject, fields[-1], blob, mode == _LINK_MODE))
+        history.append(Commit(commit_id, date, subject, fields[-1], blob, mode == _LINK_MODE))
         if status.startswith("C"):
             break  # Any two baselines are similar enough for git to see a copy.
-    return listed[::-1]
+    return history[::-1]
 
 
-def _through_links(path: str, listed: Sequence[Commit], depth: int = 0) -> list[Commit]:
-    """Replace each commit of a link with the versions that its target had while the link lasted.
+def _expand_links(path: str, history: Sequence[Commit], depth: int = 0) -> list[Commit]:
+    """Replace each commit of a link with the versions that its target had while the link existed.
 
     The oldest link also inherits the earlier versions of its target.
     """
-    if not any(commit.is_link for commit in listed):
-        return list(listed)
+    if not any(commit.is_link for commit in history):
+        return list(history)
     if depth == _LINKS_MAX:
         return []
     folder = os.path.dirname(os.path.realpath(path))
     root = os.fsdecode(_git(folder, "rev-parse", "--show-toplevel", source=path)).rstrip("\n")
     ids = _git(root, "rev-list", "--first-parent", "--reverse", "HEAD", "--", source=path).split()
-    place = {commit_id.decode(): number for number, commit_id in enumerate(ids)}
-    ends = [*(place[commit.id] for commit in listed[1:]), len(ids)]
+    position = {commit_id.decode(): number for number, commit_id in enumerate(ids)}
+    ends = [*(position[commit.id] for commit in history[1:]), len(ids)]
     versions: list[Commit] = []
-    for commit, end in zip(listed, ends, strict=True):
+    for commit, end in zip(history, ends, strict=True):
         if not commit.is_link:
             versions.append(commit)
             continue
         text = os.fsdecode(next(contents(path, [commit])))
         target = os.path.normpath(os.path.join(root, os.path.dirname(commit.path), text))
-        changes = _through_links(path, _log(root, target, path), depth + 1)
-        earlier = [change for change in changes if place[change.id] <= place[commit.id]]
-        later = [change for change in changes[len(earlier) :] if place[change.id] < end]
+        changes = _expand_links(path, _log(root, target, path), depth + 1)
+        earlier = [change for change in changes if position[change.id] <= position[commit.id]]
+        later = [change for change in changes[len(earlier) :] if position[change.id] < end]
         if earlier and versions:
             earlier = [commit._replace(blob=earlier[-1].blob, is_link=False)]
         for change in (*earlier, *later):
@@ -260,36 +260,36 @@ def _through_links(path: str, listed: Sequence[Commit], depth: int = 0) -> list[
     return versions
 
 
-def _as_each_commit_resolves(path: str, listed: Sequence[Commit]) -> list[Commit]:
+def _resolve_per_commit(path: str, history: Sequence[Commit]) -> list[Commit]:
     """Follow all links of a path, including those to folders, as they were in each commit.
 
-    `listed` supplies the versions from before the path existed.
+    `history` supplies the versions from before the path existed.
     """
     folder = os.path.dirname(os.path.realpath(path))
     root = os.fsdecode(_git(folder, "rev-parse", "--show-toplevel", source=path)).rstrip("\n")
-    name = _name_in(os.path.realpath(root), path)
+    name = _repository_path(os.path.realpath(root), path)
     if name == os.path.relpath(os.path.realpath(path), os.path.realpath(root)):
-        return list(listed)  # The links lie outside of the repository.
-    words = ["log", "--first-parent", "--reverse", "--no-show-signature", "-z"]
-    log = _git(root, *words, "--format=%H%x00%cs%x00%s", source=path).decode(errors="replace")
+        return list(history)  # The links lie outside of the repository.
+    arguments = ["log", "--first-parent", "--reverse", "--no-show-signature", "-z"]
+    log = _git(root, *arguments, "--format=%H%x00%cs%x00%s", source=path).decode(errors="replace")
     fields = log.split("\0")
-    every = list(zip(fields[::3], fields[1::3], fields[2::3], strict=False))
+    all_commits = list(zip(fields[::3], fields[1::3], fields[2::3], strict=False))
     name = name.replace(os.sep, "/")
-    blobs = _blobs(root, [f"{commit_id}:{name}" for commit_id, _, _ in every], path)
+    blobs = _blobs(root, [f"{commit_id}:{name}" for commit_id, _, _ in all_commits], path)
     versions: list[Commit] = []
-    for commit, blob in zip(every, blobs, strict=True):
+    for commit, blob in zip(all_commits, blobs, strict=True):
         if blob and (not versions or blob != versions[-1].blob):
             versions.append(Commit(*commit, name, blob))
     if not versions:
-        return list(listed)
-    place = {commit_id: number for number, (commit_id, _, _) in enumerate(every)}
-    earlier = [commit for commit in listed if place[commit.id] <= place[versions[0].id]]
+        return list(history)
+    position = {commit_id: number for number, (commit_id, _, _) in enumerate(all_commits)}
+    earlier = [commit for commit in history if position[commit.id] <= position[versions[0].id]]
     if earlier and earlier[-1].blob == versions[0].blob:
         return earlier + versions[1:]
     return versions
 
 
-def _name_in(root: str, path: str) -> str:
+def _repository_path(root: str, path: str) -> str:
     """Return a path relative to the root of its repository, with the links inside it kept."""
     parts = Path(os.path.abspath(path)).parts
     for length in range(1, len(parts) + 1):
@@ -300,16 +300,16 @@ def _name_in(root: str, path: str) -> str:
 
 
 def _blobs(root: str, names: Sequence[str], source: str) -> Iterator[str | None]:
-    """Yield the id of the file to which each REVISION:PATH leads, or None."""
-    words = ["cat-file", "--batch-check", "--follow-symlinks"]
+    """Yield the id of the file that each REVISION:PATH resolves to, or None."""
+    arguments = ["cat-file", "--batch-check", "--follow-symlinks"]
     lines = iter(
-        _git(root, *words, source=source, stdin=os.fsencode("\n".join(names))).splitlines()
+        _git(root, *arguments, source=source, stdin=os.fsencode("\n".join(names))).splitlines()
     )
     for line in lines:
         if line.partition(b" ")[0] in (*_BROKEN_LINKS, b"notdir"):
             next(lines)  # This line has the name at which git gave up.
-        found = re.fullmatch(rb"(\w+) blob \d+", line)
-        yield found[1].decode() if found else None
+        match = re.fullmatch(rb"(\w+) blob \d+", line)
+        yield match[1].decode() if match else None
 
 
 def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:
@@ -317,13 +317,13 @@ def contents(path: str, versions: Sequence[Commit]) -> Iterator[bytes]:
     for start in range(0, len(versions), 100):
         blobs = [commit.blob for commit in versions[start : start + 100]]
         output = _git(folder, "cat-file", "--batch", source=path, stdin="\n".join(blobs).encode())
-        at = 0
+        offset = 0
         for _ in blobs:
-            end = output.index(b"\n", at)
-            size = output[at:end].rpartition(b" ")[2]
-            at = end + 1
+            end = output.index(b"\n", offset)
+            size = output[offset:end].rpartition(b" ")[2]
+            offset = end + 1
             if size.isdigit():
-                yield output[at : at + int(size)]
-                at += int(size) + 1
+                yield output[offset : offset + int(size)]
+                offset += int(size) + 1
             else:  # The blob is missing.
                 yield b""

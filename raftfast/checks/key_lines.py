@@ -61,20 +61,22 @@ def of_key(source: str, scenario: Scenario, key: str) -> Place:
     checklist. A setting that determines the key's value also counts as a match. If nothing matches,
     the result is the line that names the preset or the scenario.
     """
-    tables, own = _read(source)
+    tables, check_statements = _read(source)
     number = _number(tables, source, source_of(source, scenario.name))
     if number is None:
         return Place(source)
-    places: list[tuple[str, int | None, list[_Statement]]] = [(source, number, own)]
+    places: list[tuple[str, int | None, list[_Statement]]] = [(source, number, check_statements)]
     if file := tables[_SCENARIO][number].get("file"):
         path = os.path.join(os.path.dirname(source), os.path.expanduser(file))
         places.append((path, None, _read(path)[1]))
-    places.append((source, None, own))
-    behind = [name for name, setting in scenario.declared_settings.items() if key in setting.sets]
-    setting_keys = [f"{SETTINGS}.{name}" for name in behind]
-    for wanted in ((key, *setting_keys), _SOURCES, ("name",)):
-        for path, inside, statements in places:
-            if line := _line(statements, inside, wanted):
+    places.append((source, None, check_statements))
+    setting_names = [
+        name for name, setting in scenario.declared_settings.items() if key in setting.sets
+    ]
+    setting_keys = [f"{SETTINGS}.{name}" for name in setting_names]
+    for keys in ((key, *setting_keys), _SOURCES, ("name",)):
+        for path, scenario_number, statements in places:
+            if line := _line(statements, scenario_number, keys):
                 return Place(path, line)
     return Place(source)
 
@@ -173,8 +175,11 @@ def _meanings(key: str) -> list[str]:
     """Return the full names that the key of a scenario or of a threshold can have."""
     start, table, metric = key.partition("thresholds.")
     if table:
-        main_times = ("election_ms", "unavailable_ms", "committed_ms")
-        return [start + table + full_metric(metric, main_time) for main_time in main_times]
+        primary_metrics = ("election_ms", "unavailable_ms", "committed_ms")
+        return [
+            start + table + full_metric(metric, primary_metric)
+            for primary_metric in primary_metrics
+        ]
     try:
         return [whole_key(key)]
     except InputError:  # The key is ambiguous.
@@ -202,5 +207,5 @@ def dotted_items(tables: Mapping[str, Any], start: str = "") -> Iterator[tuple[s
 
 
 def source_of(path: str, scenario: object = None) -> str:
-    """Return how errors name a [[scenario]] table of a check file, or its [measured] table."""
+    """Return the error source for a check file's [[scenario]] table or [measured] table."""
     return f"{path}: measured" if scenario is None else f"{path}: scenario {show(scenario)}"

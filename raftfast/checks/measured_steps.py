@@ -21,39 +21,39 @@ The first probability applies to the test on the fastest elections (see _BODY). 
 to the tests on the mean, the tail and the failure rate.
 """
 _MEANS_SD = 0.1
-"""The least relative noise, if each version has only one mean, as Go writes by default."""
+"""The assumed relative noise if each version has only one mean, which is Go's default."""
 _BODY = 0.7
 """The fraction of elections that count as the fastest. These best reveal a changed timeout."""
 
 
-def outliers_of(runs: Mapping[int, Elections], repeated: Collection[int]) -> list[int]:
+def find_outliers(runs: Mapping[int, Elections], repeated: Collection[int]) -> list[int]:
     """Return the single runs that have a step on either side, although their neighbours agree.
 
-    The `repeated` runs stand for several versions, and so have lasted.
+    The `repeated` runs span several versions, so they are never outliers.
     """
-    lasting = {version: run for version, run in runs.items() if run.sample.seen}
-    timed = set(lasting)
-    steps, _ = steps_of_times(lasting)
-    # Judge the slowest runs first, because a normal run between two slow runs stands out, too.
+    kept = {version: run for version, run in runs.items() if run.sample.seen}
+    timed = set(kept)
+    steps, _ = shared_steps(kept)
+    # Examine the slowest runs first, because a normal run between two slow runs stands out, too.
     for version in sorted(
         timed.difference(repeated), key=lambda version: -_typical_ms(runs[version])
     ):
-        following = min((other for other in lasting if other > version), default=None)
+        following = min((other for other in kept if other > version), default=None)
         if version not in steps or following not in steps:
             continue
-        others = {other: run for other, run in lasting.items() if other != version}
-        other_steps, _ = steps_of_times(others)
+        others = {other: run for other, run in kept.items() if other != version}
+        other_steps, _ = shared_steps(others)
         if following not in other_steps:
-            lasting = others
+            kept = others
             steps = other_steps
-    return sorted(timed - lasting.keys())
+    return sorted(timed - kept.keys())
 
 
 def _typical_ms(run: Elections) -> float:
     return float(run.sample.ascending[run.sample.seen // 2])
 
 
-def steps_of_times(runs: Mapping[int, Elections]) -> tuple[list[int], bool]:
+def shared_steps(runs: Mapping[int, Elections]) -> tuple[list[int], bool]:
     """Return the steps that all time metrics share, and whether a drift fits better.
 
     Steps show most clearly in the fastest elections, so those are searched before the whole mean.
@@ -61,39 +61,39 @@ def steps_of_times(runs: Mapping[int, Elections]) -> tuple[list[int], bool]:
     timed = [i for i, run in runs.items() if run.sample.seen]
     if not timed:
         return [], False
-    places: list[int] = []
-    for share, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
-        values, variances, degrees_within = _log_means([runs[i] for i in timed], share)
+    positions: list[int] = []
+    for fraction, alpha in ((_BODY, _ALPHA_BODY), (1.0, _ALPHA_OTHERS)):
+        values, variances, degrees_within = _log_means([runs[i] for i in timed], fraction)
         noisy, degrees_between = with_noise(values, variances)
         degrees = min(degrees_between, degrees_within)
-        places = find_steps(values, noisy, _level(alpha, len(runs)), degrees, places)
-    return [timed[i] for i in places], fits_a_drift(values, variances, places)
+        positions = find_steps(values, noisy, _level(alpha, len(runs)), degrees, positions)
+    return [timed[i] for i in positions], fits_a_drift(values, variances, positions)
 
 
-def steps_of_metric(metric: str, runs: Mapping[int, Elections], known: list[int]) -> list[int]:
-    """Return the `known` steps, and those that show only in a rate, the failures or the tail."""
-    if Metric.of(metric).is_time:  # A run without any leader has no time that could step.
+def metric_steps(metric: str, runs: Mapping[int, Elections], known_steps: list[int]) -> list[int]:
+    """Return `known_steps`, plus the steps that show only in a rate, the failures or the tail."""
+    if Metric.of(metric).is_time:  # A run without any leader has no times to compare.
         runs = {i: run for i, run in runs.items() if run.sample.seen}
     versions = list(runs)
-    shares = _rare_shares(metric, list(runs.values()))
-    if shares is None or not any(shares):
-        return known
+    fractions = _rare_fractions(metric, list(runs.values()))
+    if fractions is None or not any(fractions):
+        return known_steps
     sizes = np.array([run.size for run in runs.values()])
-    # The arcsine transform makes the variance of a share independent of the share.
-    values = np.arcsin(np.sqrt((sizes * np.array(shares) + 3 / 8) / (sizes + 3 / 4)))
+    # The arcsine transform makes the variance of a fraction independent of its value.
+    values = np.arcsin(np.sqrt((sizes * np.array(fractions) + 3 / 8) / (sizes + 3 / 4)))
     variances, degrees = with_noise(values, 1 / (4 * sizes + 2))
     alpha = _level(_ALPHA_OTHERS, len(runs))
-    places = [versions.index(version) for version in known]
-    return [versions[i] for i in find_steps(values, variances, alpha, degrees, places)]
+    positions = [versions.index(version) for version in known_steps]
+    return [versions[i] for i in find_steps(values, variances, alpha, degrees, positions)]
 
 
 def _level(alpha: float, runs: int) -> float:
-    # With few runs, the correction for the possible places of a step has no slack.
+    # With few runs, the correction for the possible step positions has no slack.
     return alpha * min(1.0, max(0.25, runs / 30))
 
 
-def _rare_shares(metric: str, runs: Sequence[Elections]) -> list[float] | None:
-    """Return the share of each run that can move a metric while the typical times stay the same.
+def _rare_fractions(metric: str, runs: Sequence[Elections]) -> list[float] | None:
+    """Return each run's fraction of failed or slow elections, which can move a metric on its own.
 
     Returns None if the metric itself describes the typical times.
     """
@@ -105,9 +105,9 @@ def _rare_shares(metric: str, runs: Sequence[Elections]) -> list[float] | None:
         return [run.failures / run.size for run in runs]
     if named.quantile <= _BODY:
         return None
-    every = np.concatenate([sample.by_trial for sample in samples])
-    mark_ms = np.quantile(every, named.quantile, method="lower")
-    return [float(np.mean(sample.by_trial > mark_ms)) for sample in samples]
+    all_times_ms = np.concatenate([sample.by_trial for sample in samples])
+    quantile_ms = np.quantile(all_times_ms, named.quantile, method="lower")
+    return [float(np.mean(sample.by_trial > quantile_ms)) for sample in samples]
 
 
 class _LogMeans(NamedTuple):
@@ -116,17 +116,17 @@ class _LogMeans(NamedTuple):
     degrees: float
 
 
-def _log_means(runs: Sequence[Elections], share: float) -> _LogMeans:
+def _log_means(runs: Sequence[Elections], fraction: float) -> _LogMeans:
     """Return the mean logarithm of each run's times, its variance, and the degrees of freedom.
 
-    The times are first capped at the quantile `share` of all runs together. With polled times, a
+    The times are first capped at the quantile `fraction` of all runs together. With polled times, a
     cap for each run would jump by a whole polling interval.
     """
     if any(run.method.is_summary for run in runs):
-        moments = [_of_logarithms(run) for run in runs]
+        moments = [_log_moments(run) for run in runs]
     else:
         times = [run.sample.ascending[: run.sample.seen] for run in runs]
-        cap_ms = float(np.quantile(np.concatenate(times), share)) + 1e-9
+        cap_ms = float(np.quantile(np.concatenate(times), fraction)) + 1e-9
         capped = (np.clip(times_ms, 1e-3 * cap_ms, cap_ms) for times_ms in times)
         moments = [SampleMoments.of(np.log(times_ms)) for times_ms in capped]
     sizes = np.array([part.size for part in moments])
@@ -134,14 +134,14 @@ def _log_means(runs: Sequence[Elections], share: float) -> _LogMeans:
     degrees = int(sizes.sum()) - sizes.size
     assumed = _MEANS_SD**2 if all(run.are_means for run in runs) else 1.0
     pooled = squares.sum() / degrees if degrees else assumed
-    # A run that has not seen the rare times would seem more precise than it is.
+    # Use at least the pooled variance, because a run without rare slow times looks too precise.
     variances = np.maximum(squares / np.maximum(sizes - 1, 1), pooled) / sizes
     means = np.array([part.mean for part in moments])
     return _LogMeans(means, variances, degrees or math.inf)
 
 
-def _of_logarithms(run: Elections) -> SampleMoments:
-    """Use the tangent at the mean (the delta method), which needs only the mean and variance."""
+def _log_moments(run: Elections) -> SampleMoments:
+    """Approximate the moments of the log times from the mean and variance (the delta method)."""
     moments = run.moments or SampleMoments(1, float(run.sample.ascending[0]), 0.0)
     mean_ms = moments.mean + 1e-12
     return SampleMoments(moments.size, math.log(mean_ms), moments.squares / mean_ms**2)

@@ -1,4 +1,4 @@
-"""Judges the packages of Go that did not compile, failed a test or crashed."""
+"""Evaluates the Go packages that did not compile, failed a test or crashed."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ _FIRST_RELEASE = "0.9.0"
 def judge_packages(
     methods: Iterable[Method], baseline: Baseline | None, *, is_gated: bool, lacks_benchmarks: bool
 ) -> tuple[list[CheckedPackage], list[str]]:
-    """Return a breach for each package that has begun to fail, and a clause for each other one.
+    """Return a breach for each newly failing package, and a caveat for each other failing one.
 
-    `is_gated` is False if the check only makes a baseline.
+    `is_gated` is False if the check only creates a baseline.
     """
     earlier = _failed(baseline.methods) if baseline else []
     is_unrecorded = baseline is not None and is_before(baseline.raftfast.version, _FIRST_RELEASE)
@@ -43,7 +43,7 @@ def _failed(methods: Iterable[Method]) -> list[str]:
 
 def _breached(title: str) -> CheckedPackage:
     name = part_name(title)
-    limit = Threshold(CENSORED, "<= 0", "value", None, 0.0)
-    words = "it did not compile, failed a test or crashed"
-    breach = CheckResult(name, CENSORED, limit, BREACHED, words=words, benchmark=title)
+    threshold = Threshold(CENSORED, "<= 0", "value", None, 0.0)
+    message = "it did not compile, failed a test or crashed"
+    breach = CheckResult(name, CENSORED, threshold, BREACHED, words=message, benchmark=title)
     return CheckedPackage(name, [breach])

@@ -21,7 +21,7 @@ from ..comparisons.elections import CENSORED, Elections
 from ..statistics.quantiles import Sample
 from ..sweeps.specs.identity import KeyChange
 from .checklist import ChecklistEntry
-from .plain_values import OF_ROUNDS, PlainValues, of_measured, of_record
+from .plain_values import ROUND_TERMS, PlainValues, measured_values, simulated_values
 from .record import Record
 from .result import RUNS, CheckResult, benchmark_title
 from .thresholds import BREACHED, THROUGHPUT, UNCHECKED, Threshold
@@ -43,12 +43,12 @@ class CheckedPart:
 
     @property
     def title(self) -> str:
-        """What texts call this part. CSV and JSON use `name`."""
+        """The display name of this part. CSV and JSON use `name`."""
         return self.name
 
     @property
     def same(self) -> bool:
-        """Whether the results are those of the baseline, trial by trial."""
+        """Whether the results equal the baseline's, trial by trial."""
         return False
 
     @property
@@ -58,7 +58,7 @@ class CheckedPart:
 
 @dataclass
 class CheckedPackage(CheckedPart):
-    """A package of Go that has failed, with one breach."""
+    """A failed Go package, which has exactly one breach."""
 
     @property
     def title(self) -> str:
@@ -109,22 +109,22 @@ class CheckedScenario(CheckedPart):
         old = None
         growth = 1.0
         if reference is None:
-            # Without any checked threshold, this run only makes a baseline.
+            # Without any checked threshold, this run only creates a baseline.
             may_fail = all(result.status == UNCHECKED for result in self.results)
         else:
-            old = of_record(reference, record)
+            old = simulated_values(reference, record)
             may_fail = old.has_only_failures
             if record.stop.lasting_ms and reference.stop.lasting_ms:
                 growth = max(1.0, record.stop.lasting_ms / reference.stop.lasting_ms)
         return PlainValues(
             CheckResult(self.name, "", None, trials=record.trials),
-            of_record(record),
+            simulated_values(record),
             old,
             self.entry.off,
             record.stop.main_time,
             may_fail=may_fail,
             growth=growth,
-            most_after_zero_ms=record.stop.horizon_ms / 2,
+            allowed_after_zero_ms=record.stop.horizon_ms / 2,
             timeout_ms=reference.timeouts_ms[0] if reference else math.inf,
         )
 
@@ -196,24 +196,28 @@ class CheckedElections(CheckedPart):
         return benchmark_title(self.benchmark) if self.is_benchmark else self.name
 
     def plain_values(self) -> PlainValues:
-        new = of_measured(self.elections, self.before)
-        old = of_measured(self.before) if self.before else None
+        new = measured_values(self.elections, self.before)
+        old = measured_values(self.before) if self.before else None
         if not self.is_benchmark:
             blank = CheckResult(self.name, "", None, trials=new.size, counted="elections")
             return PlainValues(blank, new, old, self.off)
         counted = RUNS if self.are_runs else "rounds"
         blank = CheckResult(self.name, "", None, counted=counted, benchmark=self.benchmark)
         off = set(self.off)
-        if self._only_default in off:
+        if self._sole_default_metric in off:
             off.add(MEDIAN)
         are_errors = self._are_failures_errors
         return PlainValues(
-            blank, new, old, off, terms=OF_ROUNDS, size_min=1, are_failures_errors=are_errors
+            blank, new, old, off, terms=ROUND_TERMS, size_min=1, are_failures_errors=are_errors
         )
 
     @property
     def _are_failures_errors(self) -> bool:
-        """A round of one iteration may be an unlucky election, but a longer round has an error."""
+        """Whether any failed round indicates a bug.
+
+        A round with one iteration may be an election that failed by chance, but a longer round is
+        assumed to fail only because of an error.
+        """
         if self.limits_failures or (self.before and failure_rate(self.before)):
             return False
         is_gated = self.has_baseline or any(result.status != UNCHECKED for result in self.results)
@@ -221,8 +225,8 @@ class CheckedElections(CheckedPart):
         return is_gated and all(run.iterations != 1 for run in timed)
 
     @property
-    def _only_default(self) -> str:
-        """The metric of a benchmark's default limit on a slowdown, if it has only one."""
+    def _sole_default_metric(self) -> str:
+        """The metric of a benchmark's default slowdown threshold, if there is exactly one."""
         if self.are_runs:
             return run_metrics(self.sides)[0]
         return MEAN if any(side.are_means for side in self.sides) else ""
@@ -241,7 +245,7 @@ class CheckedElections(CheckedPart):
 
     @property
     def absences(self) -> int:
-        """The number of new runs that lack this benchmark, although others of its suite have it."""
+        """The number of new runs that lack this benchmark, although other runs have it."""
         return sum(not run.rounds for run in self.elections.method.runs)
 
     @property
@@ -253,14 +257,16 @@ class CheckedElections(CheckedPart):
         """The column from which the baseline was read, if these times come from another one."""
         if not self.before or not self.sample.seen:
             return ""
-        earlier = self.before.method.column
-        return "" if earlier == self.elections.method.column else earlier
+        baseline_column = self.before.method.column
+        return "" if baseline_column == self.elections.method.column else baseline_column
 
     @property
-    def doubts(self) -> list[str]:
+    def column_caveats(self) -> list[str]:
         """A clause for each sign that these times may come from the wrong column."""
         method = self.elections.method
-        clauses = [f"{name} was taken for a rate, but may be a time" for name in method.passed_over]
+        clauses = [
+            f"{name} was treated as a rate, but may be a time" for name in method.passed_over
+        ]
         if self.other_column and method.is_guessed:
             clauses.append(self.column_change)
         return clauses
@@ -268,7 +274,7 @@ class CheckedElections(CheckedPart):
     @property
     def column_change(self) -> str:
         now = self.elections.method.column or "another column"
-        return f"the times are from {now}, but those of the baseline from {self.other_column}"
+        return f"the times are from {now}, but the baseline's are from {self.other_column}"
 
     @property
     def sample(self) -> Sample:

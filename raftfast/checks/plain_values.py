@@ -1,4 +1,4 @@
-"""The values of a part of a check, in a form that is the same for every kind of input."""
+"""The raw values for the fallback checks, in a form that is the same for every kind of input."""
 
 from __future__ import annotations
 
@@ -21,27 +21,29 @@ from .result import CheckResult
 from .thresholds import BREACHED, Threshold
 
 _TIMES_MIN = 3
-"""Fewer single times may double by chance."""
+"""The minimum number of individual times. A smaller sample may double by chance."""
 _ELECTIONS_MIN = 5
-"""Fewer elections may all exceed an absolute limit by chance."""
-_TIMES_PER_FLUKE = 6
+"""The minimum number of elections. A smaller sample may exceed an absolute threshold by chance."""
+_TIMES_PER_OUTLIER = 6
 _CENTRAL = 1.5
-"""The central values of n sorted times number about this multiple of the square root of n. Plain
-medians would not do, because split votes make a median jump between two humps."""
+"""The central values of n sorted times are the middle _CENTRAL * sqrt(n) values.
+
+The median alone is unreliable, because split votes make it jump between two modes.
+"""
 
 
 class PlainTimes(NamedTuple):
     """The times of one measurement, in ms. A censored time is its bound, or inf in `high`.
 
     Attributes:
-        most: A time that five in six of the times reach.
+        p17: The 17th percentile. Five in six of the times are at least this long.
         low: The lowest of the central values. With up to five times, all are central.
         median: The median.
         high: The highest of the central values.
         are_enough: Whether a doubling of these times is too unlikely to be chance.
     """
 
-    most: float
+    p17: float
     low: float
     median: float
     high: float
@@ -54,7 +56,7 @@ class PlainTimes(NamedTuple):
             return None
         outer = max(0, int((size - _CENTRAL * math.sqrt(size)) / 2))
         return cls(
-            most=sample.lowest.at(size // _TIMES_PER_FLUKE + 1),
+            p17=sample.lowest.at(size // _TIMES_PER_OUTLIER + 1),
             low=sample.lowest.at(outer + 1),
             median=sample.quantile_range(0.5)[0],
             high=float(sample.highest(np.array([size - outer]))[0]),
@@ -66,7 +68,7 @@ class PlainSide(NamedTuple):
     """The trials, elections or rounds of one side.
 
     Attributes:
-        size: Their number.
+        size: The number of trials, elections or rounds.
         failures: How many of them found no leader, or failed.
         times: Returns the times of a measurement such as election_ms, or None if it has none.
         mean: Returns the mean of a measurement of simulated trials, with its interval.
@@ -87,45 +89,45 @@ class PlainSide(NamedTuple):
 
 
 class FailureTerms(NamedTuple):
-    """The words for some failures, as in "3 of 9 failed", and for nothing but failures."""
+    """The phrases for some failures, as in "3 of 9 failed", and for complete failure."""
 
     failed: str
     all_failed: str
 
 
-OF_ELECTIONS = FailureTerms("found no leader", "no election found a leader")
-OF_ROUNDS = FailureTerms("failed", "every round failed")
+ELECTION_TERMS = FailureTerms("found no leader", "no election found a leader")
+ROUND_TERMS = FailureTerms("failed", "every round failed")
 
 
 @dataclass(frozen=True)
 class PlainValues:
-    """The view of a part's values that all kinds of parts have in common.
+    """The raw values of one part of a check, and the parameters of its fallback checks.
 
     Attributes:
-        blank: A result of this part, without a metric.
+        blank: A template for this part's results, without a metric.
         new: The values of this check.
         old: The values of the baseline, if there is one.
         off: The metrics that the user has turned "off".
-        main_time: The measurement that matters most.
-        terms: The words for failures.
-        size_min: The smallest sample that may breach an absolute limit without a test.
-        may_fail: Whether the part may be meant to have no leader.
-        growth: The factor by which the times may grow only because trials last longer.
-        most_after_zero_ms: What counts as the doubling of a time that was 0.
+        primary_metric: The time measurement that is checked even without a threshold.
+        terms: The phrases that describe failures.
+        size_min: The smallest sample that may breach an absolute threshold without a test.
+        may_fail: Whether the absence of a leader may be intended.
+        growth: The factor by which the times may grow merely because trials last longer.
+        allowed_after_zero_ms: The largest allowed value of a time that was 0 in the baseline.
         timeout_ms: The shortest election timeout of a simulated baseline.
-        are_failures_errors: Whether a single new failure is an error in the code, and not chance.
+        are_failures_errors: Whether a single new failure indicates a bug rather than chance.
     """
 
     blank: CheckResult
     new: PlainSide
     old: PlainSide | None
     off: Collection[str]
-    main_time: str = "election_ms"
-    terms: FailureTerms = OF_ELECTIONS
+    primary_metric: str = "election_ms"
+    terms: FailureTerms = ELECTION_TERMS
     size_min: int = _ELECTIONS_MIN
     may_fail: bool = False
     growth: float = 1.0
-    most_after_zero_ms: float = math.inf
+    allowed_after_zero_ms: float = math.inf
     timeout_ms: float = math.inf
     are_failures_errors: bool = False
 
@@ -133,15 +135,19 @@ class PlainValues:
         """Return the new times of a measurement, and the times of the baseline."""
         return self.new.times(column), self.old.times(column) if self.old else None
 
-    def added_result(self, limit: Threshold) -> CheckResult:
-        """Return the breach of a limit that the user has not set."""
+    def added_result(self, threshold: Threshold) -> CheckResult:
+        """Return a breach of a threshold that the user has not set."""
         return replace(
-            self.blank, metric=limit.metric, threshold=limit, status=BREACHED, is_stand_in=True
+            self.blank,
+            metric=threshold.metric,
+            threshold=threshold,
+            status=BREACHED,
+            is_stand_in=True,
         )
 
 
-def of_record(record: Record, later: Record | None = None) -> PlainSide:
-    """Return simulated trials. A baseline is judged by the time limit of the `later` run."""
+def simulated_values(record: Record, later: Record | None = None) -> PlainSide:
+    """Return a record's raw values. A baseline's failures use the `later` run's time limit."""
     failures = record.censored
     if later is not None and later.censored and later.stop.horizon_ms < record.stop.horizon_ms:
         change = TwoSides(record.side(), later.side(), paired=False).find(CENSORED)
@@ -152,7 +158,7 @@ def of_record(record: Record, later: Record | None = None) -> PlainSide:
         return PlainTimes.of(record.histograms().observed(column, record.stop))
 
     def mean(column: str) -> Estimate:
-        # As in a summary, the interval allows for outages that these trials have not seen.
+        # As in a summary, the interval allows for outages that did not occur in these trials.
         outage_ms = record.timeouts_ms[1] if record.stop.lasting_ms else None
         sample = record.histograms().observed(column, record.stop, outage_ms)
         return sample.estimate(Metric.of(f"{column}.mean"))
@@ -160,15 +166,15 @@ def of_record(record: Record, later: Record | None = None) -> PlainSide:
     return PlainSide(record.trials, failures, times, mean)
 
 
-def of_measured(side: Elections, earlier: Elections | None = None) -> PlainSide:
-    """Return measured times. Runs are relieved of the timer's share that `earlier` runs lack."""
+def measured_values(side: Elections, earlier: Elections | None = None) -> PlainSide:
+    """Return measured raw values, minus any timer overhead that the `earlier` runs lack."""
 
     def times(column: str) -> PlainTimes | None:
         metric = f"{column}.p50"
         if not applies_to(metric, side):
             return None
         if side.method.is_folder or side.method.is_summary:
-            return _of_runs(side, earlier)
+            return _run_times(side, earlier)
         return PlainTimes.of(without_limit(side.sample_of(metric)), are_means=side.are_means)
 
     if side.method.is_folder:
@@ -177,26 +183,26 @@ def of_measured(side: Elections, earlier: Elections | None = None) -> PlainSide:
     return PlainSide(side.size, side.failures, times)
 
 
-def _of_runs(side: Elections, earlier: Elections | None) -> PlainTimes | None:
-    """Return the medians of the runs or, with too few runs, the quartiles that the files state."""
+def _run_times(side: Elections, earlier: Elections | None) -> PlainTimes | None:
+    """Return the medians of the runs or, with too few runs, the quartiles that the files report."""
     runs = side.runs
     medians_ms: Sequence[float] = values_ms(runs, "p50")
     if medians_ms[0] == math.inf:
         return None
     if earlier is not None:
         medians_ms = without_timer(medians_ms, runs, earlier.runs)
-    of_medians = PlainTimes.of(observed(np.array(medians_ms)))
-    if of_medians is None or of_medians.are_enough or side.method.is_folder:
-        return of_medians
-    stated = [run.statistics_ms for run in runs]
-    minima_ms = [statistics.get("min") or 0.0 for statistics in stated]
-    lower_quartiles_ms = [statistics.get("p25") or math.inf for statistics in stated]
-    upper_quartiles_ms = [statistics.get("p75") or 0.0 for statistics in stated]
+    median_times = PlainTimes.of(observed(np.array(medians_ms)))
+    if median_times is None or median_times.are_enough or side.method.is_folder:
+        return median_times
+    summaries = [run.statistics_ms for run in runs]
+    minima_ms = [statistics.get("min") or 0.0 for statistics in summaries]
+    lower_quartiles_ms = [statistics.get("p25") or math.inf for statistics in summaries]
+    upper_quartiles_ms = [statistics.get("p75") or 0.0 for statistics in summaries]
     are_means = all(run.iterations != 1 for run in runs)
     return PlainTimes(
-        most=min(minima_ms),
-        low=min(of_medians.low, *lower_quartiles_ms),
-        median=of_medians.median,
-        high=max(of_medians.high, *upper_quartiles_ms),
+        p17=min(minima_ms),
+        low=min(median_times.low, *lower_quartiles_ms),
+        median=median_times.median,
+        high=max(median_times.high, *upper_quartiles_ms),
         are_enough=side.size >= _TIMES_MIN or are_means,
     )

@@ -1,4 +1,4 @@
-"""Shares a check's false alarms among its tests, and finds samples that are too small."""
+"""Divides a check's false-alarm rate among its tests, and finds samples that are too small."""
 
 from __future__ import annotations
 
@@ -11,25 +11,25 @@ from ..statistics.metric import Metric
 from .result import CheckResult
 from .thresholds import (
     ALL,
-    ALONE,
     BREACHED,
     DIGEST,
     THROUGHPUT,
     UNCHECKED,
     UNDECIDED,
+    WITHOUT_INTERVAL,
     interval_factor,
     limits_slowdown,
 )
 
 _INSENSITIVE = 0.2
-"""An interval that passes its limit by this share of the baseline can hide a large regression."""
+"""A test is insensitive if its interval exceeds the threshold by this fraction of the baseline."""
 
 
 class AlarmBudget(NamedTuple):
-    """The numbers of tests among which a check shares its false alarms.
+    """The numbers of tests among which a check divides its false-alarm rate.
 
-    A threshold's level must not depend on the new results, or a worse result could tighten the
-    level and so lift a breach.
+    A threshold's level must not depend on the new results. Otherwise a worse result could tighten
+    the level and mask a breach.
 
     Attributes:
         named: The number of tests for thresholds that name their metric.
@@ -57,27 +57,27 @@ class AlarmBudget(NamedTuple):
         return cls(named, covered, len(ranked), looks)
 
     @property
-    def of_ranks(self) -> float:
-        """The level of each rank test. They share the 2.5 % that upper limits leave unused."""
+    def rank_level(self) -> float:
+        """The level of each rank test. They share the 2.5 % that upper bounds leave unused."""
         return 0.025 / max(1, self.ranked) / self.looks
 
     def factor(self, result: CheckResult | None = None) -> float:
         """Return the `interval_factor` of a result, or of a threshold that names its metric."""
-        more = 0
+        extra_tests = 0
         if result and not _is_counted(result):
-            more = 1 if result.has_own_threshold else self.covered
-        tests = self.looks * max(1, self.named + more)
-        if result and _has_both_tails(result):
+            extra_tests = 1 if result.has_own_threshold else self.covered
+        tests = self.looks * max(1, self.named + extra_tests)
+        if result and _uses_both_tails(result):
             return interval_factor(tests / 2)
         return interval_factor(tests)
 
     def settled(self, pending: Sequence[CheckResult]) -> list[CheckResult]:
-        """Give each result of one part its status, and keep the useful fallback limits."""
-        results = [result.settled(self.factor(result), self.of_ranks) for result in pending]
+        """Give each result of one part its status, and drop redundant stand-in thresholds."""
+        results = [result.settled(self.factor(result), self.rank_level) for result in pending]
         breaches = [
             result for result in results if result.status == BREACHED and not result.is_stand_in
         ]
-        breached_columns = limits_by_column(breaches)
+        breached_columns = slowdown_results_by_column(breaches)
         kept = []
         for result in results:
             is_redundant = (
@@ -89,33 +89,36 @@ class AlarmBudget(NamedTuple):
         return [result for result in kept if result.threshold or plain(result.metric) not in added]
 
 
-def _has_both_tails(result: CheckResult) -> bool:
-    """Return whether a result also gets the false alarms that its one-sided limit leaves unused.
+def _uses_both_tails(result: CheckResult) -> bool:
+    """Return whether a one-sided threshold may also use the false-alarm rate of the other tail.
 
-    Percentiles get them unless a rank test does, because their few possible p-values waste a level.
+    Percentiles may, unless a rank test uses it. They have few possible p-values, so their tests are
+    conservative.
     """
-    limit = result.threshold
-    is_one_sided = limit is not None and None in (limit.low, limit.high)
+    threshold = result.threshold
+    is_one_sided = threshold is not None and None in (threshold.low, threshold.high)
     is_percentile = Metric.of(result.metric).like_election.quantile is not None
     return is_one_sided and is_percentile and result.rank_p is None
 
 
 def _is_counted(result: CheckResult) -> bool:
-    """Return whether a result takes a share of the false alarms.
+    """Return whether a result counts towards the correction for multiple tests.
 
-    A fallback limit uses the share of its insensitive limit. An event that the baseline never
-    had is so rare that its test raises hardly any false alarm.
+    A stand-in threshold reuses the budget of the insensitive threshold behind it. An event that
+    never occurred in the baseline is so rare that its test almost never raises a false alarm.
     """
-    limit = result.threshold
-    if not limit or not result.has_own_threshold or result.status == UNCHECKED:
+    threshold = result.threshold
+    if not threshold or not result.has_own_threshold or result.status == UNCHECKED:
         return False
-    is_exact = result.metric in (ALL, DIGEST) or Metric.of(result.metric).statistic in ALONE
-    is_rare = result.reference == 0 if limit.is_relative else limit.high == 0
+    is_exact = (
+        result.metric in (ALL, DIGEST) or Metric.of(result.metric).statistic in WITHOUT_INTERVAL
+    )
+    is_rare = result.reference == 0 if threshold.is_relative else threshold.high == 0
     return not (is_exact or is_rare or result.is_stand_in)
 
 
-def limits_by_column(results: Sequence[CheckResult]) -> dict[str, list[CheckResult]]:
-    """Group the results of the limits on a slowdown by their measurement, such as election_ms."""
+def slowdown_results_by_column(results: Sequence[CheckResult]) -> dict[str, list[CheckResult]]:
+    """Group the results of slowdown thresholds by their measurement, such as election_ms."""
     groups: dict[str, list[CheckResult]] = {}
     for result in results:
         if result.metric in (*AGAINST, THROUGHPUT, ALL) or is_rate(result.metric):
@@ -132,50 +135,50 @@ def limits_by_column(results: Sequence[CheckResult]) -> dict[str, list[CheckResu
 
 
 def is_too_small(results: Sequence[CheckResult], budget: AlarmBudget) -> bool:
-    """Return whether some measurement with a relative limit could have doubled unnoticed."""
-    groups = list(limits_by_column(results).values())
+    """Return whether some measurement with a relative threshold could have doubled unnoticed."""
+    groups = list(slowdown_results_by_column(results).values())
     for result in results:
         if result.metric == CHANGES and result.reference is not None:
             groups.append([result])
 
     def can_show_doubling(group: Sequence[CheckResult]) -> bool:
         return any(
-            result.could_show_doubling(budget.factor(result), budget.of_ranks) for result in group
+            result.could_show_doubling(budget.factor(result), budget.rank_level) for result in group
         )
 
     return not all(can_show_doubling(group) for group in groups)
 
 
-def hides_twice_the_limit(result: CheckResult) -> bool:
-    """Return whether the sample leaves open that a metric misses its absolute limit twofold."""
+def hides_twofold_breach(result: CheckResult) -> bool:
+    """Return whether the sample cannot rule out a twofold breach of an absolute threshold."""
     threshold = result.threshold
     low, high = result.ends
     if result.status != UNDECIDED or threshold is None or threshold.is_relative:
         return False
     if is_censored(result):  # More trials would not help.
         return False
-    if threshold.high:  # A limit of 0 is breached by a single event.
+    if threshold.high:  # A threshold of 0 is breached by a single event.
         return high is None or high > 2 * threshold.high
     if not threshold.low or (is_rate(result.metric) and threshold.low == 1):
         return False
-    # For a share such as the availability, the rest up to 100 % is what doubles.
-    least_share = 2 * threshold.low - 1 if is_rate(result.metric) else 0
-    least = max(threshold.low / 2, least_share)
-    return low is None or low < least
+    # For a fraction such as availability, double the shortfall from 100 %.
+    twofold_fraction = 2 * threshold.low - 1 if is_rate(result.metric) else 0
+    twofold_bound = max(threshold.low / 2, twofold_fraction)
+    return low is None or low < twofold_bound
 
 
 def is_censored(result: CheckResult) -> bool:
     """Return whether a threshold is undecided because censored trials hide its metric."""
     is_unknown = result.at_least[1] is not None
-    # The interval of an unknown rate still ends, at 100 % at most.
+    # The interval of an unknown rate always has an upper end, which is at most 100 %.
     is_open = is_unknown and (is_rate(result.metric) or result.evidence.ends[1] is None)
     return result.status == UNDECIDED and result.has_own_threshold and is_open
 
 
 def is_insensitive(result: CheckResult) -> bool:
-    """Return whether the interval of a change is unknown, or reaches far beyond its limit."""
+    """Return whether the interval of a change is unknown, or extends far beyond its threshold."""
     low, high = result.evidence.ends
-    most = result.evidence.high
-    if low is None or high is None or most is None or result.reference is None:
+    upper_bound = result.evidence.high
+    if low is None or high is None or upper_bound is None or result.reference is None:
         return True
-    return high > most + _INSENSITIVE * result.reference
+    return high > upper_bound + _INSENSITIVE * result.reference

@@ -1,4 +1,4 @@
-"""Separates the steps of a benchmark's code from the changes of the processor that ran it.
+"""Distinguishes benchmark steps caused by the code from those caused by a change of processor.
 
 Only versions that ran on the same processor are compared. A step between two such versions may
 belong to any version in between, so the steps that all processors show are then combined.
@@ -19,11 +19,11 @@ from ..statistics.metric import Metric
 from .history import HistoryPoint, HistoryStep, Trend
 
 Sides = Mapping[int, Elections]
-_OF_TIMES = (SLOWER, FASTER, SAME, UNDECIDED)
+_TIME_VERDICTS = (SLOWER, FASTER, SAME, UNDECIDED)
 
 
 class _Change(NamedTuple):
-    """A step on one processor, which one of the versions from `earliest` to `latest` has caused."""
+    """A step on one processor, caused by one of the versions from `earliest` to `latest`."""
 
     earliest: int
     latest: int
@@ -38,7 +38,7 @@ class _Change(NamedTuple):
 def without_processor_changes(
     trends: Sequence[Trend], sides: Sides, search: Callable[[Sides], list[Trend]]
 ) -> list[Trend]:
-    """Return the trends of a benchmark with only the steps that one processor has confirmed.
+    """Return a benchmark's trends, keeping only the steps confirmed on a single processor.
 
     `search` returns the trends of some of the versions.
     """
@@ -58,36 +58,41 @@ def without_processor_changes(
 
 
 def _combined(trend: Trend, parts: Sequence[Trend], sides: Sides) -> Trend:
-    """`parts` has the same trend for each processor."""
-    changes = _merged([change for part in parts for change in _changes_of(part, trend)])
-    places = {_likeliest(change, trend, sides): change for change in changes}
-    steps = [HistoryStep(at, change.before, change.after) for at, change in sorted(places.items())]
+    """Combine the steps of `parts`, which holds the same trend once for each processor."""
+    changes = _merged([change for part in parts for change in _credible_changes(part, trend)])
+    by_version = {_likeliest_version(change, trend, sides): change for change in changes}
+    steps = [
+        HistoryStep(start, change.before, change.after)
+        for start, change in sorted(by_version.items())
+    ]
     latest = max(parts, key=lambda part: part.course[-1].version)
     combined = replace(
         trend,
         steps=steps,
         step_ranges={
-            at: (change.earliest, change.latest)
-            for at, change in places.items()
+            start: (change.earliest, change.latest)
+            for start, change in by_version.items()
             if change.earliest < change.latest
         },
         processor_changes=[
-            change for change in _processor_changes(trend, sides) if change.version not in places
+            change
+            for change in _processor_changes(trend, sides)
+            if change.version not in by_version
         ],
         is_drift=latest.is_drift and not steps,
         outliers=sorted(version for part in parts for version in part.outliers),
     )
     if latest.course[0].version == trend.course[0].version:
         return combined
-    return _judged_on_last_processor(combined, latest)
+    return _compare_on_last_processor(combined, latest)
 
 
-def _changes_of(part: Trend, whole: Trend) -> Iterator[_Change]:
+def _credible_changes(part: Trend, whole: Trend) -> Iterator[_Change]:
     versions = [point.version for point in part.course if point.version not in part.outliers]
     confirmed = {step.version for step in whole.steps}
     for step in part.steps:
         previous = max(version for version in versions if version < step.version)
-        # A few versions hardly show how much runs vary, so a small step needs the whole series.
+        # A few versions say little about the noise, so the whole series must confirm a small step.
         is_confirmed = previous + 1 == step.version and step.version in confirmed
         if part.limit or is_confirmed or _is_large(step.before, step.after):
             yield _Change(previous + 1, step.version, step.before, step.after)
@@ -101,17 +106,17 @@ def _merged(changes: Sequence[_Change]) -> list[_Change]:
     """Join the changes that one version can explain, and narrow down the range of that version."""
     merged: list[_Change] = []
     for change in sorted(changes, key=lambda change: change.latest):
-        for place, known in reversed(list(enumerate(merged))):
-            if known.is_rise == change.is_rise and change.earliest <= known.latest:
-                merged[place] = known._replace(earliest=max(known.earliest, change.earliest))
+        for index, existing in reversed(list(enumerate(merged))):
+            if existing.is_rise == change.is_rise and change.earliest <= existing.latest:
+                merged[index] = existing._replace(earliest=max(existing.earliest, change.earliest))
                 break
         else:
             merged.append(change)
     return merged
 
 
-def _likeliest(change: _Change, trend: Trend, sides: Sides) -> int:
-    """Return the version of the range whose jump is the most like the change."""
+def _likeliest_version(change: _Change, trend: Trend, sides: Sides) -> int:
+    """Return the version in the change's range whose jump best matches the change."""
     errors = {}
     for before, after in _switches(trend, sides):
         if change.earliest <= after.version <= change.latest:
@@ -134,19 +139,21 @@ def _processor_changes(trend: Trend, sides: Sides) -> Iterator[HistoryStep]:
             yield HistoryStep(after.version, before.value, after.value)
 
 
-def _judged_on_last_processor(trend: Trend, latest: Trend) -> Trend:
+def _compare_on_last_processor(trend: Trend, latest: Trend) -> Trend:
     """Compare the last version with what the first version would have taken on its processor."""
     start = latest.course[0]
     earlier = [step for step in trend.steps if step.version <= start.version and step.before]
     growth = math.prod(step.after / step.before for step in earlier)
     first_ms = start.value / (growth or 1.0)
     last_ms = latest.course[-1].value
-    verdict = latest.verdict if latest.verdict in _OF_TIMES else UNDECIDED
+    verdict = latest.verdict if latest.verdict in _TIME_VERDICTS else UNDECIDED
     if earlier and _is_large(first_ms, last_ms):
         verdict = SLOWER if last_ms > first_ms else FASTER
     elif earlier:
         verdict = UNDECIDED
-    if trend.verdict not in _OF_TIMES:  # Failures, and new or removed benchmarks, stay as they are.
+    if (
+        trend.verdict not in _TIME_VERDICTS
+    ):  # Failures, and new or removed benchmarks, stay as they are.
         verdict = trend.verdict
     is_known = bool(earlier) or len(latest.course) > 1
     return replace(trend, verdict=verdict, converted_first=first_ms if is_known else math.nan)

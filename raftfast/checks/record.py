@@ -66,27 +66,27 @@ class Record(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         return Histograms.from_bytes(base64.b64decode(self.distribution, validate=True))
 
     def stored(self, metric: Metric) -> Estimate:
-        """Return a metric as far as the summary holds it. The summary may be unverified.
+        """Return what the summary stores about a metric. The summary may be unverified.
 
-        Earlier releases took some censored values as exact, so those figures are left out.
+        Earlier releases treated some censored values as exact, so those values are omitted.
         """
         if self.censored and metric.can_be_open:
             return Estimate(None)
         if metric.column == RATE:
             entry = self.rates.get(metric.statistic, {})
             value = entry.get("value")
-            ends = entry.get("ci95")
+            interval = entry.get("ci95")
         elif self.censored and "at_least" not in self.metrics.get("election_ms", {}):
             return Estimate(None)
         else:
             entry = self.metrics.get(metric.column, {})
             value = entry.get(metric.statistic)
             intervals = entry.get("ci95") or {}
-            ends = intervals.get(metric.statistic)
-        figures = [value]
-        if isinstance(ends, list):
-            figures += ends[:2]
-        numbers = [figure if isinstance(figure, int | float) else None for figure in figures]
+            interval = intervals.get(metric.statistic)
+        entries = [value]
+        if isinstance(interval, list):
+            entries += interval[:2]
+        numbers = [raw if isinstance(raw, int | float) else None for raw in entries]
         return Estimate(*numbers)
 
     def side(self) -> Trials:
@@ -134,14 +134,14 @@ class Reference(NamedTuple):
 
     Attributes:
         record: The record, or None if there is no baseline.
-        own: Each change that the user made to the scenario.
+        user_changes: Each change that the user made to the scenario.
         others: Other possible reasons for a different digest, such as a new raftfast version.
         version: The version that saved the baseline, if it differs from this version.
         earlier: The scenario with that version's preset, if the preset has been corrected since.
     """
 
     record: Record | None = None
-    own: Sequence[KeyChange] = ()
+    user_changes: Sequence[KeyChange] = ()
     others: Sequence[KeyChange | str] = ()
     version: str | None = None
     earlier: Scenario | None = None
@@ -150,7 +150,7 @@ class Reference(NamedTuple):
 def identity(scenario: Scenario) -> Identity:
     """Return the effective value of every scenario key except name, seed and trials.
 
-    The unit of time is left out, too, because the events show its effect. The path of a file is
+    The time unit is omitted, too, because the events show its effect. The path of a file is
     replaced by a hash of the file's contents. Raises InputError if such a file cannot be read.
     """
     values = flatten(scenario.to_dict(), None)
@@ -170,10 +170,10 @@ def changes(scenario: Scenario, record: Record) -> tuple[list[KeyChange], list[K
     differing = key_differences(scenario, record)
     if not differing:
         return [], []
-    own = differing
+    user_changes = differing
     for earlier in scenario.with_earlier_presets():
-        own = min(own, key_differences(earlier, record), key=len)
-    return own, [change for change in differing if change not in own]
+        user_changes = min(user_changes, key_differences(earlier, record), key=len)
+    return user_changes, [change for change in differing if change not in user_changes]
 
 
 @cache
@@ -182,7 +182,7 @@ def _default_identity() -> Identity:
 
 
 def key_differences(scenario: Scenario, record: Record) -> list[KeyChange]:
-    """A missing key is treated as having its default."""
+    """Return the keys that differ from the record. A missing key has its default value."""
     default = _default_identity()
     current = identity(scenario)
     keys = {*record.scenario, *current}

@@ -34,7 +34,7 @@ ADVICE = "advice"
 NO_EVIDENCE = ThresholdEvidence(None, UNKNOWN, None, None, exact=True)
 
 RUNS = "runs"
-"""The value of `counted` if a result rests on the runs of a benchmark, and on no test."""
+"""The value of `counted` if a result is based on benchmark runs rather than on a test."""
 
 _TRIALS_MAX = 10**10
 """The largest number of additional trials that a result may suggest."""
@@ -68,14 +68,15 @@ class CheckResult:
         more_trials: The number of additional trials that would settle an undecided result, or None.
         evidence: The estimate, interval and bounds from which `settled` derives the status.
         trials: The number of trials on which the evidence is based.
-        counted: What messages call the trials, such as "trials", "elections" or "runs".
+        counted: The noun that messages use for the trials, such as "trials", "elections" or "runs".
         ratio_ends: The 95 % interval of value / reference, from which percentages are taken.
         rank_p: For a small sample, the p-value of the exact rank test against the upper bound.
         doubled_p: The value of `rank_p` if the metric had doubled.
-        is_far: Always False. Pickles identify the later fields by their position.
-        at_least: The lower bounds of `reference` and `value`, where censored trials leave them
+        is_far: Always False. It remains because pickles identify fields by their position.
+        at_least: The lower bounds of `reference` and `value`, if censoring makes those values
             unknown. For a mean, these two fields and `ends` then describe the restricted mean.
-        is_stand_in: Whether the check added this limit, because the user's limits show too little.
+        is_stand_in: Whether the check added this threshold, because the user's thresholds could
+            miss a regression.
         benchmark: The name of the benchmark if a benchmark tool has measured it, otherwise None.
         reason: The machine-readable form of `words` if the threshold lacks a baseline or the
             verdict depends on timer overhead, otherwise None.
@@ -109,12 +110,12 @@ class CheckResult:
         status = status_of(self.evidence, factor)
         is_rank_breach = self.rank_p is not None and self.rank_p < level
         if status == UNDECIDED and is_rank_breach:
-            words = f"p = {self.rank_p:.2g} in an exact rank test"
-            return replace(self, status=BREACHED, words=words)
+            message = f"p = {self.rank_p:.2g} in an exact rank test"
+            return replace(self, status=BREACHED, words=message)
         if status == BREACHED and self.at_least[1] is None:
             is_hidden = self.metric.endswith("mean") and self.evidence.p_of_interval() == 1
-            words = "which is clear once the outliers are capped" if is_hidden else ""
-            return replace(self, status=status, words=words)
+            message = "which is clear once the outliers are capped" if is_hidden else ""
+            return replace(self, status=status, words=message)
         if status == OK:
             return replace(self, status=status, words="")
         if status == BREACHED or self.words:
@@ -122,34 +123,34 @@ class CheckResult:
         return self._undecided(factor)
 
     def _undecided(self, factor: float) -> CheckResult:
-        """Return the result as undecided, and say what would settle it or what it rules out."""
+        """Return the result as undecided, with the trials it needs or the change it rules out."""
         more = more_trials(self.evidence, self.trials, factor)
         if more is None or more > _TRIALS_MAX:
             return replace(self, status=UNDECIDED, words=self._sensitivity(factor))
         also = ", in the baseline too," if self.reference is not None else ""
-        words = f"about {rounded(more):,} more {self.counted}{also} would settle it"
-        return replace(self, status=UNDECIDED, words=words, more_trials=more)
+        message = f"about {rounded(more):,} more {self.counted}{also} would settle it"
+        return replace(self, status=UNDECIDED, words=message, more_trials=more)
 
     def could_show_doubling(self, factor: float, level: float) -> bool:
-        """Return whether a sample of this size and spread would show twice the baseline's value."""
+        """Return whether a sample of this size and spread would detect a doubling."""
         estimate = self.evidence.estimate
         low = self.evidence.ends[0]
         if self.doubled_p < level:
             return True
         if estimate is None or low is None or self.reference is None or self.trials < 2:
             return False
-        reach = factor * (estimate - low)
-        if is_rate(self.metric):  # Twice a small rate is still small, so ask for half of all rows.
-            return reach < min(0.5, 1 - self.reference)
+        half_width = factor * (estimate - low)
+        if is_rate(self.metric):  # A doubled small rate is still small, so test for 50 points.
+            return half_width < min(0.5, 1 - self.reference)
         if not self.reference or not self.value:
             return True
         margin = (self.evidence.high or 0.0) / self.reference
-        # If the limit allows a doubling, the doubling only needs to show.
+        # If the threshold allows a doubling, the doubling only has to be detectable.
         needed = 1 + margin if margin < 1 else 1
-        return 2 * (1 - reach / self.value) > needed
+        return 2 * (1 - half_width / self.value) > needed
 
     def _sensitivity(self, factor: float) -> str:
-        """Say how large a regression this sample would have found."""
+        """Describe the size of the regression that this sample would have detected."""
         evidence = self.evidence
         estimate = evidence.estimate
         low, high = evidence.ends
@@ -157,39 +158,41 @@ class CheckResult:
             return ""
         has_upper_bound = evidence.high is not None
         if evidence.high is not None:
-            way = "rise"
+            direction = "rise"
             bound = evidence.high
             end = low
         else:
-            way = "fall"
+            direction = "fall"
             bound = -(evidence.low or 0.0)
             end = None if high is None else 2 * estimate - high
-        too_few = f"these {self.counted} are too few to show a {way}"
-        least = detectable(estimate, (end, None), factor)
-        if least is None:
+        too_few = f"these {self.counted} are too few to show a {direction}"
+        detectable_change = detectable(estimate, (end, None), factor)
+        if detectable_change is None:
             return too_few if end is None else ""
         if Metric.of(self.metric).quantile:  # Its interval varies too much to predict from it.
             return ""
         if is_rate(self.metric):
             room = 1 - self.reference if has_upper_bound else self.reference
-            if bound + least > room:
+            if bound + detectable_change > room:
                 return too_few
-            size = f"{number(100 * (bound + least), 2)} points"
+            size = f"{number(100 * (bound + detectable_change), 2)} points"
         elif self.reference:
-            way = f"uniform {way}"  # A change in only the slowest times can stay hidden.
-            size = f"{number(100 * (bound + least) / abs(self.reference), 2)} %"
+            direction = (
+                f"uniform {direction}"  # A change in only the slowest times can stay hidden.
+            )
+            size = f"{number(100 * (bound + detectable_change) / abs(self.reference), 2)} %"
         else:
-            size = number(bound + least, 2) + unit_of(self.metric)
-        return f"these {self.counted} would probably have shown a {way} of {size}"
+            size = number(bound + detectable_change, 2) + unit_of(self.metric)
+        return f"these {self.counted} would probably have shown a {direction} of {size}"
 
     @property
     def title(self) -> str:
-        """What texts call the scenario or the benchmark."""
+        """The display name of the scenario or benchmark."""
         return self.scenario if self.benchmark is None else benchmark_title(self.benchmark)
 
     @property
     def label(self) -> str:
-        """What texts call the metric. The times of a benchmark need not be elections."""
+        """The display name of the metric. A benchmark's times are not necessarily elections."""
         return self.metric if self.benchmark is None else short_metric(self.metric)
 
     @property
@@ -222,12 +225,12 @@ class CheckResult:
             return ""
         unit, unit_ms = self._unit()
 
-        def text(value: float | None, least: float | None = None) -> str:
+        def text(value: float | None, lower_bound: float | None = None) -> str:
             if value:
-                value = _supported(value, precision) / unit_ms
-            if least:
-                least = least / unit_ms
-            return figure_text(self.metric, value, least)
+                value = _round_to_precision(value, precision) / unit_ms
+            if lower_bound:
+                lower_bound = lower_bound / unit_ms
+            return figure_text(self.metric, value, lower_bound)
 
         now = text(self.value, self.at_least[1])
         if self.reference is not None or self.at_least[0] is not None:
@@ -242,10 +245,10 @@ class CheckResult:
 
     def _unit(self) -> tuple[str, float]:
         """Return the unit of `values` with a leading space, and the factor that it stands for."""
-        figures = [figure for figure in (self.reference, self.value, *self.at_least) if figure]
-        if self.benchmark is None or not figures or not Metric.of(self.metric).is_time:
+        values = [value for value in (self.reference, self.value, *self.at_least) if value]
+        if self.benchmark is None or not values or not Metric.of(self.metric).is_time:
             return unit_of(self.metric), 1.0
-        unit, unit_ms = fitting_unit(min(figures))
+        unit, unit_ms = fitting_unit(min(values))
         return f" {unit}", unit_ms
 
     def __str__(self) -> str:
@@ -254,30 +257,30 @@ class CheckResult:
             return f"{self.metric}: {self.words}"
         verbs = {OK: "holds", BREACHED: "breaches", UNDECIDED: "may breach"}
         verb = verbs.get(self.status, "was not checked against")
-        standing = "has no threshold" if self.threshold is None else f"{verb} {self.threshold.text}"
+        outcome = "has no threshold" if self.threshold is None else f"{verb} {self.threshold.text}"
         parts = [f"{self.label}:"]
         if values := self.values:
             parts.append(values)
         if change := self.change:
             parts.append(f"[{change}]")
-        parts.append(standing)
+        parts.append(outcome)
         if self.words:
             parts.append(f"({self.words})")
         return " ".join(parts)
 
 
-def _supported(value: float, ends: Ends) -> float:
+def _round_to_precision(value: float, interval: Ends) -> float:
     """Round a value to the second digit of its margin of error, but keep three digits."""
-    low, high = ends
+    low, high = interval
     if low is None or high is None or not 0 < high - low < math.inf or not math.isfinite(value):
         return value
-    places = decimals([ends], digits=2, least=0, most=15)
+    places = decimals([interval], digits=2, least=0, most=15)
     third_digit = 2 - math.floor(math.log10(abs(value)))
     return round(value, max(places, third_digit))
 
 
 def benchmark_title(name: str) -> str:
-    """Return what texts call a benchmark. A file of criterion does not name its benchmark."""
+    """Return a benchmark's display name. Criterion's files do not name their benchmark."""
     return name or "the benchmark"
 
 
@@ -289,7 +292,7 @@ def figure_text(metric: str, value: float | None, least: float | None) -> str:
 
 
 def least_change_text(metric: str, reference: float, least: float) -> str:
-    """Format the rise that the lower bound of a value shows, if it shows any."""
+    """Format the increase that a value's lower bound proves, if there is one."""
     if least > reference:
         return f"at least {change_text(metric, reference, least, UNKNOWN)}"
     return ""
@@ -314,17 +317,17 @@ def change_text(metric: str, reference: float, value: float | None, interval: En
     else:
         scale = 1.0
         unit = unit_of(metric)
-    ends = [None if end is None else scale * end for end in interval]
+    scaled_interval = [None if end is None else scale * end for end in interval]
     if reference > 0:  # No metric can fall below 0.
-        ends = [None if end is None else max(end, -100.0) for end in ends]
+        scaled_interval = [None if end is None else max(end, -100.0) for end in scaled_interval]
     middle = None if value is None else scale * (value - reference)
     if interval == (0, 0) and middle == 0:
         return "unchanged"
-    figures = [figure for figure in (*ends, middle) if figure is not None]
-    places = _change_decimals(figures, ends)
-    low, high = (signed(end, places) for end in ends)
+    numbers = [part for part in (*scaled_interval, middle) if part is not None]
+    places = _change_decimals(numbers, scaled_interval)
+    low, high = (signed(end, places) for end in scaled_interval)
     shown = "?" if middle is None else signed(middle, places) + unit
-    return shown if ends == [None, None] else f"{shown} ({low} to {high}{unit})"
+    return shown if scaled_interval == [None, None] else f"{shown} ({low} to {high}{unit})"
 
 
 def unit_of(metric: str) -> str:
@@ -334,14 +337,14 @@ def unit_of(metric: str) -> str:
     return " trials per zlib run" if metric == THROUGHPUT else ""
 
 
-def _change_decimals(numbers: list[float], ends: list[float | None]) -> int:
+def _change_decimals(numbers: list[float], interval: list[float | None]) -> int:
     """Return how many decimals (1 to 6) show the first digit of an interval's width."""
-    low, high = ends
+    low, high = interval
     width = 0.0
     if low is not None and high is not None:
         width = abs(high - low)
     if not width:
-        width = max((abs(figure) for figure in numbers), default=0.0)
+        width = max((abs(value) for value in numbers), default=0.0)
     places = 1
     while width and width * 10**places < 2 and places < 6:
         places += 1

@@ -21,8 +21,8 @@ from ..statistics.metric import Metric
 from ..statistics.steps import find_steps
 from .history import HistoryPoint, HistoryStep, Trend, Version
 from .record import Record
-from .thresholds import ALONE
-from .trend_points import points_of, proven_steps, variances_of
+from .thresholds import WITHOUT_INTERVAL
+from .trend_points import build_points, implied_variances, proven_steps
 
 _ALPHA = 0.05
 
@@ -47,7 +47,7 @@ def scenario_trends(
         estimates = {
             i: _estimate(named, record, partial(whole, i)) for i, record in records.items()
         }
-        points, known, bounds = points_of(estimates)
+        points, values, bounds = build_points(estimates)
         if not points:
             continue
         first, last = points[0].version, points[-1].version
@@ -56,7 +56,7 @@ def scenario_trends(
             total = TwoSides(whole(first).side(), whole(last).side(), paired=False).find(metric)
         steps, is_drift = _steps(points, _ALPHA / len(metrics))
         steps = proven_steps(steps, points, bounds)
-        yield Trend(name, metric, known, total, steps, is_drift and bool(steps), bounds)
+        yield Trend(name, metric, values, total, steps, is_drift and bool(steps), bounds)
 
 
 def _steps(points: Sequence[HistoryPoint], alpha: float) -> tuple[list[HistoryStep], bool]:
@@ -67,12 +67,12 @@ def _steps(points: Sequence[HistoryPoint], alpha: float) -> tuple[list[HistorySt
         if (before.value, before.ends) != (after.value, after.ends):
             distinct.append(after)
     values = np.array([point.value for point in distinct])
-    variances = variances_of(distinct)
+    variances = implied_variances(distinct)
     changes = [
         HistoryStep(after.version, before.value, after.value)
         for before, after in pairwise(distinct)
     ]
-    steps = [changes[place - 1] for place in find_steps(values, variances, alpha)]
+    steps = [changes[position - 1] for position in find_steps(values, variances, alpha)]
     # The trend is a drift if the small changes between steps add up to a significant change.
     rest = values[-1] - values[0] - sum(step.after - step.before for step in steps)
     if steps and abs(float(rest)) > Z * math.sqrt(2 * variances.mean()):
@@ -83,10 +83,10 @@ def _steps(points: Sequence[HistoryPoint], alpha: float) -> tuple[list[HistorySt
 def _estimate(metric: Metric, record: Record, whole: Callable[[], Record]) -> Estimate:
     """Return a metric from the summary, or from the histograms if the summary has no interval."""
     stored = record.stored(metric)
-    lacks_interval = stored.ends == UNKNOWN and metric.statistic not in ALONE
-    is_whole = stored.value is not None and not lacks_interval
+    lacks_interval = stored.ends == UNKNOWN and metric.statistic not in WITHOUT_INTERVAL
+    is_complete = stored.value is not None and not lacks_interval
     is_in_histograms = metric.column in COLUMNS or metric.can_be_open
-    if is_whole or metric.name in AGAINST or not is_in_histograms:
+    if is_complete or metric.name in AGAINST or not is_in_histograms:
         return stored
     mean = record.stored(Metric.of(plain(metric.name)))
     if metric.statistic == "restricted_mean" and mean.value is not None:

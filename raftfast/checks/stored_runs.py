@@ -30,7 +30,7 @@ def stored_runs(folder: str, load: Load) -> list[Version]:
     for subfolder in filter(_visible_names, paths):
         platform = os.path.basename(subfolder)
         for path, run in _runs_in(subfolder, folder, load):
-            dated.append((_date_of(path), _on_platform(run, platform)))
+            dated.append((_read_date(path), _on_platform(run, platform)))
     if not dated:
         raise InputError("has only empty directories; it needs benchmark runs", source=folder)
     return [run for _, run in sorted(dated, key=lambda pair: pair[0])]
@@ -43,22 +43,22 @@ def _visible_names(folder: str) -> list[str]:
         raise InputError(f"cannot be read ({error.strerror})", source=folder) from None
 
 
-def _runs_in(folder: str, given: str, load: Load) -> list[tuple[str, Version]]:
+def _runs_in(folder: str, source: str, load: Load) -> list[tuple[str, Version]]:
     runs: list[tuple[str, Version]] = []
     for path in in_numeric_order(run_files(folder, Origin("history"))):
         run = load(path, os.path.basename(path))
-        # Only pytest-benchmark numbers its runs, and states their commits.
+        # Only pytest-benchmark numbers its runs, and records their commits.
         if any(side.method.tool == PYTEST for side in run.measured.values()):
             runs.append((path, run))
         elif runs:
             problem = "is not a run of pytest-benchmark; move it out of the folder"
             raise InputError(problem, source=path)
         else:
-            raise InputError("is a directory, and so only one version; add others", source=given)
+            raise InputError("is a directory, and so only one version; add others", source=source)
     return runs
 
 
-def _date_of(path: str) -> bytes:
+def _read_date(path: str) -> bytes:
     """Return the time of a run in ISO format, which pytest-benchmark writes near the end."""
     with open(path, "rb") as file:
         file.seek(max(0, os.path.getsize(path) - _TAIL_BYTES))
@@ -67,27 +67,29 @@ def _date_of(path: str) -> bytes:
 
 
 def _on_platform(run: Version, platform: str) -> Version:
-    """Count the platform as a part of the processor, because another Python has other times."""
+    """Treat the platform as part of the processor, because timings depend on the Python build."""
     measured = {}
     for name, times in run.measured.items():
-        processors = tuple(f"{own} with {platform}".strip() for own in times.method.processors)
+        processors = tuple(
+            f"{processor} with {platform}".strip() for processor in times.method.processors
+        )
         measured[name] = times._replace(method=structs.replace(times.method, processors=processors))
     return replace(run, name=f"{platform}/{run.name}", measured=measured)
 
 
 def in_numeric_order(paths: Sequence[str]) -> list[str]:
     """Return the paths, sorted by their numbers if a shell has sorted numbered names as text."""
-    given = list(paths)
-    if given != sorted(paths) and given != sorted(paths, key=_locale_key):
-        return given
-    start = len(os.path.commonprefix(given).rstrip("0123456789"))  # noqa: RUF071
-    # A hash such as 3fa9 is no number.
+    original = list(paths)
+    if original != sorted(paths) and original != sorted(paths, key=_locale_key):
+        return original
+    start = len(os.path.commonprefix(original).rstrip("0123456789"))  # noqa: RUF071
+    # A hash such as 3fa9 is not a number.
     are_numbered = all(re.match(r"\d+(?![\da-f])", path[start:]) for path in paths)
-    return sorted(paths, key=_numeric_key) if are_numbered else given
+    return sorted(paths, key=_numeric_key) if are_numbered else original
 
 
 def _locale_key(path: str) -> str:
-    """Most locales ignore punctuation and case when they sort."""
+    """Return a sort key that ignores punctuation and case, as most locales do."""
     return re.sub(r"[\W_]", "", path).casefold()
 
 

@@ -90,7 +90,7 @@ class Meter:
         self._rounds = ROUNDS if is_fast else _ROUNDS_SLOW
         self._reference = _reference_work()
         self._repeats = max(1, round(TURN_S / max(_timed(self._reference), 1e-6)))
-        self._shares: list[float] = []
+        self._ratios: list[float] = []
 
     def measure(self, *, afresh: bool = False) -> Throughput:
         """Measure again, and return the throughput over all measurements so far.
@@ -98,15 +98,15 @@ class Meter:
         If `afresh` is True, the earlier measurements are discarded first.
         """
         if afresh:
-            self._shares.clear()
+            self._ratios.clear()
         for _ in range(self._rounds):
             reference_s = sum(_timed(self._reference) for _ in range(self._repeats)) / self._repeats
-            self._shares.append(self._trials * reference_s / self._run(self._trials))
-        shares = sorted(self._shares)
-        low, high = quantile_ranks(len(shares), 0.5)
+            self._ratios.append(self._trials * reference_s / self._run(self._trials))
+        ratios = sorted(self._ratios)
+        low, high = quantile_ranks(len(ratios), 0.5)
         assert low is not None and high is not None
-        median = statistics.median(shares)
-        return Throughput(median, shares[low - 1], shares[high - 1], self._trials)
+        median = statistics.median(ratios)
+        return Throughput(median, ratios[low - 1], ratios[high - 1], self._trials)
 
     def _run(self, count: int) -> float:
         worker = self._worker
@@ -147,18 +147,18 @@ def throughput_result(
     if not is_relative:
         reference = None
         estimated = now.value
-        ends = now.low, now.high
+        interval = now.low, now.high
     elif before is None:
         unchecked = CheckResult(scenario, THROUGHPUT, threshold, UNCHECKED)
         return replace(unchecked, words="there is no baseline", reason=Reason.NO_BASELINE)
     else:
         reference = before.value
         estimated = now.value - before.value
-        ends = _throughput_change(before, now)
-    result = CheckResult(scenario, THROUGHPUT, threshold, ADVICE, reference, now.value, ends)
+        interval = _throughput_change(before, now)
+    result = CheckResult(scenario, THROUGHPUT, threshold, ADVICE, reference, now.value, interval)
     if threshold is None:
         return result
-    evidence = ThresholdEvidence(estimated, ends, *threshold.bounds(reference))
+    evidence = ThresholdEvidence(estimated, interval, *threshold.bounds(reference))
     return replace(result, status="", evidence=evidence, words="another run may settle it")
 
 

@@ -1,4 +1,4 @@
-"""Turns the estimates of a metric into the points of a trend, and judges the steps between them."""
+"""Turns a metric's estimates into trend points, and filters the steps between them."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class TrendPoints(NamedTuple):
     bounds: list[HistoryPoint]
 
 
-def points_of(estimates: Mapping[int, Estimate]) -> TrendPoints:
+def build_points(estimates: Mapping[int, Estimate]) -> TrendPoints:
     known = []
     bounds = []
     for version, estimate in estimates.items():
@@ -37,7 +37,7 @@ def points_of(estimates: Mapping[int, Estimate]) -> TrendPoints:
 def proven_steps(
     steps: Sequence[HistoryStep], points: Sequence[HistoryPoint], bounds: Sequence[HistoryPoint]
 ) -> list[HistoryStep]:
-    """Leave out the steps whose lower level is only a bound, and so may be the higher level."""
+    """Drop the steps whose lower level is only a bound, and so might equal the higher level."""
     around = {after.version: (before, after) for before, after in pairwise(points)}
 
     def is_proven(step: HistoryStep) -> bool:
@@ -47,14 +47,14 @@ def proven_steps(
     return [step for step in steps if is_proven(step)]
 
 
-def variances_of(points: Sequence[HistoryPoint]) -> Floats:
+def implied_variances(points: Sequence[HistoryPoint]) -> Floats:
     """Return the variance that each point's interval implies.
 
     A point without an interval gets a huge variance, so that it cannot cause a step.
     """
-    reaches = []
+    half_widths = []
     for point in points:
         distances = [abs(end - point.value) for end in point.ends if end is not None]
-        reaches.append(max(distances, default=math.nan))
+        half_widths.append(max(distances, default=math.nan))
     unknown = 1e3 * max(abs(point.value) for point in points)
-    return (np.nan_to_num(reaches, nan=unknown) / Z) ** 2
+    return (np.nan_to_num(half_widths, nan=unknown) / Z) ** 2

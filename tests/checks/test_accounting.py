@@ -1,4 +1,4 @@
-"""Whatever a file states is compared under its own identity, or is named in the answer."""
+"""Whatever a file states is compared under its own identity, or is named in the report."""
 
 import json
 import re
@@ -325,7 +325,7 @@ def test_a_documented_heading_needs_no_warning():
 @pytest.mark.parametrize("form", ["csv", "records", "lists"])
 @pytest.mark.parametrize("column", [None, "outage_s"])
 @pytest.mark.sampled
-def test_no_other_column_of_the_baseline_replaces_its_own(form, column):
+def test_the_baseline_column_is_not_replaced_by_another(form, column):
     table("old", form, detect_s=0.5, outage_s=1)
     table("new", form, detect_s=0.5)
     check(measured="old", save="b.json", column="outage_s")

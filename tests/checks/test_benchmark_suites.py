@@ -190,7 +190,7 @@ def test_a_limit_on_a_stated_statistic_replaces_the_default(statistic, factor, c
     assert check(measured="new", against="old", thresholds=limit).exit_code == code
 
 
-def test_an_outlier_does_not_lift_the_breach_of_a_stated_mean():
+def test_an_outlier_does_not_mask_the_breach_of_a_stated_mean():
     (
         file("old", autosave({"a": 20 * [10, 11]})),
         file("new", autosave({"a": 20 * [20, 22] + [4000]})),

@@ -262,7 +262,7 @@ def test_invalid_input_and_stale_baselines_are_annotated_at_their_line(
     assert says in found
 
 
-def test_a_change_within_the_thresholds_is_a_warning_to_renew_the_baseline(here: Folder) -> None:
+def test_a_change_within_the_thresholds_is_a_warning_to_update_the_baseline(here: Folder) -> None:
     text = LAN + "timeouts.election_ms = [150, 300]\nthresholds = { '*' = 'off' }\n"
     here.save(text)
     here.write(text.replace("300", "310"))

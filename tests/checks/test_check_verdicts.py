@@ -37,8 +37,8 @@ def test_elections_without_a_leader_decide_and_come_first(tmp_path):
     baseline = tmp_path / "b.json"
     assert raftfast.check(measured=BEFORE, save=baseline)
     raftfast.check(measured=BEFORE, against=baseline).assert_passed()
-    for own in (None, {"election_ms.p50": "<= 1s"}):
-        verdict = raftfast.check(measured=AFTER, against=baseline, thresholds=own)
+    for configured in (None, {"election_ms.p50": "<= 1s"}):
+        verdict = raftfast.check(measured=AFTER, against=baseline, thresholds=configured)
         assert (bool(verdict), verdict.exit_code) == (False, 3)
         with pytest.raises(AssertionError, match=r"failed\.\n  measured elections: rate\.censored"):
             verdict.assert_passed()

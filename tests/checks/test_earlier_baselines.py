@@ -42,7 +42,7 @@ def test_the_earlier_preset_is_judged_and_the_current_one_is_saved(here):
     assert "save the baseline again" in " ".join(done.out.split())
     assert "save the baseline again" in repr(check("raftfast.toml", against="b.json"))
     done = here.check("--against", "new.json")
-    assert "Nothing changed" in done.out and "judged with" not in done.out
+    assert "Nothing changed" in done.out and "evaluated with" not in done.out
     saved_by("0.6.0")  # That release had the corrected preset, so the user made the change.
     assert here.check("--against", "b.json", "--allow-changed").code == 3
 

@@ -39,7 +39,7 @@ def estimated(metric, result):
     """Return the estimate that a check of the same trials judges."""
     record = SimpleNamespace(metrics=result.summary()["metrics"])
     entry = SimpleNamespace(name="", thresholds=(), off=(), scenario=result.scenario)
-    return Evaluation(entry, result, record, None)._shown(metric)[0]
+    return Evaluation(entry, result, record, None)._reported_estimate(metric)[0]
 
 
 @pytest.mark.slow
@@ -72,7 +72,7 @@ def test_estimates_and_intervals_equal_the_summary(name: str) -> None:
             assert list(found.ends) == (entry["ci95"]["mean"] or [None, None])
 
 
-def test_a_barely_censored_restricted_mean_has_the_interval_of_a_plain_mean() -> None:
+def test_a_barely_censored_restricted_mean_has_the_interval_of_a_mean() -> None:
     result = run(Scenario.from_dict({"stop": {"limit_ms": 350}}), 20_000)
     assert 0 < result.censored < 20
     found = estimated("election_ms.mean", result)

@@ -1,4 +1,4 @@
-"""The floor fails what is plainly worse. Each test has inputs on both sides of one condition."""
+"""Tests of the fallback checks. Each test has inputs on both sides of one condition."""
 
 import csv
 import json
@@ -42,7 +42,7 @@ def file(name, content):
     return name
 
 
-def floor_breaches(verdict):
+def fallback_breaches(verdict):
     return [result.metric for result in verdict.breaches if "every check" in result.threshold.text]
 
 
@@ -72,7 +72,7 @@ def test_a_scenario_may_be_meant_to_have_no_leader():
 def test_a_shorter_time_limit_is_no_rise_in_failures():
     verdict = simulated({}, {"limit_ms": 1200}, trials=100)
     assert verdict and "found no leader" in verdict.caveats[0]
-    assert floor_breaches(simulated({}, {"limit_ms": 1200, "scale": 1.3}, trials=100))
+    assert fallback_breaches(simulated({}, {"limit_ms": 1200, "scale": 1.3}, trials=100))
 
 
 @pytest.mark.parametrize(
@@ -111,7 +111,7 @@ def test_five_failed_elections_have_the_interval_of_five_elections(old, referenc
 
 
 @pytest.mark.parametrize("size", range(1, 7))
-def test_further_slow_rounds_never_lift_the_breach_of_an_absolute_limit(size):
+def test_further_slow_rounds_never_mask_the_breach_of_an_absolute_limit(size):
     times_ms = [131 + 100 * i for i in range(size)]
     path = file("a.json", hyperfine({"a": times_ms}))
     for limit in "p50 <= 130", "mean <= 130", "p99 <= 130":
@@ -141,14 +141,17 @@ def test_the_central_values_may_not_double(new_ms, thresholds, code):
     old = file("old.txt", go({"BenchmarkA": WITH_OUTLIER}).replace("\t1\t", "\t9\t"))
     new = file("new.txt", go({"BenchmarkA": [new_ms] * 30}).replace("\t1\t", "\t9\t"))
     verdict = measured(old, new, *thresholds)
-    assert (verdict.exit_code, floor_breaches(verdict)) == (code, ["election_ms.p50"] * bool(code))
+    assert (verdict.exit_code, fallback_breaches(verdict)) == (
+        code,
+        ["election_ms.p50"] * bool(code),
+    )
 
 
-def test_turning_off_the_default_limit_of_a_benchmark_lifts_the_doubling():
+def test_turning_off_the_default_threshold_of_a_benchmark_allows_a_doubling():
     for side, time_ms in ("old", 1), ("new", 3):
         for run in range(3):
             write_run(f"{side}/{run}.json", autosave({"a": [0.5, *[time_ms] * 4]}))
-    assert floor_breaches(check(measured="new", against="old")) == ["election_ms.p50"]
+    assert fallback_breaches(check(measured="new", against="old")) == ["election_ms.p50"]
     assert check(measured="new", against="old", thresholds=["min off", "mean <= 9"])
     assert measured("old/0.json", "new/0.json", "mean off", "min <= 9")
 
@@ -202,7 +205,7 @@ def test_strict_does_not_pass_a_time_that_nothing_watches():
 def test_an_outage_of_zero_may_not_fill_half_of_the_trial():
     steady = {"kind": "steady", "duration_ms": 9000}
     verdict = simulated(steady, steady | {"loss": 1}, "messages.mean <= +50%")
-    assert floor_breaches(verdict) == ["unavailable_ms.p50"]
+    assert fallback_breaches(verdict) == ["unavailable_ms.p50"]
 
 
 @pytest.mark.slow
@@ -216,7 +219,7 @@ def test_the_later_times_of_a_measurement_may_not_double():
     old = file("old.csv", late_writes({"": [*range(200, 209), 50_000]}))
     new = file("new.csv", late_writes({"": [450, 451, 452]}))
     verdict = check(measured=new, against=old, thresholds="mean <= +10%")
-    assert floor_breaches(verdict) == ["committed_ms.p50"]
+    assert fallback_breaches(verdict) == ["committed_ms.p50"]
 
 
 @pytest.mark.parametrize("slowest_ms", [218, 8000])
@@ -228,7 +231,7 @@ def test_stated_quartiles_show_a_slowdown_despite_a_fast_and_a_slow_round(slowes
 
 @pytest.mark.parametrize("form", ["table", "md", "csv", "json"])
 @pytest.mark.sampled
-def test_every_report_shows_a_breach_of_the_floor(form):
+def test_every_report_shows_a_breach_of_a_fallback_check(form):
     simulated({}, {})
     words = ["check", "etcd", "-n30", "-pnodes=3", "-pscale=3", "--against=b.json"]
     words += ["--allow-changed", "--threshold", OTHER_LIMIT, "--junit=j.xml", f"--format={form}"]

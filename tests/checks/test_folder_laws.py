@@ -101,7 +101,7 @@ def stated(name, runs, commit="a", is_dirty=False, processor="P"):
 
 @pytest.mark.parametrize("seed", range(len(THRESHOLDS)))
 @pytest.mark.parametrize("origin", [{"commit": "b"}, {"is_dirty": True}, {"processor": "Q"}])
-def test_a_run_of_another_origin_never_lifts_a_breach(seed, origin):
+def test_a_run_of_another_origin_never_masks_a_breach(seed, origin):
     rng, old, _, threshold = drawn(seed)
     stated("old", old), stated("new", [a_run(rng, 30) for _ in range(3)])
     assert exit_code("new", "old", threshold) == 3

@@ -172,9 +172,9 @@ def test_the_usual_check_file_sets_the_limit():
     limit('p50 = "<= +5%"', "raftfast.toml")
     text = " ".join(str(history(*paths)).split())
     assert "In between, BenchmarkA changed for a while." in text
-    assert "A step must breach the limit 'p50 <= +5%'" in text
+    assert "A step must breach the threshold 'p50 <= +5%'" in text
     limit('p50 = "soon"', "raftfast.toml")
-    with pytest.warns(Notice, match="its limits are not used"):
+    with pytest.warns(Notice, match="its thresholds are not used"):
         assert steps(*paths) == []
 
 

@@ -50,18 +50,18 @@ def limited(keys, limit_ms):
 
 
 def draw_times(rng, shape, size):
-    plain, chance = rng.uniform(150, 300, size), rng.random(size)
+    uniform, chance = rng.uniform(150, 300, size), rng.random(size)
     return {
-        "plain": plain,
-        "ticks": 100.0 * np.ceil(plain / 100),
-        "two humps": 150 + plain / 10 + 1000 * (chance < 0.5),
-        "rare hump": plain + 2000 * (chance < 0.05),
-        "failures": np.where(chance < 0.1, np.inf, plain),
+        "uniform": uniform,
+        "ticks": 100.0 * np.ceil(uniform / 100),
+        "two humps": 150 + uniform / 10 + 1000 * (chance < 0.5),
+        "rare hump": uniform + 2000 * (chance < 0.05),
+        "failures": np.where(chance < 0.1, np.inf, uniform),
     }[shape]
 
 
 def draw_shape(rng):
-    return pick(rng, "plain", "ticks", "two humps", "rare hump", "failures")
+    return pick(rng, "uniform", "ticks", "two humps", "rare hump", "failures")
 
 
 def draw_delays_ms(rng, times_ms):
@@ -106,12 +106,12 @@ def delayed(result, delays_ms):
     return raftfast.Result(result.scenario, engine_config(result.scenario), batch, result.backend)
 
 
-def assert_no_breach_is_lifted(before, after):
-    own = [
+def assert_no_breach_is_masked(before, after):
+    breached = [
         {(x.metric, x.threshold.text) for x in verdict.breaches if "(for" not in x.threshold.text}
         for verdict in (before, after)
     ]
-    assert own[0] <= own[1]
+    assert breached[0] <= breached[1]
     assert before.passed or not after.passed
 
 
@@ -120,7 +120,7 @@ def least_of(estimate):
 
 
 @each_seed
-def test_worse_simulated_elections_lower_no_percentile_and_lift_no_breach(rng, seed, monkeypatch):
+def test_worse_simulated_elections_lower_no_percentile_and_mask_no_breach(rng, seed, monkeypatch):
     keys = limited(draw_keys(rng, seed), pick(rng, 230, 400, 4000))
     raftfast.check("default", save="b.json", **keys)
     keys |= {"scale": pick(rng, 1, 1.1, 1.3), "thresholds": {**draw_thresholds(rng), "*": "off"}}
@@ -133,11 +133,11 @@ def test_worse_simulated_elections_lower_no_percentile_and_lift_no_breach(rng, s
     for result in slow, slower:
         monkeypatch.setattr(runner, "run", lambda *_, result=result, **__: result)
         verdicts.append(raftfast.check("default", against="b.json", allow_changed=True, **keys))
-    assert_no_breach_is_lifted(*verdicts)
+    assert_no_breach_is_masked(*verdicts)
 
 
 @each_seed
-def test_worse_measured_elections_lower_no_percentile_and_lift_no_breach(rng):
+def test_worse_measured_elections_lower_no_percentile_and_mask_no_breach(rng):
     shape, sizes = draw_shape(rng), rng.choice([4, 8, 19, 30, 100], 2)
     raftfast.check(measured=draw_times(rng, shape, sizes[0]), save="b.json")
     slow = pick(rng, 1, 1.15, 1.3, 2) * draw_times(rng, shape, sizes[1])
@@ -146,14 +146,14 @@ def test_worse_measured_elections_lower_no_percentile_and_lift_no_breach(rng):
         assert row["difference"] is None or row["difference"] >= 0, row["metric"]
     for thresholds in None, {**draw_thresholds(rng), "rate.censored": "off"}:
         options = {"against": "b.json", "thresholds": thresholds}
-        assert_no_breach_is_lifted(*(raftfast.check(measured=x, **options) for x in (slow, slower)))
+        assert_no_breach_is_masked(*(raftfast.check(measured=x, **options) for x in (slow, slower)))
 
 
 def columns_under(rule):
     """Counts and outages of a fixed duration change with that duration by definition."""
-    own = [f"{rule}_ms"] if f"{rule}_ms" in COLUMNS else []
+    stop_column = [f"{rule}_ms"] if f"{rule}_ms" in COLUMNS else []
     others = [] if rule == "duration" else ["unavailable_ms", "longest_outage_ms", "terms"]
-    return ["election_ms", "detect_ms", *own, *others]
+    return ["election_ms", "detect_ms", *stop_column, *others]
 
 
 def metrics_of(column):
@@ -161,7 +161,7 @@ def metrics_of(column):
 
 
 @each_seed
-def test_a_shorter_limit_makes_no_simulated_figure_wrong(rng, seed):
+def test_a_shorter_limit_makes_no_simulated_value_wrong(rng, seed):
     keys = draw_keys(rng, seed)
     short, long = (
         raftfast.run("default", **limited(keys, x)) for x in (rng.integers(140, 420), 6e4)
@@ -174,7 +174,7 @@ def test_a_shorter_limit_makes_no_simulated_figure_wrong(rng, seed):
 
 
 @each_seed
-def test_a_shorter_limit_makes_no_measured_figure_wrong(rng):
+def test_a_shorter_limit_makes_no_measured_value_wrong(rng):
     """A file records no limit, so its failures miss every deadline, also a later one."""
     whole = np.minimum(draw_times(rng, draw_shape(rng), pick(rng, 8, 30, 100)), 5000)
     limit_ms = max(260, np.quantile(whole, rng.random()))
@@ -190,7 +190,7 @@ def test_a_shorter_limit_makes_no_measured_figure_wrong(rng):
             assert least <= right[metric].value, metric
 
 
-def figures_of_commands(sides, files, metrics, **options):
+def values_by_command(sides, files, metrics, **options):
     """Yield the command, the metric, the first side's value, and the ends of its interval."""
     for row in raftfast.compare(*sides, metrics=metrics).rows():
         assert_within(row["difference"], row["ci95_low"], row["ci95_high"])
@@ -212,9 +212,9 @@ def assert_within(value, low, high, slack=1e-9):
     assert value is None or high is None or value <= high + slack
 
 
-def assert_agree(figures, metrics, allowed):
+def assert_agree(reported, metrics, allowed):
     """`allowed` returns the smallest and the largest value that a metric may have, or None."""
-    for command, metric, value, low, high in figures:
+    for command, metric, value, low, high in reported:
         if metric in metrics:
             ends = allowed(metric)
             assert (value is None) == (ends is None), (command, metric)
@@ -223,22 +223,22 @@ def assert_agree(figures, metrics, allowed):
 
 
 @each_seed
-def test_simulated_trials_have_the_same_figures_in_every_command(rng, seed):
+def test_simulated_trials_have_the_same_values_in_every_command(rng, seed):
     keys = limited(draw_keys(rng, seed), pick(rng, 171, 230, 400, 4000))
     metrics = metrics_of(pick(rng, "election_ms", *columns_under(keys["stop.on"])))
     runs = [raftfast.run("default", scale=x, **keys) for x in (1, 1.25)]
     for name, scale in ("a.json", 1), ("b.json", 1.25):
         raftfast.check("default", scale=scale, save=name, **keys)
     full = {x: x.replace(".mean", ".restricted_mean") for x in metrics}
-    figures = [("run", x, *runs[0].estimate(full[x])) for x in metrics]
-    figures += figures_of_commands(runs, ["a.json", "b.json"], metrics, checks="default", **keys)
+    reported = [("run", x, *runs[0].estimate(full[x])) for x in metrics]
+    reported += values_by_command(runs, ["a.json", "b.json"], metrics, checks="default", **keys)
     with raftfast.sweep("default", vary={"scale": [1, 1.25]}, jobs=1, **keys) as points:
         for metric, name in full.items():
             row = [*next(points.rows([name, *points.interval_of(name)])).values(), None, None]
-            figures.append(("sweep", metric, *row[:3]))
+            reported.append(("sweep", metric, *row[:3]))
         for row in raftfast.compare(points, by="scale", metrics=metrics).rows():
             metric = row["metric"].replace("restricted_", "")
-            figures.append(("compare --by", metric, row["reference"], None, None))
+            reported.append(("compare --by", metric, row["reference"], None, None))
 
     def allowed(metric):
         """Histograms may move a time, and thus a deadline, by the width of a bin."""
@@ -251,11 +251,11 @@ def test_simulated_trials_have_the_same_figures_in_every_command(rng, seed):
         marks_ms = (int(deadline[:-2]) * x for x in (1 + BIN, 1 - BIN))
         return [least_of(runs[0].estimate(f"{start}over_{x:.3f}")) for x in marks_ms]
 
-    assert_agree(figures, metrics, allowed)
+    assert_agree(reported, metrics, allowed)
 
 
 @each_seed
-def test_measured_times_have_the_same_figures_in_every_command(rng):
+def test_measured_times_have_the_same_values_in_every_command(rng):
     """A mean counts a failure as the longest time of all sides, so the first side has that time."""
     shape, metrics = draw_shape(rng), metrics_of("election_ms")
     first, second = (draw_times(rng, shape, size) for size in rng.choice([8, 30, 100], 2))
@@ -275,7 +275,7 @@ def test_measured_times_have_the_same_figures_in_every_command(rng):
         return None if value > longest_ms else (value - 1e-9, value + 1e-9)
 
     files = "a.txt", "b.txt"
-    assert_agree(figures_of_commands(files, files, metrics, measured="a.txt"), metrics, allowed)
+    assert_agree(values_by_command(files, files, metrics, measured="a.txt"), metrics, allowed)
 
 
 RATES = ("rate.split_first_term", "rate.contested_first_term", "rate.multi_term", "rate.won_by_0")
@@ -314,7 +314,7 @@ def test_censored_trials_show_no_difference_in_a_rate_that_is_not_there(rng, see
 
     def rows(limit_ms):
         scaled = ({"scale": scale, "limit_ms": limit_ms} for scale in (1, 1.5))
-        sides = [raftfast.run("default", 400, **keys, **own) for own in scaled]
+        sides = [raftfast.run("default", 400, **keys, **scale_keys) for scale_keys in scaled]
         return {row["metric"]: row for row in raftfast.compare(*sides, metrics=RATES).rows()}
 
     right = rows(60_000)

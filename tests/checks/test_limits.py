@@ -266,9 +266,9 @@ def test_a_strict_check_does_not_pass_a_rate_that_censored_trials_hide(rate, lim
     here = Path.cwd()
     raftfast(*common, "--save", "base.json", cwd=here)
     gate = "--against", "base.json", "--allow-changed", "--strict", "--threshold"
-    answers = [
+    outcomes = [
         raftfast(*common, "-p", f"latency={ms}", *gate, f"rate.{rate} {limit}", cwd=here)
         for ms in (7.5, 2000)
     ]
-    assert answers[0].returncode == 0
-    assert answers[1].returncode in (3, 4)
+    assert outcomes[0].returncode == 0
+    assert outcomes[1].returncode in (3, 4)

@@ -181,13 +181,13 @@ def test_the_budget_counts_each_kind_of_test_once():
 def test_an_interval_may_reach_twice_an_absolute_limit(low, high, ends, is_hidden):
     limit = Threshold("election_ms.mean", "", "value", low, high)
     result = CheckResult("a", limit.metric, limit, "undecided", value=100, ends=ends)
-    assert power.hides_twice_the_limit(result) == is_hidden
+    assert power.hides_twofold_breach(result) == is_hidden
 
 
 @pytest.mark.parametrize(("failures", "warns"), [(5, False), (6, True)])
 def test_a_baseline_in_which_most_elections_failed_gets_a_warning(recwarn, here, failures, warns):
     raftfast.check(measured=[200] * (10 - failures) + [math.inf] * failures, save="base.json")
-    assert any("hardly show a regression" in str(x.message) for x in recwarn) == warns
+    assert any("unlikely to reveal a regression" in str(x.message) for x in recwarn) == warns
 
 
 @pytest.mark.parametrize(("last_ms", "is_capped"), [(330, False), (10**6, True)])
@@ -207,8 +207,8 @@ def test_one_sharp_limit_on_a_time_suffices_to_show_a_doubling():
 
     def limited(reach):
         evidence = ThresholdEvidence(0.0, (-reach, reach), None, 0.0)
-        figures = {"reference": 100, "value": 100, "evidence": evidence, "trials": 9}
-        return CheckResult("a", limit.metric, limit, "undecided", **figures)
+        fields = {"reference": 100, "value": 100, "evidence": evidence, "trials": 9}
+        return CheckResult("a", limit.metric, limit, "undecided", **fields)
 
     budget = power.AlarmBudget(1, 0, 0, 1)
     assert power.is_too_small([limited(90)], budget)

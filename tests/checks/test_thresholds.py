@@ -130,8 +130,10 @@ def test_every_metric_accepts_an_absolute_threshold() -> None:
 
 def test_thresholds_of_a_scenario_replace_common_ones_by_metric() -> None:
     common = read({"election_ms.p99": "<= +5%", "messages.mean": "<= +1%"}, None)
-    own = read({"election_ms.p99": "<= +9%", "messages.mean": "off"}, None)
-    assert [str(x) for x in chosen(common | own, Scenario.of(None))] == ["election_ms.p99 <= +9%"]
+    configured = read({"election_ms.p99": "<= +9%", "messages.mean": "off"}, None)
+    assert [str(x) for x in chosen(common | configured, Scenario.of(None))] == [
+        "election_ms.p99 <= +9%"
+    ]
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Finds the benchmark runs that come from unlike commits or processors."""
+"""Finds the benchmark runs that come from different commits or processors."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ def mixture(benchmarks: Collection[Elections]) -> str:
 
 
 def _disagreement(
-    noun: str, of_benchmarks: Sequence[Sequence[str]], shown: Callable[[str], str]
+    noun: str, per_benchmark: Sequence[Sequence[str]], format_value: Callable[[str], str]
 ) -> str:
-    # Another tool in the same folder may state nothing, but another run of the same tool would.
-    values = {value for own in of_benchmarks for value in own if value or len(own) > 1}
+    # Another tool in the same folder may report no origin, but runs of the same tool should agree.
+    values = {value for group in per_benchmark for value in group if value or len(group) > 1}
     if len(values) < 2:
         return ""
-    names = [shown(value) or _UNSTATED for value in sorted(values)]
+    names = [format_value(value) or _UNSTATED for value in sorted(values)]
     return f"{len(values)} {noun} ({listed(names)})"
 
 
@@ -40,7 +40,7 @@ def short_commit(commit: str) -> str:
 
 
 def origin_caveats(sides: Mapping[str, Collection[Elections]]) -> list[str]:
-    """Given the benchmarks of each side, return a clause for each doubt about their origin."""
+    """Given the benchmarks of each side, return a clause for each caveat about their origin."""
     clauses = []
     first_sides: dict[str, str] = {}
     for name, benchmarks in sides.items():

@@ -53,13 +53,13 @@ class Fit:
 
     Attributes:
         fits: The name, the run and the differences of each scenario, with the best fit first.
-        explanation: A change with which the best scenario fits, if it does not fit as it is.
+        explanation: A change that makes the best scenario fit, if it does not fit as it is.
         was_searched: Whether such a change was sought.
-        shares: If stalls were measured, this replaces `fits`. It compares the shares of the stalls
-            that cost the leadership.
+        shares: If stalls were measured, this replaces `fits`. It compares the fractions of stalls
+            that caused a leader change.
         overrides: The keys that were added to each scenario to repeat the experiment.
         times: The measured times and the times of each scenario, by their names in a plot.
-        write_ms: The interval between the measured attempts to write, if it can explain why the
+        write_ms: The interval between the measured write attempts, if it can explain why the
             best scenario does not fit. Otherwise 0.
     """
 
@@ -99,8 +99,8 @@ class Fitter:
         if len({times.are_stalls for times in measured.values()}) > 1:
             problem = "only some files have stalls; compare them separately"
             raise InputError(problem, key="--measured")
-        plain = [self._fit(path, times) for path, times in measured.items()]
-        fits = tuple(self._explained(fit, measured[fit.path]) for fit in plain)
+        initial_fits = [self._fit(path, times) for path, times in measured.items()]
+        fits = tuple(self._explained(fit, measured[fit.path]) for fit in initial_fits)
         names = []
         pairs = []
         sides = {}
@@ -138,10 +138,10 @@ class Fitter:
             plotted[f"{name} (simulated)"] = self._simulated(result, method)
         fit = Fit(path, (), overrides=overrides, times=plotted)
         if method.stall_ms:
-            shares = [
+            fractions = [
                 (name, result, compare_changes(times, result)) for name, result in results.items()
             ]
-            return replace(fit, shares=shares)
+            return replace(fit, shares=fractions)
         fits = []
         for name, result in results.items():
             simulated = simulated_ms(result, method, self.delay_ms)
@@ -152,7 +152,7 @@ class Fitter:
         return replace(fit, fits=fits)
 
     def _explained(self, fit: Fit, measured: Elections) -> Fit:
-        """If even the best scenario does not fit, search for a change with which it does."""
+        """If even the best scenario does not fit, search for a change that makes it fit."""
         if not fit.fits:
             return fit
         method = measured.method
@@ -161,7 +161,7 @@ class Fitter:
         has_medians = median.measured is not None and median.simulated is not None
         if best.p >= SIGNIFICANT or not has_medians or result.scenario.stop.on == "duration":
             return fit
-        if fit.column == "committed_ms" and _is_later_by_polling(best, method.write_ms):
+        if fit.column == "committed_ms" and _is_delayed_by_polling(best, method.write_ms):
             return replace(fit, write_ms=method.write_ms)
         explanation = explain(
             measured.sample.by_trial,
@@ -189,19 +189,19 @@ class Fitter:
         return self._results[scenario]
 
 
-def _is_later_by_polling(fit: MeasuredComparison, write_ms: float) -> bool:
-    """Return whether all quantiles may be late by no more than the attempts to write explain."""
+def _is_delayed_by_polling(fit: MeasuredComparison, write_ms: float) -> bool:
+    """Return whether the interval between write attempts can explain every quantile's delay."""
     if not write_ms:
         return False
-    most_ms = _WRITE_INTERVALS * write_ms
+    max_delay_ms = _WRITE_INTERVALS * write_ms
     for quantile in fit.quantiles:
         low_ms, high_ms = quantile.difference_ci95
-        is_too_late = (low_ms or 0.0) > most_ms
+        is_too_late = (low_ms or 0.0) > max_delay_ms
         is_early = (high_ms or 0.0) < 0
         if is_too_late or is_early:
             return False
     median_delay_ms = fit.quantiles[1].difference or 0.0
-    return 0 < median_delay_ms <= most_ms + write_ms
+    return 0 < median_delay_ms <= max_delay_ms + write_ms
 
 
 def _renamed(pair: PairwiseResult, column: str) -> PairwiseResult:
@@ -211,7 +211,7 @@ def _renamed(pair: PairwiseResult, column: str) -> PairwiseResult:
 
 
 def _overrides(name: str, scenario: Scenario, method: Method) -> list[str]:
-    """Return the keys of the experiment that a file states, except for those that the user set."""
+    """Return the keys of the experiment that a file describes, except those that the user set."""
     overrides = []
     if method.servers not in (None, scenario.cluster.nodes):
         if scenario.is_given("cluster.nodes"):
@@ -219,33 +219,33 @@ def _overrides(name: str, scenario: Scenario, method: Method) -> list[str]:
             _note(f"{name} has {servers} servers, but {method.servers} were measured")
         else:
             overrides.append(f"cluster.nodes={method.servers}")
-    has_own_fault = scenario.is_given("scenario.kind")
+    has_explicit_fault = scenario.is_given("scenario.kind")
     keys = experiment_keys(method, commits=scenario.stop.on == "committed")
-    if has_own_fault and "scenario.event" in keys:
+    if has_explicit_fault and "scenario.event" in keys:
         problem = f"has a scenario of its own; remove it to simulate the fault {method.fault}"
         raise InputError(f"{name} {problem}", key="--measured")
     if scenario.stop.on == "duration" and "scenario.event" not in keys:
         problem = "needs a scenario that ends with a failover, such as --scenario leader-crash"
         raise InputError(problem, key="--measured")
-    if has_own_fault or keys.get("scenario.kind") == scenario.scenario.kind:
+    if has_explicit_fault or keys.get("scenario.kind") == scenario.scenario.kind:
         keys.pop("scenario.kind", None)
     for key, value in keys.items():
         equivalent_keys = _LATENCIES if key in _LATENCIES else [key]
-        given = next(filter(scenario.is_given, equivalent_keys), "")
-        if given:
-            _note(f"{name} sets {given}, so the value of the measurement is not used")
+        explicit_key = next(filter(scenario.is_given, equivalent_keys), "")
+        if explicit_key:
+            _note(f"{name} sets {explicit_key}, so the measurement's value is not used")
         else:
             overrides.append(f"{key}={inline(value)}")
     return overrides
 
 
-def with_time(name: str, series: Mapping[str, ElectionTimes]) -> Elections:
-    """Return the `single_times` of a file without its empty cells, and say how many there were."""
+def nonempty_times(name: str, series: Mapping[str, ElectionTimes]) -> Elections:
+    """Return a file's `single_times` without the empty cells, and warn if there were any."""
     times = single_times(name, "--measured", series)
     empty = np.isnan(times)
     if empty.any():
-        words = 'have no time and are left out; write "timeout" if no leader was elected'
-        _note(f"{name}: {empty.sum():,} of {times.size:,} elections {words}")
+        advice = 'have no time and are left out; write "timeout" if no leader was elected'
+        _note(f"{name}: {empty.sum():,} of {times.size:,} elections {advice}")
     first = next(iter(series.values()))
     return Elections(elections(times[~empty]), method=first.method)
 

@@ -23,13 +23,13 @@ from .elections import CENSORED, OF_INCIDENTS, Elections, election_estimate, hit
 def difference_between(
     metric: str, before: Elections, after: Elections, alpha: float = ALPHA
 ) -> Difference | None:
-    """Return `election_difference`, also for files that state only statistics."""
+    """Return `election_difference`, also for files with only summary statistics."""
     if not (before.method.is_summary or after.method.is_summary):
         return election_difference(metric, before.sample_of(metric), after.sample_of(metric), alpha)
     if metric == CENSORED:
         hits = before.failures, after.failures
         sizes = before.size, after.size
-        return _confirmed(count_difference(hits, sizes, alpha), hits, sizes, alpha)
+        return _confirm_with_fisher(count_difference(hits, sizes, alpha), hits, sizes, alpha)
     if not before.sample.seen or not after.sample.seen:
         return None
     old, new = before.moments, after.moments
@@ -69,10 +69,10 @@ def election_difference(
         difference = bursty_rate_difference(old, new, alpha)
     else:
         difference = count_difference(hits, sizes, alpha)
-    return _confirmed(difference, hits, sizes, alpha)
+    return _confirm_with_fisher(difference, hits, sizes, alpha)
 
 
-def _confirmed(
+def _confirm_with_fisher(
     difference: Difference, hits: tuple[int, int], sizes: tuple[int, int], alpha: float
 ) -> Difference:
     """Return a difference of rates that is significant only if Fisher's exact test agrees.
@@ -83,10 +83,10 @@ def _confirmed(
         return difference
     from scipy import stats
 
-    chances = stats.hypergeom(sum(sizes), sum(hits), sizes[1])
-    smaller_tail = float(min(chances.cdf(hits[1]), chances.sf(hits[1] - 1)))
+    distribution = stats.hypergeom(sum(sizes), sum(hits), sizes[1])
+    smaller_tail = float(min(distribution.cdf(hits[1]), distribution.sf(hits[1] - 1)))
     p = min(1.0, 2 * smaller_tail)
     low, high = difference.ci95
     with_zero = min(low or 0.0, 0.0), max(high or 0.0, 0.0)
-    ends = difference.ci95 if p < alpha else with_zero
-    return replace(difference, ci95=ends, p=max(p, difference.p))
+    interval = difference.ci95 if p < alpha else with_zero
+    return replace(difference, ci95=interval, p=max(p, difference.p))

@@ -23,7 +23,9 @@ from .moved_tests import with_latest_paths
 Side = Mapping[str, Elections]
 """The elections of each benchmark in one version."""
 
-_POOLED = "the files of each side were pooled as runs, because the sides share no benchmark's name"
+_POOLED = (
+    "the files of each side were pooled as runs, because the sides have no benchmark name in common"
+)
 _BY_POSITION = "equal commands were paired by position, because the sides share no parameters"
 
 
@@ -47,10 +49,10 @@ def read_files(
     methods = tuple(earlier)
     if not failed_if:
         failed_if = methods[0].failed_if if methods else ()
-    rules = checked_rules(failed_if)
+    criteria = checked_rules(failed_if)
     if column is not None:
         column = column.strip()
-    wanted = Wanted(ELECTIONS, column, unit_ms, methods, rules)
+    wanted = Wanted(ELECTIONS, column, unit_ms, methods, criteria)
     return {path: read_times(path, Origin(key), wanted, per) for path in paths}
 
 
@@ -66,7 +68,7 @@ def joined_elections(files: Iterable[Mapping[str, ElectionTimes]]) -> dict[str, 
     return {name: _pooled(parts) for name, parts in parts_by_name.items()}
 
 
-def matched(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]], list[str]]:
+def match_benchmarks(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]], list[str]]:
     """Give each benchmark the same name on all sides.
 
     If the names from files or parameters match nothing, their fallback names are used, with a
@@ -76,18 +78,18 @@ def matched(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]], list[str
     fallbacks = [_fallback_names(side) for side in named]
     renamed = []
     guesses = []
-    for place, side in enumerate(named):
-        others = [i for i in range(len(named)) if i != place]
+    for index, side in enumerate(named):
+        others = [i for i in range(len(named)) if i != index]
         other_names = {name for i in others for name in named[i]}
         other_fallbacks = {name for i in others for name in fallbacks[i].values()}
-        own = fallbacks[place]
-        is_matched = not other_names.isdisjoint(own)
-        could_match = not (other_names | other_fallbacks).isdisjoint(own.values())
+        side_fallbacks = fallbacks[index]
+        is_matched = not other_names.isdisjoint(side_fallbacks)
+        could_match = not (other_names | other_fallbacks).isdisjoint(side_fallbacks.values())
         if is_matched or not could_match:
             renamed.append(side)
             continue
-        renamed.append(_renamed(side, own))
-        guesses.append(_POOLED if "" in own.values() else _BY_POSITION)
+        renamed.append(_renamed(side, side_fallbacks))
+        guesses.append(_POOLED if "" in side_fallbacks.values() else _BY_POSITION)
     guesses = list(dict.fromkeys(guesses))
     for guess in guesses:
         warnings.warn(f"warning: {guess}", Notice, 2)
@@ -96,7 +98,11 @@ def matched(sides: Sequence[Side]) -> tuple[list[dict[str, Elections]], list[str
 
 def _fallback_names(side: Side) -> dict[str, str]:
     fallbacks = {name: times.method.fallback_name for name, times in side.items()}
-    return {name: own for name, own in fallbacks.items() if own is not None and own != name}
+    return {
+        name: fallback
+        for name, fallback in fallbacks.items()
+        if fallback is not None and fallback != name
+    }
 
 
 def _renamed(side: Side, new_names: Mapping[str, str]) -> dict[str, Elections]:
@@ -124,7 +130,7 @@ def _pooled(parts: Sequence[ElectionTimes]) -> Elections:
             raise InputError(problem.format(*conflict), key="--measured")
     method = pooled_method([part.method for part in parts])
     if method.is_summary and not method.is_folder:
-        method = msgspec.structs.replace(method, runs=_runs_of(parts))
+        method = msgspec.structs.replace(method, runs=_collect_runs(parts))
         times_ms = np.array([run.value_ms("mean") for run in method.runs])
     else:
         times_ms = np.concatenate([part.times_ms for part in parts])
@@ -140,8 +146,8 @@ def _pooled(parts: Sequence[ElectionTimes]) -> Elections:
     )
 
 
-def _runs_of(parts: Iterable[ElectionTimes]) -> tuple[RunSummary, ...]:
-    """Return the runs of several files, of which a plain table counts as one."""
+def _collect_runs(parts: Iterable[ElectionTimes]) -> tuple[RunSummary, ...]:
+    """Return the runs of several files, counting a table of times as one run."""
     runs: list[RunSummary] = []
     for part in parts:
         runs += part.method.runs or Elections(elections(part.times_ms)).runs

@@ -67,23 +67,23 @@ def compare_benchmarks(
                 _check_comparable(pair, reference)
                 pairs.append(pair)
     looks = max(side.method.looks for sides in benchmarks for side in sides.values())
-    rows_of_each = _compare_pairs(pairs, band, correction, looks, measured_metrics(metrics))
+    rows_per_pair = _compare_pairs(pairs, band, correction, looks, measured_metrics(metrics))
 
     results: list[list[PairwiseResult]] = [[] for _ in benchmarks]
-    for pair, rows in zip(pairs, rows_of_each, strict=True):
+    for pair, rows in zip(pairs, rows_per_pair, strict=True):
         size = min(pair.before.size, pair.after.size)
         worst_first = tuple(sorted(rows, key=_rank))
         results[pair.benchmark].append(PairwiseResult(pair.name, {}, size, False, worst_first))
 
     asked = ASKED + tuple(full_metric(metric) for metric in metrics)
     compared = []
-    for sides, reference, own_pairs in zip(benchmarks, references, results, strict=True):
+    for sides, reference, benchmark_pairs in zip(benchmarks, references, results, strict=True):
         reference_first = dict.fromkeys([reference, *sides])
         compared.append(
             Compared(
                 reference=reference,
                 sides=tuple(side_of(name, sides[name]) for name in reference_first),
-                pairs=tuple(own_pairs),
+                pairs=tuple(benchmark_pairs),
                 band=band,
                 correction=correction,
                 tests=len(pairs),
@@ -99,9 +99,11 @@ def _check_comparable(pair: _Pair, reference: str) -> None:
     is_same_tool = before.tool and before.tool == after.tool
     if is_same_tool and before.column and after.column and before.column != after.column:
         problem = f"{reference} has {before.column}, but {pair.name} has {after.column}"
-        raise InputError(f"{problem}; choose a metric of both with --column", key="compare")
+        raise InputError(f"{problem}; choose a metric that both have with --column", key="compare")
     if pair.before.are_stalls != pair.after.are_stalls:
-        problem = f"only one of {reference} and {pair.name} has stalls; measure both alike"
+        problem = (
+            f"only one of {reference} and {pair.name} has stalls; measure both in the same way"
+        )
         raise InputError(problem, key="compare")
 
 
@@ -138,8 +140,8 @@ def _rank(row: Comparison) -> int:
     if row.metric in (CENSORED, *OF_INCIDENTS):
         if is_worse:
             return -1
-        is_cured = row.metric == CENSORED and row.verdict == "lower"
-        return 0 if is_cured else _NO_VERDICT + 1
+        has_fewer_failures = row.metric == CENSORED and row.verdict == "lower"
+        return 0 if has_fewer_failures else _NO_VERDICT + 1
     if is_worse and row.metric in _MEDIANS:
         return 1 if row.metric == "failover_ms.p50" else 2
     return {"failover_ms.p50": 3, "election_ms.p50": 4, CHANGES: 4}.get(row.metric, _NO_VERDICT)
@@ -154,30 +156,30 @@ def _compare_pairs(
 ) -> list[list[Comparison]]:
     """Return the rows of each pair, with their p-values corrected for all rows and all looks.
 
-    Measured samples are small, so the rows that can lead the answer keep their power, and are
-    corrected only for each other.
+    Measured samples are small. To preserve statistical power, the rows that can decide the overall
+    verdict are corrected as a separate family.
     """
     differences = {}
     for metric in metrics:
         for i, pair in enumerate(pairs):
-            if found := _differences(metric, pair.before, pair.after, ALPHA / looks):
-                differences[metric, i] = found
+            if difference := _differences(metric, pair.before, pair.after, ALPHA / looks):
+                differences[metric, i] = difference
 
     def judged(family: Sequence[tuple[str, int]]) -> dict[tuple[str, int], Comparison]:
         unjudged = [differences[key] for key in family]
         verdicts = judge(unjudged, band=band, correction=correction, looks=looks)
         return {key: row for key, (row,) in zip(family, verdicts, strict=True)}
 
-    leading = [(metric, i) for metric, i in differences if _can_lead(metric, pairs[i])]
-    by_key = judged(list(differences)) | judged(leading)
+    decisive = [(metric, i) for metric, i in differences if _can_decide_verdict(metric, pairs[i])]
+    by_key = judged(list(differences)) | judged(decisive)
 
     rows: list[list[Comparison]] = [[] for _ in pairs]
     for (_, i), row in by_key.items():
-        rows[i].append(_with_cut_off(row, pairs[i].before, pairs[i].after))
+        rows[i].append(_add_cut_off_note(row, pairs[i].before, pairs[i].after))
     return rows
 
 
-def _can_lead(metric: str, pair: _Pair) -> bool:
+def _can_decide_verdict(metric: str, pair: _Pair) -> bool:
     if is_rate(metric):
         return metric in (CHANGES, CENSORED, *OF_INCIDENTS)
     if pair.before.are_means or pair.after.are_means:
@@ -200,8 +202,8 @@ def _differences(
     return Differences(size, False, ((metric, difference),), are_measured=True)
 
 
-def _with_cut_off(row: Comparison, *sides: Elections) -> Comparison:
-    """Say in the words of a mean which time stands in for the elections without a leader."""
+def _add_cut_off_note(row: Comparison, *sides: Elections) -> Comparison:
+    """Add a note to a mean's row about the time that is assumed for elections without a leader."""
     samples = [side.sample_of(row.metric) for side in sides]
     if not row.metric.endswith(".mean") or all(sample.seen == sample.size for sample in samples):
         return row

@@ -30,7 +30,7 @@ QUANTILES = ("p10", "p50", "p90", "p99")
 _SETTLED_MS = (5000, 7000)
 """The range of times at which a simulated fault begins."""
 _WATCHED_MS = 60_000
-"""The least time for which the cluster is watched after a simulated fault."""
+"""The minimum time for which the cluster is observed after a simulated fault."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -168,7 +168,7 @@ def _uniform(low: float, high: float) -> object:
 
 
 def delayed(result: Result, delay_ms: float) -> Floats:
-    """Return the main times of a run, plus a constant."""
+    """Return a run's primary metric for each trial, plus a constant delay."""
     return np.maximum(result.samples[result.scenario.stop.main_time] + delay_ms, 0.0)
 
 
@@ -183,7 +183,7 @@ def simulated_ms(result: Result, method: Method, delay_ms: float = 0.0) -> Float
 
 
 def compare_changes(outcomes: Floats, result: Result) -> Difference:
-    """Compare the share of measured faults that cost the leadership with the simulated share."""
+    """Compare the measured and simulated fractions of faults that caused a leader change."""
     simulated = elections(result.samples["leader_changes"])
     difference = election_difference(CHANGES, simulated, elections(outcomes))
     assert difference is not None
@@ -195,17 +195,17 @@ def compare_measured(
 ) -> MeasuredComparison:
     """Compare measured times with simulated times, in which nan marks a censored trial.
 
-    With enough measurements, the test detects even the difference that coarse rounding makes.
+    With enough measurements, the test detects even the difference that coarse rounding causes.
     """
     from scipy import stats
 
     times_ms = np.asarray(samples_ms, dtype=np.float64)
-    measured = Sample.of(_upto(times_ms, limit_ms), limit_ms)
-    simulated = Sample.of(_upto(simulated_ms, limit_ms), limit_ms)
+    measured = Sample.of(_censor_above(times_ms, limit_ms), limit_ms)
+    simulated = Sample.of(_censor_above(simulated_ms, limit_ms), limit_ms)
     if not measured.size or not simulated.size:
         raise ValueError("nothing to compare")
     test = stats.ks_2samp(measured.ascending, simulated.ascending)
-    quantiles = tuple(_side_by_side(name, measured, simulated) for name in QUANTILES)
+    quantiles = tuple(_compare_quantile(name, measured, simulated) for name in QUANTILES)
     finite = int(np.isfinite(times_ms).sum())
     return MeasuredComparison(
         measured=measured.size,
@@ -219,20 +219,20 @@ def compare_measured(
     )
 
 
-def _upto(values_ms: Floats, limit_ms: float) -> Floats:
+def _censor_above(values_ms: Floats, limit_ms: float) -> Floats:
     """Return the values, with every value above the limit replaced by nan."""
     return np.where(values_ms <= limit_ms, values_ms, np.nan)
 
 
-def _side_by_side(name: str, measured: Sample, simulated: Sample) -> MeasuredQuantile:
-    share = PERCENTILES[name]
-    difference = quantile_difference(simulated, measured, share, paired=False)
+def _compare_quantile(name: str, measured: Sample, simulated: Sample) -> MeasuredQuantile:
+    quantile = PERCENTILES[name]
+    difference = quantile_difference(simulated, measured, quantile, paired=False)
     return MeasuredQuantile(
         name,
-        measured.quantile(share),
-        measured.interval(share),
-        simulated.quantile(share),
-        simulated.interval(share),
+        measured.quantile(quantile),
+        measured.interval(quantile),
+        simulated.quantile(quantile),
+        simulated.interval(quantile),
         difference.difference,
         difference.ci95,
     )

@@ -26,7 +26,8 @@ ON_REQUEST = UNDIGESTED
 """The measurements that are compared only if the user requests them.
 
 Every additional metric raises the corrected p-values of all metrics, and older results lack these
-measurements. The main time is always compared, and so are lost leases if any trial lost a lease.
+measurements. The primary metric is always compared, and so are lost leases if any trial lost a
+lease.
 """
 
 AGAINST = {"election_ms.faster": 0.5, "election_ms.hazard_ratio": 1.0}
@@ -67,7 +68,7 @@ def names() -> Sequence[str]:
 
 
 def is_rate(metric: str) -> bool:
-    """Return whether a metric is a share of trials or of time. These are shown as percentages."""
+    """Return whether a metric is a fraction of trials or of time, shown as a percentage."""
     return Metric.of(metric).is_share
 
 
@@ -103,18 +104,20 @@ def choose(asked: Sequence[str], *, key: str = "metrics") -> Chosen:
     and "all". Requesting a mean also selects the restricted mean, which replaces the mean if trials
     were censored. Raises InputError for `key` if a metric is unknown.
     """
-    known = names()
+    available = names()
     asked = [full_metric(name) for name in asked]
     chosen: set[str] = set()
-    extra = [name for name in asked if name not in known and _is_computable(name)]
+    extra = [name for name in asked if name not in available and _is_computable(name)]
     for name in asked:
         if name in extra:
             continue
-        matching = [metric for metric in known if _is_asked(metric, name)]
+        matching = [metric for metric in available if _matches(metric, name)]
         if not matching:
-            groups = (Metric.of(metric).column for metric in known)
-            meant = hint(name, [*known, *groups], "use a name such as election_ms.p99, rate or all")
-            raise Origin(key).wrong(name, f"unknown metric; {meant}")
+            groups = (Metric.of(metric).column for metric in available)
+            suggestion = hint(
+                name, [*available, *groups], "use a name such as election_ms.p99, rate or all"
+            )
+            raise Origin(key).wrong(name, f"unknown metric; {suggestion}")
         chosen.update(matching)
     columns = frozenset(Metric.of(name).column for name in asked if name != ALL)
     return Named(frozenset(chosen), tuple(dict.fromkeys(extra)), columns)
@@ -125,7 +128,7 @@ def _is_computable(metric: str) -> bool:
     return named.is_computable and not named.end
 
 
-def _is_asked(metric: str, name: str) -> bool:
+def _matches(metric: str, name: str) -> bool:
     return name in (ALL, metric, plain(metric), Metric.of(metric).column)
 
 

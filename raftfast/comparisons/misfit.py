@@ -26,19 +26,18 @@ DELAY = "measured.delay_ms"
 _SIZES = (3, 4, 5, 7, 9)
 _TRIALS_MIN = 4000
 _TIMES_MIN = 10
-"""Fewer measured times could hardly refute any change."""
+"""The minimum number of measured times. With fewer, almost any change would fit."""
 _BINS_MAX = 40
-_FITS = 0.05
-"""The least p-value of the Kolmogorov-Smirnov test for a scenario that fits."""
-_BINS_FIT = 1e-3
-"""The least p-value of the G-test, which is more sensitive to the shortest and longest times."""
-_LEAD = 3.0
-"""The lead in the G statistic by which a change must beat every other kind."""
-_FITTED = 2.0
-"""What a change must gain in the G statistic for each fitted number (Akaike)."""
-_UNUSUAL = 4.0
-"""What a change must gain in the G statistic if it is unusual, like four servers or a negative
-delay."""
+_KS_P_MIN = 0.05
+"""The minimum p-value of the Kolmogorov-Smirnov test for a scenario that fits."""
+_G_P_MIN = 1e-3
+"""The minimum p-value of the G-test, which is more sensitive to the shortest and longest times."""
+_MARGIN = 3.0
+"""The margin in the G statistic by which a change must beat every other kind."""
+_PARAMETER_PENALTY = 2.0
+"""The penalty on the G statistic for each fitted parameter (Akaike)."""
+_UNUSUAL_PENALTY = 4.0
+"""The penalty on the G statistic for an unusual change, like four servers or a negative delay."""
 _STEPS = 3
 """The number of kinds of change that need simulations, for the progress display."""
 
@@ -47,7 +46,7 @@ Kind = Literal["size", "delay", "disk"]
 
 @dataclass(frozen=True, slots=True)
 class Explanation:
-    """A change with which a scenario fits the measured times.
+    """A change that makes a scenario fit the measured times.
 
     Attributes:
         kind: What is changed.
@@ -73,10 +72,10 @@ def explain(
     jobs: int | None = None,
     progress: Progress | None = None,
 ) -> Explanation | None:
-    """Try another cluster size, a constant delay and another time for disk writes.
+    """Try different cluster sizes, constant delays and disk write times.
 
     Return a change only if the changed scenario fits, and no other kind of change fits about as
-    well. `result` is the run that does not fit, to whose times `delay_ms` has been added.
+    well. `result` is the run that does not fit even with `delay_ms` added to its times.
     """
     if np.isfinite(times_ms).sum() < _TIMES_MIN:
         return None
@@ -93,14 +92,14 @@ def explain(
     best = min(candidates, key=lambda candidate: candidate.score)
     # A constant and a varying write time are the same kind of change, but two sizes are not.
     if best.kind == "size":
-        rivals = [candidate for candidate in candidates if candidate is not best]
+        alternatives = [candidate for candidate in candidates if candidate is not best]
     else:
-        rivals = [candidate for candidate in candidates if candidate.kind != best.kind]
-    if any(rival.score - best.score < _LEAD for rival in rivals):
+        alternatives = [candidate for candidate in candidates if candidate.kind != best.kind]
+    if any(alternative.score - best.score < _MARGIN for alternative in alternatives):
         return None
     from scipy import special
 
-    if special.chdtrc(search.counts.size - 1, best.deviance) < _BINS_FIT:
+    if special.chdtrc(search.counts.size - 1, best.deviance) < _G_P_MIN:
         return None
     # Repeat the comparison exactly as the suggested command will.
     if best.kind == "delay":
@@ -109,7 +108,7 @@ def explain(
         changed = result.scenario.overridden([best.override])
         simulated_ms = delayed(run(changed, result.trials, result.seed, jobs), delay_ms)
     fit = compare_measured(times_ms, simulated_ms, limit_ms=result.scenario.stop.limit_ms)
-    if fit.p < _FITS:
+    if fit.p < _KS_P_MIN:
         return None
     return Explanation(best.kind, best.value, best.override, fit.statistic, fit.p)
 
@@ -126,8 +125,8 @@ class _Candidate:
     @property
     def score(self) -> float:
         if self.kind == "size":
-            return self.deviance + (0 if self.value in (3, 5, 7) else _UNUSUAL)
-        return self.deviance + _FITTED + (_UNUSUAL if self.value < 0 else 0)
+            return self.deviance + (0 if self.value in (3, 5, 7) else _UNUSUAL_PENALTY)
+        return self.deviance + _PARAMETER_PENALTY + (_UNUSUAL_PENALTY if self.value < 0 else 0)
 
 
 class _Changes:
@@ -139,8 +138,8 @@ class _Changes:
         self.ascending = np.sort(times_ms)
         # The outer bins are narrow, because a delay shows most clearly in the shortest times.
         bins = max(2, min(_BINS_MAX, times_ms.size // 4))
-        shares = (1 - np.cos(np.linspace(0, math.pi, bins + 1)[1:-1])) / 2
-        self.edges = np.unique(self.ascending[(shares * times_ms.size).astype(int)])
+        fractions = (1 - np.cos(np.linspace(0, math.pi, bins + 1)[1:-1])) / 2
+        self.edges = np.unique(self.ascending[(fractions * times_ms.size).astype(int)])
         self.edges = self.edges[np.isfinite(self.edges)]
         self.counts = self._counts(self.ascending)
 
@@ -151,9 +150,9 @@ class _Changes:
 
     def delays(self) -> Iterator[_Candidate]:
         simulated = np.sort(delayed(self.result, 0.0))
-        shares = np.linspace(0.02, 0.7, 35)
-        measured_quantiles = self.ascending[(shares * self.ascending.size).astype(int)]
-        simulated_quantiles = simulated[(shares * simulated.size).astype(int)]
+        fractions = np.linspace(0.02, 0.7, 35)
+        measured_quantiles = self.ascending[(fractions * self.ascending.size).astype(int)]
+        simulated_quantiles = simulated[(fractions * simulated.size).astype(int)]
         gaps = measured_quantiles - simulated_quantiles
         gaps = gaps[np.isfinite(gaps)]
         if not gaps.size:
@@ -193,14 +192,14 @@ class _Changes:
         return np.diff(below, prepend=0, append=ascending.size).astype(np.float64)
 
     def _deviance(self, simulated: Floats) -> float:
-        shares = (self._counts(simulated) + 0.5) / (simulated.size + 0.5 * self.counts.size)
+        fractions = (self._counts(simulated) + 0.5) / (simulated.size + 0.5 * self.counts.size)
         seen = self.counts > 0
-        expected = shares[seen] * self.ascending.size
+        expected = fractions[seen] * self.ascending.size
         return 2 * float((self.counts[seen] * np.log(self.counts[seen] / expected)).sum())
 
 
 def _minimum(cost: Callable[[float], float], grid: range) -> float:
-    """Return the point of a grid with the least cost, refined to a sixteenth of a step."""
+    """Return the point of a grid with the lowest cost, refined to a sixteenth of a step."""
     best: float = min(grid, key=cost)
     for step in (1 / 2, 1 / 4, 1 / 8, 1 / 16):
         best = min((best, best - step, best + step), key=cost)

@@ -1,4 +1,4 @@
-"""Recognises a test of pytest-benchmark whose file has moved, or whose root folder has changed."""
+"""Recognises a pytest-benchmark test whose file has moved or whose root folder has changed."""
 
 from __future__ import annotations
 
@@ -15,31 +15,33 @@ _MOVES_NAMED = 3
 
 
 def with_latest_paths(sides: Sequence[Mapping[str, Elections]]) -> list[dict[str, Elections]]:
-    """Give a test the path that it has on later sides, if nothing else can be its partner."""
+    """Give a test the path that it has on later sides, if the match is unambiguous."""
     later_names: set[str] = set()
     nearest: dict[str, list[str]] = {}
     renamed = []
     for side in reversed(sides):
         moved_to = {}
         for test, names in _names_by_test(side).items():
-            partners = nearest.get(test, [])
-            if len(names) == len(partners) == 1 and names[0] not in later_names:
-                moved_to[names[0]] = partners[0]
-        own = {}
+            matches = nearest.get(test, [])
+            if len(names) == len(matches) == 1 and names[0] not in later_names:
+                moved_to[names[0]] = matches[0]
+        renamed_side = {}
         for name, times in side.items():
             if name in moved_to:
                 paths = _path_of(name), _path_of(moved_to[name])
-                own[moved_to[name]] = times._replace(method=replace(times.method, move=paths))
+                renamed_side[moved_to[name]] = times._replace(
+                    method=replace(times.method, move=paths)
+                )
             else:
-                own[name] = times
-        later_names.update(own)
-        nearest.update(_names_by_test(own))
-        renamed.append(own)
+                renamed_side[name] = times
+        later_names.update(renamed_side)
+        nearest.update(_names_by_test(renamed_side))
+        renamed.append(renamed_side)
     return renamed[::-1]
 
 
 def _names_by_test(side: Mapping[str, Elections]) -> dict[str, list[str]]:
-    """Return the full names for each name that follows a path."""
+    """Group the full names (path::test) by test name."""
     names = defaultdict(list)
     for name, times in side.items():
         _, _, test = name.partition("::")

@@ -21,7 +21,7 @@ from ..runs.long_run.trials import LongTrials
 if TYPE_CHECKING:
     from ..scenarios.scenario import Scenario
 
-_SAME = 0.03, 0.1
+_NEGLIGIBLE = 0.03, 0.1
 """The relative differences in failover time and in needless elections that are too small to
 decide between two scenarios."""
 
@@ -33,8 +33,8 @@ class Price:
     Attributes:
         name: The name of the scenario.
         expectation: The expected failover time and the expected rate of needless elections.
-        beaten_by: The name of an unbeaten scenario that is better in one of these two measures and
-            not noticeably worse in the other, or None.
+        beaten_by: The name of a non-dominated scenario that is better in one of these two measures
+            and not noticeably worse in the other, or None.
     """
 
     name: str
@@ -59,28 +59,29 @@ def prices_of(
     raised if a scenario has none. Progress is reported as `progress(done, sides)`.
     """
     scenarios = [faultless_with_stalls(scenario, stalls or "own") for scenario in sides.values()]
-    found: dict[int, Expectation] = {}
+    by_index: dict[int, Expectation] = {}
     report = progress or (lambda done, total: None)
     report(0, len(sides))
     work = partial(_expectation, scenarios, crashes_per_month)
     for i, expectation in each_result(work, range(len(sides)), jobs):
-        found[i] = expectation
-        report(len(found), len(sides))
-    expected = {name: found[i] for i, name in enumerate(sides)}
-    winners = _winners(expected)
-    return tuple(Price(name, expected[name], winners.get(name)) for name in sides)
+        by_index[i] = expectation
+        report(len(by_index), len(sides))
+    expected = {name: by_index[i] for i, name in enumerate(sides)}
+    dominators = _dominators(expected)
+    return tuple(Price(name, expected[name], dominators.get(name)) for name in sides)
 
 
 def _expectation(scenarios: Sequence[Scenario], crashes_per_month: float, i: int) -> Expectation:
     return LongTrials(scenarios[i], of_scenario(scenarios[i]), crashes_per_month).expectation()
 
 
-def _winners(expected: dict[str, Expectation]) -> dict[str, str]:
-    """Return, for each beaten scenario, the unbeaten scenario with the fastest failover that wins.
+def _dominators(expected: dict[str, Expectation]) -> dict[str, str]:
+    """Map each dominated scenario to the fastest non-dominated scenario that dominates it.
 
-    Only unbeaten scenarios beat others. Otherwise, small differences would add up along a chain,
-    and a scenario could be beaten although no unbeaten one has as few needless elections. A
-    scenario that never replaces a crashed leader has none, but it cannot beat any other.
+    Only non-dominated scenarios may dominate others. Otherwise, small differences would add up
+    along a chain, and a scenario could be dominated although no remaining scenario has as few
+    needless elections. A scenario that never replaces a crashed leader has no needless elections,
+    but it cannot dominate any other.
     """
     costs = {}
     for side, expectation in expected.items():
@@ -88,19 +89,19 @@ def _winners(expected: dict[str, Expectation]) -> dict[str, str]:
             costs[side] = math.inf, math.inf
         else:
             costs[side] = expectation.failover_ms, expectation.needless_per_month
-    winners: dict[str, str] = {}
-    left = sorted(costs, key=costs.__getitem__)
-    while left:
-        best = _first_unbeaten(left, costs)
-        winners |= {side: best for side in left if beats(costs[best], costs[side])}
-        left = [side for side in left if side != best and side not in winners]
-    return winners
+    dominators: dict[str, str] = {}
+    remaining = sorted(costs, key=costs.__getitem__)
+    while remaining:
+        best = _first_non_dominated(remaining, costs)
+        dominators |= {side: best for side in remaining if beats(costs[best], costs[side])}
+        remaining = [side for side in remaining if side != best and side not in dominators]
+    return dominators
 
 
-def _first_unbeaten(sides: Sequence[str], costs: Mapping[str, Sequence[float]]) -> str:
-    """Return the first side that no other side beats, or the first side if all are beaten."""
+def _first_non_dominated(sides: Sequence[str], costs: Mapping[str, Sequence[float]]) -> str:
+    """Return the first side that is not dominated, or the first side if all are dominated."""
     for side in sides:
-        if not any(beats(costs[rival], costs[side]) for rival in sides):
+        if not any(beats(costs[other], costs[side]) for other in sides):
             return side
     return sides[0]
 
@@ -110,7 +111,7 @@ def beats(first: Sequence[float], other: Sequence[float]) -> bool:
 
     The two costs are the failover time and the rate of needless elections.
     """
-    pairs = list(zip(first, other, _SAME, strict=True))
-    is_no_worse = all(own <= rival * (1 + same) for own, rival, same in pairs)
-    is_better = any(own < rival * (1 - same) for own, rival, same in pairs)
+    pairs = list(zip(first, other, _NEGLIGIBLE, strict=True))
+    is_no_worse = all(cost <= other_cost * (1 + margin) for cost, other_cost, margin in pairs)
+    is_better = any(cost < other_cost * (1 - margin) for cost, other_cost, margin in pairs)
     return is_no_worse and is_better

@@ -1,4 +1,4 @@
-"""The result of a comparison, and the rules that all comparisons share."""
+"""The result of a comparison, and the logic that all comparisons share."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ..statistics.corrections import CORRECTIONS
 from ..statistics.intervals import trials_for
 from ..statistics.metric import Metric
 from ..version import VERSION
-from . import metrics as known
+from . import metrics as metric_names
 from .metric_rows import Comparison, Differences, judge, too_few_for_same
 
 if TYPE_CHECKING:
@@ -137,7 +137,7 @@ class Compared(Displayed):
         unmatched_times: The times of those benchmarks, by file and then by name.
         fits: If scenarios were compared with measured times, one item for each set of times. Its
             `results` has the run of each scenario, with the best fit first.
-        main_time: The measurement that reports put first.
+        main_time: The primary metric, which reports show first.
         varied: The keys in which the sides differ, if they are variants of one scenario.
         labels: The shorter names that tables and plots use for such variants.
 
@@ -175,10 +175,10 @@ class Compared(Displayed):
         pair, *others = sorted(self.pairs, key=self._main_cost)
         row = self._main_row(pair)
         names = " with ".join(repr(name) for name in (pair.name, self.reference))
-        words = row.verdict if row.verdict == "undecided" else row.words
+        phrase = row.verdict if row.verdict == "undecided" else row.words
         by = f"{self.by} " if self.by else ""
         more = f", and {len(others)} more" if others else ""
-        return f"<Compared {by}{names}: {row.metric} {words}{more}>"
+        return f"<Compared {by}{names}: {row.metric} {phrase}{more}>"
 
     def _main_row(self, pair: PairwiseResult) -> Comparison:
         return (self.shown_rows(pair) or pair.rows)[0]
@@ -198,7 +198,7 @@ class Compared(Displayed):
             raise missing_item(name, f"use rows() for the values and verdicts{sides}")
         return run
 
-    __iter__ = None  # A result is no sequence, although it has items.
+    __iter__ = None  # A result supports indexing, but is not iterable.
 
     @property
     def paired(self) -> bool:
@@ -226,12 +226,13 @@ class Compared(Displayed):
         main = (
             row
             for row in rows
-            if known.is_headline(row.metric, self.main_time) and _has_change(row, pair)
+            if metric_names.is_headline(row.metric, self.main_time) and _is_informative(row, pair)
         )
         if too_few_for_same(pair.trials, self.band) and any(row.difference for row in pair.rows):
-            # A few ties show no sameness, so they are worth a row only for the main question.
-            vital = ("_ms.mean", ".availability")
-            main = (row for row in main if row.ci95 != (0, 0) or row.metric.endswith(vital))
+            # A few ties do not show that the sides are equal, so keep tied rows only for key
+            # metrics.
+            key_suffixes = ("_ms.mean", ".availability")
+            main = (row for row in main if row.ci95 != (0, 0) or row.metric.endswith(key_suffixes))
         return [row for row in main if can_estimate(row.metric, pair.trials)]
 
     @property
@@ -296,7 +297,7 @@ def can_estimate(metric: str, trials: int) -> bool:
     return trials >= trials_for(quantile or 0.5)
 
 
-def _has_change(row: Comparison, pair: PairwiseResult) -> bool:
+def _is_informative(row: Comparison, pair: PairwiseResult) -> bool:
     """Return whether a row is informative.
 
     A row is uninformative if the metric is 0 on both sides. The row for leader changes is also
@@ -314,8 +315,8 @@ def _has_change(row: Comparison, pair: PairwiseResult) -> bool:
         return True
     are_zero_or_one = {row.reference, row.value} <= {0, 1}
     larger = max(row.reference or 0, row.value or 0)
-    is_share_of_elected = row.metric.endswith("restricted_mean") and larger <= 1
-    return not (are_zero_or_one or is_share_of_elected)
+    is_fraction_elected = row.metric.endswith("restricted_mean") and larger <= 1
+    return not (are_zero_or_one or is_fraction_elected)
 
 
 def _needs_more_trials(row: Comparison, band: float) -> bool:
@@ -346,9 +347,16 @@ def judged(
     unjudged = [differences for *_, differences in pairs]
     rows_of_each = judge(unjudged, band=band, correction=correction, looks=looks)
     results = []
-    for (name, group, found), rows in zip(pairs, rows_of_each, strict=True):
+    for (name, group, differences_of_pair), rows in zip(pairs, rows_of_each, strict=True):
         results.append(
-            PairwiseResult(name, group, found.trials, found.paired, tuple(rows), found.have_leaders)
+            PairwiseResult(
+                name,
+                group,
+                differences_of_pair.trials,
+                differences_of_pair.paired,
+                tuple(rows),
+                differences_of_pair.have_leaders,
+            )
         )
     return tuple(results)
 
@@ -368,19 +376,20 @@ def check_stops(names: Sequence[str], scenarios: Sequence[Simulated]) -> None:
     first = scenarios[0].stop
     for name, scenario in zip(names, scenarios, strict=True):
         for key in ("on", *_STOP_KEYS.get(first.on, ())):
-            mine = getattr(first, key)
-            other = getattr(scenario.stop, key)
-            if mine != other:
+            expected = getattr(first, key)
+            actual = getattr(scenario.stop, key)
+            if expected != actual:
                 # Suggest the longest duration, because a shorter one might cut off some events.
                 values = (getattr(scenario.stop, key) for scenario in scenarios)
-                same = _plain(mine if isinstance(mine, str) else max(values))
+                suggested = _format_value(expected if isinstance(expected, str) else max(values))
                 how = "-p" if is_command() else "setting"
                 problem = (
-                    f"{_plain(mine)} in {names[0]} but {_plain(other)} in {name}; must be equal to "
-                    f"be compared, for example by {how} stop.{key}={same}"
+                    f"{_format_value(expected)} in {names[0]} but {_format_value(actual)} in "
+                    f"{name}; must be equal to be compared, for example by {how} "
+                    f"stop.{key}={suggested}"
                 )
                 raise InputError(problem, key=f"stop.{key}")
 
 
-def _plain(value: object) -> str:
+def _format_value(value: object) -> str:
     return f"{value:.15g}" if isinstance(value, float) else str(value)

@@ -53,9 +53,9 @@ class HistogramColumns(Mapping[str, Floats]):
 
     def first_equal(self, name: str) -> str:
         """Return the first column that has the same values as the given column."""
-        own = self._stored.value_counts(name)
+        counts = self._stored.value_counts(name)
         for column in COLUMNS:
-            if np.array_equal(self._stored.value_counts(column), own):
+            if np.array_equal(self._stored.value_counts(column), counts):
                 return column
         return name
 
@@ -93,7 +93,7 @@ class Trials:
             return self.samples.compact(name)
         return self.samples[name]
 
-    def has_outages_of_its_own(self, censored: Bools) -> bool:
+    def has_distinct_outages(self, censored: Bools) -> bool:
         """Return whether unavailable_ms differs from election_ms in the trials with these flags."""
         samples = self.samples
         if (
@@ -111,7 +111,7 @@ class Trials:
             censored = self.values("censored") != 0
         values = self.values(name)[: censored.size]
         is_bound = censored
-        most_ms = limit_ms(name, self.stop) if name in TIMES else np.inf
+        time_limit_ms = limit_ms(name, self.stop) if name in TIMES else np.inf
         if censored.any():
             source, is_exact, missing_ms = censoring(name, self.stop)
             if source != name:
@@ -122,7 +122,7 @@ class Trials:
                 is_bound = censored & np.isnan(values)
                 # The centre of a histogram's last bin can lie beyond the limit.
                 values = np.where(is_bound, missing_ms, np.minimum(values, missing_ms))
-        return SideColumn(values, is_bound, most_ms)
+        return SideColumn(values, is_bound, time_limit_ms)
 
 
 @dataclass(frozen=True)
@@ -174,9 +174,9 @@ class SideColumn:
     @cached_property
     def sample(self) -> Sample:
         """The values that are present, both in trial order and sorted."""
-        own = self.present()
-        by_trial = np.asarray(own.highest, float)
-        bounds = np.asarray(own.values[own.is_bound], float)
+        present = self.present()
+        by_trial = np.asarray(present.highest, float)
+        bounds = np.asarray(present.values[present.is_bound], float)
         return Sample(by_trial, ascending(by_trial), self.limit, order(bounds))
 
     @property
@@ -211,7 +211,7 @@ class TwoSides:
         self._outlasted = False
         end_early = all(side.stop.lasting_ms is None for side in self.both)
         if end_early and reference.stop.horizon_ms != other.stop.horizon_ms:
-            self._outlasted = any(self._goes_on(i).any() for i in range(2))
+            self._outlasted = any(self._still_running(i).any() for i in range(2))
 
     @property
     def are_identical(self) -> bool:
@@ -288,7 +288,7 @@ class TwoSides:
     def _columns(self, name: str) -> list[SideColumn]:
         """Return a measurement for both sides, or an empty list if it cannot be compared."""
         if name not in self._latest:
-            self._latest.clear()  # Large runs have no memory for more than one measurement.
+            self._latest.clear()  # Cache only one measurement, to save memory in large runs.
             columns = []
             if self._has(name):
                 for side, censored in zip(self.both, self._censored, strict=True):
@@ -314,7 +314,7 @@ class TwoSides:
     def _values(self, i: int, name: str) -> Floats:
         return self.both[i].values(name)[: self._sizes[i]]
 
-    def _goes_on(self, i: int) -> Bools:
+    def _still_running(self, i: int) -> Bools:
         """Return a mask of the trials that had not ended by the horizon."""
         name = f"{self.both[i].stop.on}_ms"
         if name not in TIMES:
@@ -333,9 +333,9 @@ class TwoSides:
         """Whether unavailable_ms equals election_ms, and so needs no tests of its own.
 
         The two measurements are equal if trials end with the first leader. If both are 0, a cluster
-        that began with a leader had no outage, which is a result of its own.
+        that began with a leader had no outage, which is worth reporting separately.
         """
-        if any(map(Trials.has_outages_of_its_own, self.both, self._censored)):
+        if any(map(Trials.has_distinct_outages, self.both, self._censored)):
             return False
         if self.both[0].stop.lasting_ms is None:
             return True
@@ -370,7 +370,7 @@ class TwoSides:
         # A trial without an event is not beyond its deadline, but older results lack some columns.
         is_unrecorded = has_empty_side and named.column in ON_REQUEST
         if named.over_ms is not None and not is_unrecorded:
-            return self._share_over(named, named.over_ms, first, second)
+            return self._fraction_over(named, named.over_ms, first, second)
         if has_empty_side:
             return None
         how = self._how
@@ -381,12 +381,12 @@ class TwoSides:
             return quantile_difference(first.sample, second.sample, named.quantile, **how)
         if named.statistic == "max":
             return without_interval(first.observed.estimate(named), second.observed.estimate(named))
-        return _of_all_values(named.statistic, *self._restricted(named.column), **how)
+        return _whole_sample_difference(named.statistic, *self._restricted(named.column), **how)
 
-    def _share_over(
+    def _fraction_over(
         self, named: Metric, over_ms: float, first: SideColumn, second: SideColumn
     ) -> Difference:
-        """Return the difference in the share of trials that take longer than `over_ms`."""
+        """Return the difference in the fraction of trials that take longer than `over_ms`."""
         if any((column.values[column.is_bound] < over_ms).any() for column in (first, second)):
             return without_interval(first.observed.estimate(named), second.observed.estimate(named))
         return rate_difference(first.highest > over_ms, second.highest > over_ms, **self._how)
@@ -416,30 +416,30 @@ class TwoSides:
         if named.winner is not None:
             return Tally(seen, seen, seen + int(np.count_nonzero(censored)), hits.size)
 
-        def censored_above(column: str, most: int) -> int:
-            return int(np.count_nonzero(self._values(i, column)[censored] > most))
+        def censored_above(column: str, cutoff: int) -> int:
+            return int(np.count_nonzero(self._values(i, column)[censored] > cutoff))
 
         return tally(named.statistic, hits.size, lambda *_: seen, censored_above)
 
     def _rate(self, named: Metric) -> Difference | None:
         name = named.statistic
         if name in RATES and not self._outlasted:
-            column, most = RATES[name]
-            old_hits = self._values(0, column) > most
-            new_hits = self._values(1, column) > most
+            column, cutoff = RATES[name]
+            old_hits = self._values(0, column) > cutoff
+            new_hits = self._values(1, column) > cutoff
             return self._rate_difference(named, old_hits, new_hits)
         if name == "censored":
-            return rate_difference(self._goes_on(0), self._goes_on(1), **self._how)
+            return rate_difference(self._still_running(0), self._still_running(1), **self._how)
         first, second = (side.stop.lasting_ms for side in self.both)
         if name != "availability" or first is None or second is None:
             return None
-        old_shares = 1.0 - self._values(0, "unavailable_ms") / first
-        new_shares = 1.0 - self._values(1, "unavailable_ms") / second
-        return mean_difference(old_shares, new_shares, **self._how)
+        old_availability = 1.0 - self._values(0, "unavailable_ms") / first
+        new_availability = 1.0 - self._values(1, "unavailable_ms") / second
+        return mean_difference(old_availability, new_availability, **self._how)
 
 
 def _with_hits(hits: Bools, censored: Bools, count: int) -> Bools:
-    """Return the hits with the outcomes of some censored trials reversed, so that `count` hit."""
+    """Flip the outcomes of enough censored trials to make the number of hits equal `count`."""
     missing = count - int(np.count_nonzero(hits))
     becomes_hit = missing > 0
     reversible = np.flatnonzero(censored & (hits != becomes_hit))
@@ -448,7 +448,7 @@ def _with_hits(hits: Bools, censored: Bools, count: int) -> Bools:
     return changed
 
 
-def _of_all_values(
+def _whole_sample_difference(
     statistic: str, first: SideColumn, second: SideColumn, **how: Any
 ) -> Difference | None:
     """Return the difference in a mean or a restricted mean, or test which side is faster."""

@@ -16,7 +16,10 @@ _FORMULA = re.compile(r"(?!.*\.[a-z]+$).*(?:[*+(]|_ms\b(?!=))", re.S)
 
 
 def is_strategy(side: object) -> bool:
-    """A misspelt name counts, so that its error suggests strategies. Presets and files do not."""
+    """Return whether an argument is a strategy rather than a preset or a file.
+
+    A misspelt strategy name counts, so that its error message suggests strategies.
+    """
     if not isinstance(side, str):
         return callable(side) or callbacks.is_python(side)
     if CODE_FILE.fullmatch(side):
@@ -30,7 +33,7 @@ def is_strategy(side: object) -> bool:
     return side == "all" or nearest in named() or bool(_FORMULA.match(side))
 
 
-def listed(strategies: Iterable[Any], *, is_alone: bool, has_own: bool) -> list[Any]:
+def listed(strategies: Iterable[Any], *, is_alone: bool, has_strategy: bool) -> list[Any]:
     """Return the strategies to simulate, with None for the unchanged scenario as the reference.
 
     A single strategy needs that reference if its scenario `is_alone`. Several strategies get it if
@@ -42,5 +45,5 @@ def listed(strategies: Iterable[Any], *, is_alone: bool, has_own: bool) -> list[
         for strategy in expanded:
             if strategy not in distinct:
                 distinct.append(strategy)
-    needs_reference = is_alone if len(distinct) == 1 else has_own
+    needs_reference = is_alone if len(distinct) == 1 else has_strategy
     return [None, *distinct] if needs_reference else distinct

@@ -32,7 +32,7 @@ from ..statistics.differences import UNKNOWN, Difference, Ends, quotient
 from ..statistics.intervals import Z
 from ..statistics.metric import full_metric
 from ..sweeps.specs.axes import canonical
-from . import metrics as known
+from . import metrics as metric_names
 from .metric_rows import BAND, Comparison, Differences, Trials, find
 from .result import Compared, PairwiseResult, Side, Unjudged, check_options, check_stops, judged
 from .sides import HistogramColumns
@@ -116,7 +116,7 @@ def compare_points(
     keys = result.keys_swept
     if by not in keys:
         raise Origin("by").wrong(by, f"is not swept; {hint(by, keys)} keys: {', '.join(keys)}")
-    chosen = known.choose(metrics) if metrics else None
+    chosen = metric_names.choose(metrics) if metrics else None
     groups = _groups(result, by, where)
     if where and not groups:
         raise InputError(f"no finished point has {' and '.join(where)}", key="where")
@@ -132,7 +132,7 @@ def compare_points(
     is_many = len(common_of_pairs) > ALL_METRICS_MAX
     is_reduced = only_shown and is_many and chosen is None
     if is_reduced:
-        chosen = partial(known.is_headline, main_time=result.main_time)
+        chosen = partial(metric_names.is_headline, main_time=result.main_time)
     work = partial(_compare_block, chosen)
     sides: dict[int | None, Side] = {}
     unjudged: list[Unjudged] = []
@@ -151,7 +151,7 @@ def compare_points(
         for pair, names in zip(judged(unjudged, band, correction), inapplicable, strict=True)
     )
     if not any(pair.rows for pair in pairs):
-        raise known.no_metrics_error(metrics)
+        raise metric_names.no_metrics_error(metrics)
     warn_of_inapplicable_metrics(metrics, result.spec.kinds)
     tests = sum(differences.tests for _, _, differences in unjudged)
     compared = Compared(
@@ -172,7 +172,7 @@ def compare_points(
 def _inapplicable(
     result: SweepResult, sides: Sequence[Side], differences: Differences
 ) -> frozenset[str]:
-    """Return the compared metrics that mean nothing at one of two points."""
+    """Return the compared metrics that do not apply to one of two points."""
     scenarios = [result.spec.simulated(side.point) for side in sides if side.point is not None]
     return frozenset(
         metric
@@ -222,16 +222,16 @@ def _reference(groups: Sequence[_PointGroup], by: str, reference: object) -> str
         raise InputError(f"no finished point has {by}", key="by")
     if reference is None:
         return values[0]
-    same = {canonical(parse_value(name, by, "reference")): name for name in values}
+    names_by_value = {canonical(parse_value(name, by, "reference")): name for name in values}
     wanted = reference
     if isinstance(reference, str):
         wanted = parse_value(reference, by, "reference")
     if by == "preset":
         wanted = full_name(str(wanted))
-    if canonical(wanted) not in same:
+    if canonical(wanted) not in names_by_value:
         problem = f"not a value of {by}; it has {', '.join(values)}"
         raise Origin("reference").wrong(reference, problem)
-    return same[canonical(wanted)]
+    return names_by_value[canonical(wanted)]
 
 
 def _no_pairs_error(result: SweepResult, by: str) -> InputError:
@@ -281,7 +281,7 @@ def _read(result: SweepResult, points: Mapping[str, int], has_samples: bool) -> 
 
 
 def _compare_block(
-    chosen: known.Chosen | None, pairs: Sequence[_Pair]
+    chosen: metric_names.Chosen | None, pairs: Sequence[_Pair]
 ) -> list[tuple[Side, Side, Differences]]:
     compared = []
     for _, same in groupby(pairs, key=lambda pair: pair[0].whole.point):
@@ -349,23 +349,23 @@ def _means(pairs: Sequence[PairwiseResult]) -> Iterator[tuple[str, Difference]]:
     by_metric: dict[str, list[Comparison]] = {}
     for row in averaged_rows(pairs):
         # The restricted mean replaces the mean only in groups with a censored trial.
-        by_metric.setdefault(known.plain(row.metric), []).append(row)
-    for same in by_metric.values():
-        metric = max((row.metric for row in same), key=len)
-        if metric not in known.AGAINST:
-            yield metric, _mean(same)
+        by_metric.setdefault(metric_names.plain(row.metric), []).append(row)
+    for metric_rows in by_metric.values():
+        metric = max((row.metric for row in metric_rows), key=len)
+        if metric not in metric_names.AGAINST:
+            yield metric, _mean(metric_rows)
 
 
 def averaged_rows(pairs: Sequence[PairwiseResult]) -> list[Comparison]:
-    """Return the rows of all pairs, except where a metric means something only in other pairs."""
+    """Return the rows of all pairs, except where a metric applies only to other pairs."""
     measured = set()
     for pair in pairs:
-        measured |= {known.plain(row.metric) for row in pair.rows if _applies(row, pair)}
+        measured |= {metric_names.plain(row.metric) for row in pair.rows if _applies(row, pair)}
     rows = [
         row
         for pair in pairs
         for row in pair.rows
-        if _applies(row, pair) or known.plain(row.metric) not in measured
+        if _applies(row, pair) or metric_names.plain(row.metric) not in measured
     ]
     return rows + _omitted_outages(pairs)
 
@@ -379,18 +379,18 @@ def _omitted_outages(pairs: Sequence[PairwiseResult]) -> list[Comparison]:
 
     A pair omits unavailable_ms if it equals election_ms.
     """
-    lacking = []
+    omitting = []
     for pair in pairs:
         if not any(row.metric.startswith("unavail") for row in pair.rows):
-            lacking.append(pair)
-    if len(lacking) == len(pairs):
+            omitting.append(pair)
+    if len(omitting) == len(pairs):
         return []
-    named = {known.plain(row.metric) for pair in pairs for row in pair.rows}
+    named = {metric_names.plain(row.metric) for pair in pairs for row in pair.rows}
     rows = []
-    for pair in lacking:
+    for pair in omitting:
         for row in pair.rows:
             metric = row.metric.replace("election_ms", "unavailable_ms")
-            if metric != row.metric and known.plain(metric) in named:
+            if metric != row.metric and metric_names.plain(metric) in named:
                 rows.append(replace(row, metric=metric))
     return rows
 
@@ -405,7 +405,7 @@ def _mean(rows: Sequence[Comparison]) -> Difference:
     p = 1.0
     if difference:
         end = low if difference > 0 else high
-        if end == difference:  # No group varies, so the weakest group that differs decides.
+        if end == difference:  # No group varies, so use the largest p of the groups that differ.
             p = max(row.p for row in rows if row.difference)
         elif end is not None:
             p = math.erfc(abs(difference) * Z / abs(difference - end) / math.sqrt(2))
@@ -422,13 +422,13 @@ def _mean(rows: Sequence[Comparison]) -> Difference:
     )
 
 
-def _mean_if_known(figures: Sequence[Any]) -> float | None:
+def _mean_if_known(values: Sequence[Any]) -> float | None:
     """Return the mean of some numbers, or None if any of them is None."""
-    return None if None in figures else fmean(figures)
+    return None if None in values else fmean(values)
 
 
-def _mean_bound(figures: Sequence[Ends]) -> float | None:
-    """Return the bound of a mean of figures, each a value and a bound, if any has only a bound."""
-    if all(least is None for _, least in figures):
+def _mean_bound(pairs: Sequence[Ends]) -> float | None:
+    """Return the lower bound of the mean of (value, bound) pairs, or None if none has a bound."""
+    if all(bound is None for _, bound in pairs):
         return None
-    return fmean(value or least or 0.0 for value, least in figures)
+    return fmean(value or bound or 0.0 for value, bound in pairs)

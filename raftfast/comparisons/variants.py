@@ -35,7 +35,7 @@ _VARIANTS_MAX = 10_000
 _FIELDS = {"preset": "preset", "file": "path", "under": "builtin", "strategy": "strategy"}
 """The field of a `Source` that each of these keys sets. Other keys become overrides."""
 _STRATEGIES = "--strategy"
-_OWN = "its own"
+_UNCHANGED = "its own"
 """A placeholder for the unchanged scenario in a list of strategies to compare."""
 
 AnySource = TypeVar("AnySource", bound=Source)
@@ -76,16 +76,16 @@ def sides_of(
     """Return the sides in order. `items` are bases and strategies, and `common` applies to all."""
     bases = [item for item in items if not is_strategy(item)]
     positional = [item for item in items if is_strategy(item)]
-    is_plain_pair = len(items) == 2 and not strategies and not axes
-    is_strategy_first = is_plain_pair and bool(bases) and is_strategy(items[0])
+    is_simple_pair = len(items) == 2 and not strategies and not axes
+    is_strategy_first = is_simple_pair and bool(bases) and is_strategy(items[0])
     if positional or strategies:
         is_alone = len(bases) < 2 and not axes
-        has_own = _has_strategy(bases, common)
-        chosen = listed([*positional, *strategies], is_alone=is_alone, has_own=has_own)
+        has_strategy = _has_strategy(bases, common)
+        chosen = listed([*positional, *strategies], is_alone=is_alone, has_strategy=has_strategy)
         if len(chosen) == 1:
             common = replace(common, strategy=chosen[0])
         else:
-            names = [_OWN if strategy is None else strategy for strategy in chosen]
+            names = [_UNCHANGED if strategy is None else strategy for strategy in chosen]
             axes = [*axes, Axis(("strategy",), (names,), _STRATEGIES)]
     sides = variants(bases, common, axes)
     if is_strategy_first and len(sides) == 2:
@@ -110,7 +110,7 @@ def variants(
     options = {axis.keys[0]: axis.source for axis in axes}
     sides = []
     for number, base in enumerate(bases or [None], 1):
-        source = _source_of(base, common)
+        source = _base_source(base, common)
         origin = {}
         if len(bases) > 1:
             origin[_kind(base)] = _base_name(base) or f"side {number}"
@@ -123,11 +123,11 @@ def variants(
 def _has_strategy(bases: Sequence[Any], common: Source) -> bool:
     first = bases[0] if bases else None
     with suppress(InputError):  # If the error matters, building the variants reports it.
-        return _source_of(first, common).describe().has_strategy
+        return _base_source(first, common).describe().has_strategy
     return False
 
 
-def _source_of(base: Any, common: AnySource) -> AnySource:
+def _base_source(base: Any, common: AnySource) -> AnySource:
     if base is None:
         return common
     if not isinstance(base, str) or builtin.is_name(base):
@@ -159,7 +159,7 @@ def _base_name(base: Any) -> str:
 
 
 def _unvaried(base: Any, common: AnySource) -> Variant[AnySource]:
-    source = _source_of(base, common)
+    source = _base_source(base, common)
     scenario = source.build()
     if base is None:
         return Variant(common.path or common.preset or "the default scenario", source, scenario)
@@ -206,9 +206,10 @@ def _variant(
     source = base
     for key, value in values.items():
         source = _with_value(source, key, value, options[key])
-    # A preset, a file or a fault replaces the whole scenario, and so is no variant of it.
+    # A preset, file or built-in scenario replaces the whole scenario, so it does not count as a
+    # varied key.
     varied = [key for key in values if key == "strategy" or key not in _FIELDS]
-    scenario = _built(source, {key: options[key] for key in varied})
+    scenario = _build_scenario(source, {key: options[key] for key in varied})
     texts = dict(origin) | {key: _text(value, scenario) for key, value in values.items()}
     name = ", ".join(f"{key}={text}" for key, text in texts.items())
     label: str = KeyLabel.of({short_name(key): text for key, text in texts.items()})
@@ -220,7 +221,7 @@ def _variant(
 def _with_value(source: AnySource, key: str, value: Any, option: str | None) -> AnySource:
     if key not in _FIELDS:
         return replace(source, overrides=(*source.overrides, f"{key}={inline(value)}"))
-    if value == _OWN:
+    if value == _UNCHANGED:
         return source
     if getattr(source, _FIELDS[key]) is not None:
         raise InputError("already given; remove one of the two", key=key, source=option)
@@ -244,7 +245,7 @@ def _with_strategy(source: AnySource, strategy: Any) -> AnySource:
     return replace(source, strategy=strategy, overrides=tuple(overrides), keys=keys)
 
 
-def _built(source: Source, options: Mapping[str, str | None]) -> Scenario:
+def _build_scenario(source: Source, options: Mapping[str, str | None]) -> Scenario:
     """Build a scenario. The error of a varied value names the option that supplied it."""
     try:
         return source.build()
@@ -257,15 +258,15 @@ def _built(source: Source, options: Mapping[str, str | None]) -> Scenario:
 
 
 def _strategy_name(strategy: Any, base: Source, scenario: Scenario) -> str:
-    if strategy == _OWN:
-        return _own_name(base, scenario) or "default"
+    if strategy == _UNCHANGED:
+        return _unchanged_name(base, scenario) or "default"
     if not is_command():
         return str(scenario.strategy)  # Only the command keeps the spelling that was typed.
     match = NAMED_FORMULA.fullmatch(str(strategy))
     return match["name"] if match else _text(strategy, scenario)
 
 
-def _own_name(base: Source, scenario: Scenario) -> str | None:
+def _unchanged_name(base: Source, scenario: Scenario) -> str | None:
     if base.given is None:
         return base.path or full_name(base.preset or "")
     if isinstance(base.given, str | os.PathLike):
@@ -286,7 +287,7 @@ def full_reference(reference: str, names: Sequence[str]) -> str:
         return reference
     key, _, value = reference.rpartition("=")
     ending = f"{full_key(key)}={preset_label(value)}"
-    of_one_key = [name for name in names if ", " not in name]
+    single_key_names = [name for name in names if ", " not in name]
     # The added "=" lets a name without a key, such as that of a strategy, match too.
-    matches = [name for name in of_one_key if f"={name}".endswith(ending)]
+    matches = [name for name in single_key_names if f"={name}".endswith(ending)]
     return matches[0] if len(matches) == 1 else reference

@@ -22,10 +22,12 @@ POWER = NormalDist().inv_cdf(0.8)
 """The margin, in standard errors, that gives a test an 80 % chance of reaching a verdict."""
 
 SURE = 2.0
-"""The standard errors by which an estimate must clear a limit to predict the trials that a verdict
-needs. That number grows with the inverse square of the distance, so noise distorts it greatly."""
+"""The distance from a bound, in standard errors, that is needed to predict a trial count.
 
-_WAYS = {
+The count grows with the inverse square of the distance, so noise distorts it greatly.
+"""
+
+_COMPARATIVES = {
     **dict.fromkeys(TIMES, ("shorter", "longer", "long")),
     "unavailable_ms": ("less", "more", "much"),
     "rate": ("less often", "more often", "often"),
@@ -48,8 +50,8 @@ def verdict(difference: Difference, p_corrected: float, band: float) -> str:
     """
     low, high = difference.ci95
     if low is not None and high is not None and difference.reference is not None:
-        reach = band * abs(difference.reference)
-        if -reach <= low and high <= reach:
+        half_band = band * abs(difference.reference)
+        if -half_band <= low and high <= half_band:
             return "same"
     if p_corrected >= SIGNIFICANT:
         return "undecided"
@@ -87,17 +89,19 @@ def more_trials(
     band, whichever takes fewer trials. The returned number of trials gives at least an 80 % chance
     of settling the difference, assuming that the estimate is the true difference. `alpha` is the
     probability that the interval misses the true difference. Return None unless the estimate is
-    SURE enough for the number to be right within a factor of about three.
+    precise enough (see SURE) for the number to be right within a factor of about three.
     """
-    found = [_to_fit(difference, trials, band, z_of(alpha))]
+    candidates = [_trials_to_fit_band(difference, trials, band, z_of(alpha))]
     if 0 < difference.p < 1:
-        found.append(further_trials(trials, z_of(difference.p), z_of(p_needed)))
-    return min(filter(None, found), default=None)
+        candidates.append(further_trials(trials, z_of(difference.p), z_of(p_needed)))
+    return min(filter(None, candidates), default=None)
 
 
 def further_trials(trials: int, seen: float, needed: float, sure: float = SURE) -> int | None:
-    """Return how many more trials give an 80 % chance that a distance of `seen` standard errors
-    exceeds `needed` ones, or None if `seen` is below `sure`."""
+    """Return how many more trials give an 80 % chance of reaching `needed` standard errors.
+
+    `seen` is the current distance in standard errors. Return None if it is below `sure`.
+    """
     if seen >= sure:
         # An interval narrows with the square root of the number of trials.
         factor = ((needed + POWER) / seen) ** 2
@@ -105,14 +109,14 @@ def further_trials(trials: int, seen: float, needed: float, sure: float = SURE) 
     return None
 
 
-def detectable(estimate: float | None, ends: Ends, factor: float = 1.0) -> float | None:
-    """Return the rise that samples of this size and spread would show with a chance of 80 %.
+def detectable(estimate: float | None, interval: Ends, factor: float = 1.0) -> float | None:
+    """Return the increase that samples of this size and spread would detect with 80 % power.
 
-    `factor` is the factor by which the 95 % interval `ends` is widened for the test.
+    `factor` is the factor by which the 95 % interval `interval` is widened for the test.
     """
-    if estimate is None or ends[0] is None:
+    if estimate is None or interval[0] is None:
         return None
-    rise = (factor + POWER / z_of(ALPHA)) * (estimate - ends[0])
+    rise = (factor + POWER / z_of(ALPHA)) * (estimate - interval[0])
     return rise or None
 
 
@@ -122,19 +126,19 @@ def rounded(trials: int) -> int:
     return -(-trials // step) * step
 
 
-def _to_fit(difference: Difference, trials: int, band: float, z: float) -> int | None:
-    """Return the further trials with which an interval of z standard errors fits the band."""
+def _trials_to_fit_band(difference: Difference, trials: int, band: float, z: float) -> int | None:
+    """Return how many more trials would make an interval of z standard errors fit the band."""
     low, high = difference.ci95
     middle = difference.difference
     if low is None or high is None or middle is None or difference.reference is None:
         return None
-    reach = band * abs(difference.reference)
-    needed_reach = SURE * (high - low) / 2 / z
-    if not 0 < needed_reach <= reach:
+    half_band = band * abs(difference.reference)
+    needed_half_band = SURE * (high - low) / 2 / z
+    if not 0 < needed_half_band <= half_band:
         return None
-    if 2 * abs(middle) > reach:
+    if 2 * abs(middle) > half_band:
         return None
-    overshoot = max((high - middle) / (reach - middle), (middle - low) / (reach + middle))
+    overshoot = max((high - middle) / (half_band - middle), (middle - low) / (half_band + middle))
     return further_trials(trials, z / overshoot, z, sure=0.0)
 
 
@@ -146,7 +150,7 @@ def words(
         beyond = "" if difference.ci95 == (0, 0) else f" beyond {percent(band)}"
         return f"no difference{beyond}"
     if verdict_name == "undecided":
-        return _undecided(metric, difference, more)
+        return _undecided_phrase(metric, difference, more)
     return direction(metric, difference, verdict_name)
 
 
@@ -158,35 +162,35 @@ def direction(metric: str, difference: Difference, verdict_name: str) -> str:
         return f"{number(100 * abs(difference.difference or 0.0), 2)} points {verdict_name}"
     if statistic in _SPECIAL:
         return _SPECIAL[statistic](difference, verdict_name)
-    lower, higher, times_as = _WAYS.get(column, ("fewer", "more", "many"))
+    lower, higher, times_as = _COMPARATIVES.get(column, ("fewer", "more", "many"))
     if difference.ratio is not None and difference.ratio >= _DOUBLE:
         return f"{number(difference.ratio, 2)} times as {times_as}"
-    way = higher if verdict_name == "higher" else lower
-    return f"{_size(metric, difference)} {way}"
+    comparative = higher if verdict_name == "higher" else lower
+    return f"{_size(metric, difference)} {comparative}"
 
 
-def _faster(difference: Difference, verdict_name: str) -> str:
+def _faster_phrase(difference: Difference, verdict_name: str) -> str:
     chance = difference.value or 0.0
     faster = verdict_name == "higher"
-    share = chance if faster else 1 - chance
-    # Never round the share up to 100 %.
-    cases = "over 99.9 %" if 0.999 < share < 1 else f"{100 * share:.3g} %"
+    fraction = chance if faster else 1 - chance
+    # Never round the fraction up to 100 %.
+    cases = "over 99.9 %" if 0.999 < fraction < 1 else f"{100 * fraction:.3g} %"
     return f"{'faster' if faster else 'slower'} in {cases} of cases"
 
 
-def _likelier(difference: Difference, verdict_name: str) -> str:
+def _hazard_phrase(difference: Difference, verdict_name: str) -> str:
     ratio = difference.ratio
     if not ratio:
         return f"ends {'sooner' if verdict_name == 'higher' else 'later'}"
     if ratio >= _DOUBLE:
         return f"ends at {number(ratio, 2)} times the rate"
-    return f"ends at a rate {_apart(ratio)} {verdict_name}"
+    return f"ends at a rate {_percent_change(ratio)} {verdict_name}"
 
 
-_SPECIAL = {"faster": _faster, "hazard_ratio": _likelier}
+_SPECIAL = {"faster": _faster_phrase, "hazard_ratio": _hazard_phrase}
 
 
-def _undecided(metric: str, difference: Difference, more: int | None) -> str:
+def _undecided_phrase(metric: str, difference: Difference, more: int | None) -> str:
     if more is not None:
         return f"undecided: about {rounded(more):,} more trials would settle it"
     if is_rate(metric) and difference.value == difference.reference == 0:
@@ -196,10 +200,10 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
         return "undecided: a maximum has no interval"
     if statistic == "hazard_ratio" and not difference.testable:
         return "undecided: no trial ends before the limit"
-    is_cut = difference.at_least != UNKNOWN
-    if None in difference.ci95 or (is_rate(metric) and is_cut):
+    is_censored = difference.at_least != UNKNOWN
+    if None in difference.ci95 or (is_rate(metric) and is_censored):
         which = " for this quantile" if Metric.of(metric).quantile else ""
-        amount = "many censored" if is_cut else "few"
+        amount = "many censored" if is_censored else "few"
         return f"undecided: too {amount} trials{which}"
     return "undecided"
 
@@ -207,7 +211,7 @@ def _undecided(metric: str, difference: Difference, more: int | None) -> str:
 def _size(metric: str, difference: Difference) -> str:
     """Format the size of a difference, as a percentage of the reference if possible."""
     if difference.ratio is not None:
-        return _apart(difference.ratio)
+        return _percent_change(difference.ratio)
     unit = " ms" if Metric.of(metric).is_time else ""
     if difference.difference is not None:
         if is_rate(metric):
@@ -219,11 +223,11 @@ def _size(metric: str, difference: Difference) -> str:
     return f"at least {number(nearest, 2)}{unit}"
 
 
-def percent(share: float | None) -> str:
-    return f"{number(100 * (share or 0.0), 2)} %"
+def percent(fraction: float | None) -> str:
+    return f"{number(100 * (fraction or 0.0), 2)} %"
 
 
-def _apart(ratio: float) -> str:
+def _percent_change(ratio: float) -> str:
     """Format a ratio's distance from 1 as a percentage, without rounding a decrease to 100 %."""
     less = 1 - ratio
     if not 0.995 <= less < 1:

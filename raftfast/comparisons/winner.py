@@ -13,12 +13,12 @@ from .result import Compared, PairwiseResult, by_metric
 from .sides import Trials, TwoSides
 
 GROUPS_MAX = 12
-"""The largest number of groups of sweep points that are shown singly, each with its winner."""
+"""The largest number of groups of sweep points that are shown individually with a winner."""
 
 
 def costs_of(pairs: Sequence[PairwiseResult], metric: str) -> list[float]:
-    """Return a number for the reference and each other side: the smaller the better, or inf."""
-    rows = [_row_of(pair, metric) for pair in pairs]
+    """Return a cost for the reference and each other side. Lower is better, and inf is unknown."""
+    rows = [_find_row(pair, metric) for pair in pairs]
     reference = next(row.reference for row in rows if row and row.metric == metric)
     values = [reference]
     electing = [pairs[0].have_leaders[0]]
@@ -35,7 +35,7 @@ def costs_of(pairs: Sequence[PairwiseResult], metric: str) -> list[float]:
     return costs
 
 
-def _row_of(pair: PairwiseResult, metric: str) -> Comparison | None:
+def _find_row(pair: PairwiseResult, metric: str) -> Comparison | None:
     # Rank means with restricted means, because they are equal if no trial is censored.
     for row in pair.rows:
         if plain(row.metric) == plain(metric):
@@ -60,7 +60,7 @@ def ties_of(
 
 
 def _ties(
-    compared: Compared, sides: Sequence[Trials], metric: str, costs: list[float], metrics: int
+    compared: Compared, sides: Sequence[Trials], metric: str, costs: list[float], metric_count: int
 ) -> list[bool]:
     best = costs.index(min(costs))
     tests = {}
@@ -73,10 +73,8 @@ def _ties(
             tests[i] = Differences(both.trials, paired, ((metric, difference),))
     looks = compared.looks
     if compared.correction != "none":
-        looks *= metrics
+        looks *= metric_count
     unjudged = list(tests.values())
     rows = judge(unjudged, band=compared.band, correction=compared.correction, looks=looks)
-    beaten = {
-        i for i, (row,) in zip(tests, rows, strict=True) if row.verdict in ("lower", "higher")
-    }
-    return [i not in beaten for i in range(len(sides))]
+    worse = {i for i, (row,) in zip(tests, rows, strict=True) if row.verdict in ("lower", "higher")}
+    return [i not in worse for i in range(len(sides))]

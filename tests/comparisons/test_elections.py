@@ -76,7 +76,7 @@ def test_p_values_are_corrected_for_the_pairs_and_the_looks():
 
 
 @pytest.mark.parametrize("correction", CORRECTIONS)
-def test_the_rows_that_cannot_lead_the_answer_get_the_chosen_correction(correction):
+def test_the_rows_that_cannot_decide_the_verdict_get_the_chosen_correction(correction):
     median, *others = rows = raftfast.compare(TIMES, TIMES + 5, correction=correction).rows()
     corrected = CORRECTIONS[correction]([row["p"] for row in rows])
     assert [row["p_corrected"] for row in others] == pytest.approx(corrected[1:])

@@ -1,4 +1,4 @@
-"""`raftfast.compare` takes what the command takes, and gives the same answer."""
+"""`raftfast.compare` takes what the command takes, and gives the same result."""
 
 from __future__ import annotations
 
@@ -181,16 +181,19 @@ def test_a_band_that_looks_like_a_percentage_gets_a_warning(recwarn, band, warns
 
 
 @pytest.mark.parametrize(
-    ("keys", "is_own"),
+    ("keys", "is_compared"),
     [
         ({}, False),
         ({"scenario.kind": "leader-crash", "stop.on": "duration", "stop.duration_ms": 900}, False),
         ({"scenario.kind": "steady", "stop.duration_ms": 900}, True),
     ],
 )
-def test_the_time_without_a_leader_is_compared_unless_it_repeats_the_election(keys, is_own):
+def test_the_time_without_a_leader_is_compared_unless_it_repeats_the_election(keys, is_compared):
     compared = compare({**keys, "cluster.nodes": 3}, {**keys, "cluster.nodes": 5}, trials=20)
-    assert any(row.metric.startswith("unavailable_ms") for row in compared.pairs[0].rows) == is_own
+    assert (
+        any(row.metric.startswith("unavailable_ms") for row in compared.pairs[0].rows)
+        == is_compared
+    )
 
 
 def test_trials_that_are_censored_at_a_deadline_are_beyond_it():
@@ -204,12 +207,12 @@ def test_a_function_among_the_values_of_a_key_is_named_without_its_address():
         return draw.uniform_ms + 50
 
     found = compare("paper", vary={"strategy": ["slots", late], "nodes": [3]}, trials=5)
-    named, own = found.labels
+    named, unnamed = found.labels
     assert named == "strategy=slots, cluster.nodes=3"
-    assert "late" in own and "0x" not in own
+    assert "late" in unnamed and "0x" not in unnamed
 
 
-def test_own_timeouts_are_named_after_their_scenario():
+def test_unchanged_timeouts_are_named_after_their_scenario():
     for base in ("paper", Scenario.preset("paper")):
         assert [*compare(base, "slots", trials=5).labels] == ["paper", "slots"]
     assert [*compare("slots", preset="paper", trials=5).labels] == ["paper", "slots"]

@@ -252,13 +252,13 @@ def test_any_two_scenarios_can_be_compared(scenario, seed):
     for other in ANY[at:] if seed == 1 else ANY[: at + 1]:
         for row in compare(trials(scenario, 60), trials(other, 60, seed)):
             assert json.dumps(row.to_dict(), allow_nan=False)
-            (low, high), (floor, top) = row.ci95, row.ratio_ci95
+            (low, high), (ratio_low, ratio_high) = row.ci95, row.ratio_ci95
             outside = (low is not None and low > 0) or (high is not None and high < 0)
             assert (row.p < 0.05) == outside
             assert row.difference is None or low is None or low <= row.difference + 1e-6
             assert row.difference is None or high is None or row.difference <= high + 1e-6
-            if None not in (low, high, floor, top):
-                assert (floor <= 1 <= top) == (not outside)
+            if None not in (low, high, ratio_low, ratio_high):
+                assert (ratio_low <= 1 <= ratio_high) == (not outside)
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ import pytest
 import raftfast
 from raftfast import InputError
 from raftfast._util.units import MONTH_DAYS
-from raftfast.comparisons.prices import _winners, beats
+from raftfast.comparisons.prices import _dominators, beats
 from raftfast.scenarios import strategy_catalog
 
 from ..conftest import HAS_COMPILED
@@ -40,7 +40,7 @@ def test_long_stalls_cost_the_leadership_and_short_ones_do_not():
 
 
 @pytest.mark.usefixtures("rough_rates")
-def test_a_side_is_beaten_if_neither_its_failover_nor_its_election_rate_is_better():
+def test_a_side_is_dominated_if_neither_its_failover_nor_its_election_rate_is_better():
     late = {"timeouts": {"election_ms": [400, 600]}}
     found = prices(FAST, late, SLOW, stalls=(2, (900, 901)), names=["fast", "late", "slow"])
     assert [price.beaten_by for price in found.values()] == [None, "fast", None]
@@ -48,8 +48,10 @@ def test_a_side_is_beaten_if_neither_its_failover_nor_its_election_rate_is_bette
 
 @pytest.mark.usefixtures("rough_rates")
 def test_scenarios_have_stalls_of_their_own():
-    own = {"scenario": {"kind": "steady", "event": [STALL]}, "stop": {"duration_ms": 1000}}
-    found = prices({**FAST, **own}, {**SLOW, **own}, stalls="own", names=["fast", "slow"])
+    with_stalls = {"scenario": {"kind": "steady", "event": [STALL]}, "stop": {"duration_ms": 1000}}
+    found = prices(
+        {**FAST, **with_stalls}, {**SLOW, **with_stalls}, stalls="own", names=["fast", "slow"]
+    )
     assert found["fast"].expectation.needless_per_month == pytest.approx(2 * MONTH_DAYS, rel=0.1)
     with pytest.raises(InputError, match="no stalls of the leader"):
         prices(FAST, SLOW, stalls="own")
@@ -77,13 +79,13 @@ def test_json_includes_prices_only_on_request():
     assert [price["name"] for price in priced.to_dict()["prices"]] == ["fast", "slow"]
 
 
-def test_every_stored_price_belongs_to_a_known_strategy():
+def test_every_stored_trade_off_belongs_to_a_known_strategy():
     names = {"default", *(entry.name for entry in strategy_catalog.entries())}
     for prices_there in strategy_catalog.costs().values():
         assert prices_there.keys() <= names, "run this: python validation/strategy_prices.py"
 
 
-def test_a_new_strategy_is_shown_before_it_has_a_price(monkeypatch):
+def test_a_new_strategy_is_shown_before_its_trade_off_is_stored(monkeypatch):
     monkeypatch.setattr(strategy_catalog, "costs", lambda: {"here": {"default": (1000, 1)}})
     assert "What it costs: not simulated yet." in run_command("strategies", "poll").stdout
 
@@ -104,7 +106,7 @@ def test_the_stored_prices_are_up_to_date(capsys):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("rough_rates")
-def test_compare_lists_and_plots_the_unbeaten_sides(tmp_path):
+def test_compare_lists_and_plots_the_non_dominated_sides(tmp_path):
     picture = tmp_path / "frontier.svg"
     done = run_command(
         "compare",
@@ -122,8 +124,8 @@ def test_compare_lists_and_plots_the_unbeaten_sides(tmp_path):
     )
     assert done.returncode == 0
     assert "fastest failover first: etcd-3.5 and raft-rs" in " ".join(done.stdout.split())
-    (beaten,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
-    assert beaten.startswith("etcd-3.4")
+    (dominated,) = [line for line in done.stdout.splitlines() if line.endswith("beaten")]
+    assert dominated.startswith("etcd-3.4")
     assert picture.stat().st_size > 10_000
     for options in (
         ["--stalls", "1/day"],
@@ -138,9 +140,9 @@ def test_compare_lists_and_plots_the_unbeaten_sides(tmp_path):
 def test_small_differences_do_not_add_up_to_a_defeat():
     costs = {"steps": (140, 21), "slots": (145, 19.5), "uniform": (168, 18)}
     expected = {name: raftfast.Expectation(ms, ms, rate, 0) for name, (ms, rate) in costs.items()}
-    assert _winners(expected) == {"slots": "steps"}
+    assert _dominators(expected) == {"slots": "steps"}
     del expected["slots"]
-    assert _winners(expected) == {}
+    assert _dominators(expected) == {}
 
 
 @pytest.mark.parametrize(
@@ -183,23 +185,23 @@ def test_a_side_wins_only_beyond_the_margins_for_failover_and_elections(costs, w
 
 def test_a_side_that_never_replaces_a_leader_beats_nobody():
     dead, alive = raftfast.Expectation(9, 9, 0, 0, leaderless=1), raftfast.Expectation(90, 90, 5, 0)
-    assert _winners({"dead": dead, "alive": alive}) == {"dead": "alive"}
+    assert _dominators({"dead": dead, "alive": alive}) == {"dead": "alive"}
 
 
 def test_prices_have_the_seed_and_the_crashes_of_the_comparison(monkeypatch):
     def trials(scenario, stalls, crashes):
-        figures = raftfast.Expectation(scenario.seed, 0, 0, outage_ms_per_month=crashes)
-        return SimpleNamespace(expectation=lambda: figures)
+        expectation = raftfast.Expectation(scenario.seed, 0, 0, outage_ms_per_month=crashes)
+        return SimpleNamespace(expectation=lambda: expectation)
 
     monkeypatch.setattr("raftfast.comparisons.prices.LongTrials", trials)
     found = prices(FAST, SLOW, stalls=(1, 5), seed=7, crashes_per_month=3, jobs=1, metrics="terms")
     assert [x.expectation for x in found.values()] == [raftfast.Expectation(7, 0, 0, 3)] * 2
 
 
-def test_every_unbeaten_side_can_beat_others():
+def test_every_non_dominated_side_can_dominate_others():
     costs = {"quick": (100, 9), "calm": (500, 1), "slow": (200, 9), "slowest": (900, 2)}
     expected = {
         side: SimpleNamespace(failover_ms=ms, needless_per_month=rate, leaderless=0)
         for side, (ms, rate) in costs.items()
     }
-    assert _winners(expected) == {"slow": "quick", "slowest": "calm"}
+    assert _dominators(expected) == {"slow": "quick", "slowest": "calm"}

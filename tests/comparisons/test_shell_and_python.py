@@ -48,20 +48,20 @@ def drawn(rng):
 
 
 @pytest.mark.slow
-def test_random_comparisons_have_the_same_names_and_figures(tmp_path, monkeypatch):
+def test_random_comparisons_have_the_same_names_and_values(tmp_path, monkeypatch):
     count = examples(8)
     monkeypatch.chdir(tmp_path)
     write_files(tmp_path)
     rng, valid = random.Random(count), 0
     for _ in range(count):
         words, options, keys = drawn(rng)
-        answer = command("compare", *words, *options, "--format", "csv", cwd=tmp_path)
-        if answer.returncode == 2:
+        process = command("compare", *words, *options, "--format", "csv", cwd=tmp_path)
+        if process.returncode == 2:
             with pytest.raises(raftfast.InputError):
                 raftfast.compare(*words, **keys)
         else:
             table = raftfast.compare(*words, **keys).to_csv()
-            assert table.splitlines() == answer.stdout.splitlines(), (words, options)
+            assert table.splitlines() == process.stdout.splitlines(), (words, options)
             valid += 1
     assert valid >= 0.75 * count
 

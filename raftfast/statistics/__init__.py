@@ -10,5 +10,5 @@ Each kind of sample has one purpose:
 - `quantiles.Sample` keeps the order of the trials, because a difference needs their pairs.
 
 In `comparisons/`, `Trials` (simulated) and `Elections` (measured) are the sides of a comparison,
-and `SideColumn` is one measurement of a side. `metric.Metric` says what a metric's name means.
+and `SideColumn` is one measurement of a side. `metric.Metric` parses a metric's name.
 """

@@ -1,6 +1,6 @@
 """The estimates of `observed.Observed`, for many samples with censored values at once.
 
-One sample takes as long as simulating thousands of elections, so a sweep passes them together.
+Summarising one sample takes as long as simulating thousands of elections, so a sweep batches them.
 """
 
 from __future__ import annotations
@@ -58,11 +58,11 @@ def statistics(
     lowest = _Samples(Tallies(samples[ascending], values[ascending], counts[ascending]), count)
     highest = _Samples(exact, count)
     shares = [0.0, *percentiles.values(), 1.0]
-    least = quantiles(lowest.sizes, shares, lowest.pick)
-    most = quantiles(lowest.sizes, shares, highest.pick)
+    lower = quantiles(lowest.sizes, shares, lowest.pick)
+    upper = quantiles(lowest.sizes, shares, highest.pick)
     ranks = interval_ranks(lowest.sizes)
-    ends = lowest.pick(ranks)
-    ends[:, 1::2] = highest.pick(ranks[:, 1::2])
+    interval_ends = lowest.pick(ranks)
+    interval_ends[:, 1::2] = highest.pick(ranks[:, 1::2])
     unknown = np.full((count, 2), np.nan)  # the mean and sd, or the interval of the mean
-    known = np.where(least == most, least, np.nan)
-    return np.column_stack([highest.sizes, unknown, known, unknown, ends])
+    known_values = np.where(lower == upper, lower, np.nan)
+    return np.column_stack([highest.sizes, unknown, known_values, unknown, interval_ends])

@@ -62,7 +62,7 @@ def censoring(column: str, stop: StopRule) -> Censoring:
         # A leader that was elected after this time had no chance to prove stable.
         return Censoring(column, True, max(0.0, stop.horizon_ms - stop.stable_ms))
     if column == "election_ms" and stop.on not in ("leader", "duration"):
-        # The trial may have had its leader for long, and waited only for the followers.
+        # The trial may have had a leader for a long time, and waited only for the followers.
         return Censoring("unavailable_ms", False)
     if is_event(column, stop):
         return Censoring(column, True, stop.horizon_ms)

@@ -34,6 +34,9 @@ def benjamini_hochberg(ps: Sequence[float]) -> list[float]:
     is multiplied by m / i. Raises ValueError if a p-value is not between 0 and 1.
 
     Source: J. R. Statist. Soc. B 57 (1995) 289-300. In R: p.adjust(ps, "BH").
+
+    scipy.stats.false_discovery_control gives the same results, but a comparison of simulations
+    needs only scipy.special, and importing scipy.stats would slow it down noticeably.
     """
 
     def correct(ascending: Floats) -> Floats:

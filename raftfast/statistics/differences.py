@@ -75,10 +75,12 @@ class Difference:
 
         reference = times(self.reference, offset)
         value = times(self.value, offset)
-        ends = (times(self.ci95[0]), times(self.ci95[1]))
+        interval = (times(self.ci95[0]), times(self.ci95[1]))
         ratio = quotient(value, reference)
         difference = times(self.difference)
-        return Difference(reference, value, difference, ends, self.p, ratio, testable=self.testable)
+        return Difference(
+            reference, value, difference, interval, self.p, ratio, testable=self.testable
+        )
 
 
 def quotient(value: float | None, reference: float | None) -> float | None:
@@ -141,26 +143,26 @@ def between_extremes(
 ) -> Difference:
     """Return a difference that holds however the open trials end.
 
-    `lowest` and `highest` are the differences for the two most extreme endings.
+    `lowest` and `highest` are the differences for the two most extreme outcomes.
     """
     p = 1.0
     if (lowest.difference or 0) > 0:
         p = lowest.p
     elif (highest.difference or 0) < 0:
         p = highest.p
-    ends = lowest.ci95[0], highest.ci95[1]
-    return replace(without_interval(*sides), ci95=ends, p=p, testable=seen.testable)
+    interval = lowest.ci95[0], highest.ci95[1]
+    return replace(without_interval(*sides), ci95=interval, p=p, testable=seen.testable)
 
 
 @lru_cache(maxsize=4096)  # Many points of a sweep have the same counts.
 def count_difference(hits: tuple[int, int], sizes: tuple[int, int], alpha: float) -> Difference:
     """Return the unpaired `rate_difference`, given the numbers of hits and of trials."""
     before, after = hits[0] / sizes[0], hits[1] / sizes[1]
-    ends = newcombe(hits, sizes, z_of(alpha))
+    interval = newcombe(hits, sizes, z_of(alpha))
     p = p_of_interval(lambda z: newcombe(hits, sizes, z))
     testable = 0 < sum(hits) < sum(sizes)
     ratio = quotient(after, before)
-    return Difference(before, after, after - before, ends, p, ratio, testable=testable)
+    return Difference(before, after, after - before, interval, p, ratio, testable=testable)
 
 
 _LAGS_MAX = 8
@@ -218,8 +220,8 @@ def balance(ups: int, downs: int, trials: int, alpha: float = ALPHA) -> Differen
     discordant = ups + downs
     z = abs(ups - downs) / math.sqrt(discordant) if discordant else 0.0
     p = 2 * float(special.ndtr(-z))
-    ends = tango(ups, downs, trials, z_of(alpha))
-    return Difference(0.0, difference, difference, ends, p, testable=discordant > 0)
+    interval = tango(ups, downs, trials, z_of(alpha))
+    return Difference(0.0, difference, difference, interval, p, testable=discordant > 0)
 
 
 def tango(ups: int, downs: int, trials: int, z: float) -> tuple[float, float]:

@@ -44,7 +44,7 @@ class Estimate(_Triple):
 def between(
     least: float, most: float, low: float | None = None, high: float | None = None
 ) -> Estimate:
-    """Return a statistic, given the extremes that the censored trials allow. Equal ones fix it."""
+    """Return a statistic from the extremes that censoring allows. It is known if they are equal."""
     if high == math.inf:
         high = None
     if least == most < math.inf:
@@ -55,7 +55,7 @@ def between(
 
 
 def share(hits: int, trials: int, unknown: int = 0) -> Estimate:
-    """Return the share of hits, if `unknown` further trials may be hits."""
+    """Return the fraction of hits, if `unknown` further trials may be hits."""
     low = float(wilson(hits, trials).low)
     high = float(wilson(hits + unknown, trials).high)
     if hits < len(_FEW_HITS):

@@ -86,7 +86,7 @@ def quantile_ranks(size: int, share: float) -> tuple[int | None, int | None]:
         return low_rank or None, high_rank
     covered = upto[high] - upto[low - 1]
     if covered > COVERAGE_WIDE:
-        # Move the end that gives up more coverage, of the ends that may move.
+        # If both ends may move, move the end that gives up more coverage.
         spare_low = chance[low] if covered - chance[low] >= COVERAGE else 0
         spare_high = chance[high] if covered - chance[high] >= COVERAGE else 0
         if spare_low > spare_high:

@@ -2,7 +2,7 @@
 
 A statistic is computed with each censored value at its bound, and again with each at infinity. If
 the results agree, the statistic is known. Otherwise, the first result is its lower bound. This
-assumes nothing about censored trials, so a time limit can hide a figure, but cannot change it.
+assumes nothing about censored trials, so a time limit can hide a value, but cannot change it.
 """
 
 from __future__ import annotations
@@ -74,11 +74,11 @@ class Observed:
         values[is_exact] = self.exact.pick(ranks[is_exact])
         return values
 
-    def capped(self, most: float) -> Observed:
-        return Observed(self.exact.capped(most), self.bounds.capped(most), self.absent)
+    def capped(self, cap: float) -> Observed:
+        return Observed(self.exact.capped(cap), self.bounds.capped(cap), self.absent)
 
     def estimate(self, metric: Metric) -> Estimate:
-        """Return a percentile, the share beyond a deadline, or a statistic of a summary."""
+        """Return a percentile, the fraction beyond a deadline, or a statistic of a summary."""
         if metric.statistic == "count":
             return Estimate(self.exact.size)
         if not self.size:
@@ -96,9 +96,10 @@ class Observed:
             return between(*self.quantile_range(position))
         if not self.bounds.size:
             entry = self.entry()
-            name = name.removeprefix("restricted_")
-            ends = entry["ci95"].get(name) or ()
-            return Estimate(entry[name], *ends)
+            if name == "restricted_mean":
+                name = "mean"
+            interval = entry["ci95"].get(name) or ()
+            return Estimate(entry[name], *interval)
         if name == "sd":
             return Estimate(None)
         mean, low, high = self._restricted_mean()
@@ -111,7 +112,7 @@ class Observed:
         place = (self.size - 1) * share
         low, high = math.floor(place) + 1, math.ceil(place) + 1
 
-        def of(sample: Ordered) -> float:
+        def quantile_in(sample: Ordered) -> float:
             # This is `uncensored.quantiles` for one number, for which numpy would be much slower.
             if high > sample.size:
                 return math.inf
@@ -125,7 +126,7 @@ class Observed:
                 return top - step * (1 - part)
             return bottom + step * part
 
-        return of(self.lowest), of(self.exact)
+        return quantile_in(self.lowest), quantile_in(self.exact)
 
     def quantile(self, share: float) -> Estimate:
         """Return numpy's default quantile, with an interval between two order statistics."""
@@ -152,14 +153,14 @@ class Observed:
         """Return the mean of `lowest`, and its interval.
 
         A few trials at a distant limit can dominate that mean, and Student's interval is then too
-        narrow. Their share therefore has Wilson's interval, as in `restricted_mean_difference`.
+        narrow. Their fraction therefore has Wilson's interval, as in `restricted_mean_difference`.
         """
         size = self.size
         parts = []
-        for sample, known in zip((self.exact, self.bounds), self.known, strict=True):
+        for sample, known_moments in zip((self.exact, self.bounds), self.known, strict=True):
             if sample.size:
-                own_mean, sd = known or moments(*sample.value_counts())
-                parts.append(_Part(sample.size, own_mean, sd or 0.0))
+                part_mean, sd = known_moments or moments(*sample.value_counts())
+                parts.append(_Part(sample.size, part_mean, sd or 0.0))
         mean = sum(part.size / size * part.mean for part in parts)
         if size < 2:
             return _MeanInterval(mean)
@@ -176,20 +177,22 @@ class Observed:
         """Return one metric's entry in "metrics", as a dict that can be written as strict JSON.
 
         The keys are count (of exact values), mean, sd (ddof=1), min, p10 to p99.9, max and ci95.
-        Whatever is unknown is None, also one end of an interval. Censored values add the key
+        Any unknown number is None, even one end of an interval. Censored values add the key
         "restricted_mean", and "at_least" with the bounds of the unknown statistics.
         """
         if not self.bounds.size:
             return summarise_complete(self.exact, self.event, self.known[0], percentiles)
-        found = {name: self._statistic(name) for name in ("mean", "sd", "restricted_mean", "min")}
-        found |= {name: self.quantile(share) for name, share in percentiles.items()}
-        found["max"] = self._statistic("max")
+        estimates = {
+            name: self._statistic(name) for name in ("mean", "sd", "restricted_mean", "min")
+        }
+        estimates |= {name: self.quantile(share) for name, share in percentiles.items()}
+        estimates["max"] = self._statistic("max")
 
-        values = {name: estimate.value for name, estimate in found.items()}
-        intervals = {name: uncensored.interval(*found[name].ends) for name in INTERVALS}
+        values = {name: estimate.value for name, estimate in estimates.items()}
+        intervals = {name: uncensored.interval(*estimates[name].ends) for name in INTERVALS}
         at_least = {
             name: estimate.at_least
-            for name, estimate in found.items()
+            for name, estimate in estimates.items()
             if estimate.at_least is not None
         }
         return {

@@ -18,7 +18,7 @@ from .metric import RATE, Metric
 from .summary import RATES
 
 _CARRIERS_MIN = 3
-"""If fewer trials carry the variance of the differences, they say too little about it."""
+"""If fewer trials account for the variance of the differences, its estimate is unreliable."""
 _JUMP_MIN = 2.0  # A strategy may wait for longer than the scenario's timeout.
 
 

@@ -89,8 +89,8 @@ class Sample:
 
     def quantile(self, share: float) -> float | None:
         """Return a quantile, or None if censored values leave it unknown."""
-        least, most = self.observed.quantile_range(share)
-        return least if least == most < math.inf else None
+        lower, upper = self.observed.quantile_range(share)
+        return lower if lower == upper < math.inf else None
 
     def interval(self, share: float) -> Ends:
         """Return the 95 % interval of a quantile. An unknown or infinite end is None."""
@@ -109,20 +109,20 @@ def quantile_difference(
     and the interval use its bound. An end is None if the samples are too small to determine it.
     """
     first, second = reference.observed, other.observed
-    plain = without_interval(first.quantile(share), second.quantile(share))
+    untested = without_interval(first.quantile(share), second.quantile(share))
     if first.quantile_range(share)[1] == second.quantile_range(share)[1] == math.inf:
-        return plain
-    if paired and plain.difference == 0 and np.array_equal(reference.by_trial, other.by_trial):
-        return unchanged(plain.value)
+        return untested
+    if paired and untested.difference == 0 and np.array_equal(reference.by_trial, other.by_trial):
+        return unchanged(untested.value)
     scores = _OTHER_SCORES
     if paired:
         correlation = _correlation(reference, other, share)
         scores = correlation * _SCORES + math.sqrt(1 - correlation**2) * _OTHER_SCORES
-    least, most = _confidence_bounds(first, share, _SCORES)
-    other_least, other_most = _confidence_bounds(second, share, scores)
+    lower, upper = _confidence_bounds(first, share, _SCORES)
+    other_lower, other_upper = _confidence_bounds(second, share, scores)
     with np.errstate(invalid="ignore"):  # Two infinite values can differ by any amount.
-        lows = np.fmax(other_least - most, -np.inf)
-        highs = np.fmin(other_most - least, np.inf)
+        lows = np.fmax(other_lower - upper, -np.inf)
+        highs = np.fmin(other_upper - lower, np.inf)
     not_larger = _WEIGHTS.compress(lows <= 0).sum()
     not_smaller = _WEIGHTS.compress(highs >= 0).sum()
     p = float(np.clip(2 * min(not_larger, not_smaller), _P_MIN, 1.0))
@@ -130,23 +130,23 @@ def quantile_difference(
     # than computing the ends.
     is_open = min(_WEIGHTS @ np.isinf(lows), _WEIGHTS @ np.isinf(highs)) > alpha
     ratios = UNKNOWN
-    if plain.difference is not None and not is_open and min(most.min(), other_most.min()) > 0:
+    if untested.difference is not None and not is_open and min(upper.min(), other_upper.min()) > 0:
         with np.errstate(divide="ignore"):
-            lows_of_ratio = np.maximum(other_least, 0) / most
-            highs_of_ratio = other_most / np.maximum(least, 0)
+            lows_of_ratio = np.maximum(other_lower, 0) / upper
+            highs_of_ratio = other_upper / np.maximum(lower, 0)
         low, high = _middle(lows_of_ratio, highs_of_ratio, alpha)
         ratios = low or None, high
-    ends = UNKNOWN if is_open else _middle(lows, highs, alpha)
-    return replace(plain, ci95=ends, p=p, ratio_ci95=ratios, testable=True)
+    interval = UNKNOWN if is_open else _middle(lows, highs, alpha)
+    return replace(untested, ci95=interval, p=p, ratio_ci95=ratios, testable=True)
 
 
 def chance_within(
     reference: Observed, other: Observed, share: float, factor: float, offset: float
 ) -> float:
     """Return the confidence that other's quantile is at most factor * the reference's + offset."""
-    _, most = _confidence_bounds(reference, share, _SCORES)
-    other_least, _ = _confidence_bounds(other, share, _OTHER_SCORES)
-    is_within = other_least <= factor * most + offset
+    _, upper = _confidence_bounds(reference, share, _SCORES)
+    other_lower, _ = _confidence_bounds(other, share, _OTHER_SCORES)
+    is_within = other_lower <= factor * upper + offset
     return float(_WEIGHTS.compress(is_within).sum())
 
 
@@ -184,11 +184,11 @@ def _confidence_bounds(sample: Observed, share: float, scores: Floats) -> tuple[
             np.interp(scores, rank_scores[:finite], values[:finite], right=values[-1])
         )
 
-    least = interpolated(sample.lowest.pick(ranks))
-    most = interpolated(sample.highest(ranks)) if sample.bounds.size else least
-    least = np.where(scores < rank_scores[0], -np.inf, least)
-    most = np.where(scores > rank_scores[-1], np.inf, most)
-    return least, most
+    lower = interpolated(sample.lowest.pick(ranks))
+    upper = interpolated(sample.highest(ranks)) if sample.bounds.size else lower
+    lower = np.where(scores < rank_scores[0], -np.inf, lower)
+    upper = np.where(scores > rank_scores[-1], np.inf, upper)
+    return lower, upper
 
 
 @lru_cache(maxsize=64)

@@ -11,18 +11,18 @@ from .._util.array_types import Floats
 
 
 def chance_of_ranks(reference: Floats, other: Floats) -> float:
-    """Return the one-sided p-value for `other` being larger. Ties count against that."""
+    """Return the one-sided p-value for `other` being larger. Ties count as evidence against it."""
     inversions = int(np.sort(other).searchsorted(reference, side="right").sum())
     fewer, more = sorted((reference.size, other.size))
     return _chance_of_inversions(inversions, fewer, more)
 
 
 @lru_cache(maxsize=2**14)  # All benchmarks of a suite have the same numbers of runs.
-def _chance_of_inversions(most: int, fewer: int, more: int) -> float:
+def _chance_of_inversions(inversions_max: int, fewer: int, more: int) -> float:
     """Return the chance that two samples of these sizes have at most this many inversions."""
     # The chance of k inversions is the coefficient of q^k in the product of
     # (1 - q^(more + i)) / (1 - q^i) * i / (more + i), for i from 1 to `fewer`.
-    size = most + 1
+    size = inversions_max + 1
     chances = np.zeros(size + fewer)
     chances[0] = 1.0
     for i in range(1, fewer + 1):

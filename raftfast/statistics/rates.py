@@ -1,8 +1,9 @@
 """Rates that allow for the censored trials whose outcome is still open.
 
 Each such trial is counted once as a miss and once as a hit, which gives two bounds. The interval of
-the rate covers both bounds. The value is the share of hits that was seen. It is unknown only if the
-bounds lie further apart than the usual interval is wide, so a few censored trials hide no rate.
+the rate covers both bounds. The value is the observed fraction of hits. It is unknown only if the
+bounds are further apart than the usual interval's width, so a few censored trials do not hide a
+rate.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ class Tally(NamedTuple):
     most: Any
     trials: Any
 
-    def figures(self) -> Proportion:
+    def proportion(self) -> Proportion:
         """Return the value, or nan if it is unknown, and both ends of the interval."""
         least, low, above_least = wilson(self.least, self.trials)
         most, below_most, high = wilson(self.most, self.trials)
@@ -48,7 +49,7 @@ class Tally(NamedTuple):
     def estimate(self) -> Estimate:
         if not self.trials:
             return Estimate(None)
-        value, low, high = (float(number) for number in self.figures())
+        value, low, high = (float(number) for number in self.proportion())
         if math.isnan(value):
             return between(float(self.least / self.trials), math.inf, low, high)
         return Estimate(value, low, high)
@@ -65,17 +66,17 @@ def tally(name: str, trials: Any, above: Count, censored_above: Count) -> Tally:
 
 def entry_of(estimate: Estimate) -> dict[str, Any]:
     """Return an entry of "rates" in a summary. An unknown value adds the key "at_least"."""
-    ends = None if estimate.low is None else list(estimate.ends)
-    entry = {"value": estimate.value, "ci95": ends}
+    interval = None if estimate.low is None else list(estimate.ends)
+    entry = {"value": estimate.value, "ci95": interval}
     if estimate.at_least is not None:
         entry["at_least"] = estimate.at_least
     return entry
 
 
 def bounds_behind(low: Any, high: Any, trials: Any) -> tuple[Any, Any]:
-    """Return the two bounds from which `Tally.figures` has computed an interval.
+    """Return the two bounds from which `Tally.proportion` has computed an interval.
 
-    A share lies Z standard errors from each end of Wilson's interval, measured at that end.
+    A proportion lies Z standard errors from each end of Wilson's interval, measured at that end.
     """
     least = low + Z * np.sqrt(low * (1 - low) / trials)
     most = high - Z * np.sqrt(high * (1 - high) / trials)

@@ -58,9 +58,9 @@ def find_steps(
         return []
     chance = alpha / 2 / (size - 1)
     if degrees == math.inf:
-        limit = -special.ndtri(chance)
+        critical_value = -special.ndtri(chance)
     else:
-        limit = -special.stdtrit(degrees, chance)
+        critical_value = -special.stdtrit(degrees, chance)
     scale = max(float(np.abs(values).max()), 1e-9)
     weights = 1 / np.maximum(variances, (1e-9 * scale) ** 2)
 
@@ -81,24 +81,24 @@ def find_steps(
         if end - start <= 1:
             continue
         place, score = best_split(start, end)
-        if score > limit:
+        if score > critical_value:
             steps.append(place)
             waiting += [(start, place), (place, end)]
     # Locate each step again between its neighbours, because with several steps an early split can
     # miss the true position.
-    ends = [0, *sorted(steps), size]
+    boundaries = [0, *sorted(steps), size]
     i = 1
-    while i < len(ends) - 1:
-        if ends[i] in known:
-            place, score = ends[i], math.inf
+    while i < len(boundaries) - 1:
+        if boundaries[i] in known:
+            place, score = boundaries[i], math.inf
         else:
-            place, score = best_split(ends[i - 1], ends[i + 1])
-        if score > limit:
-            ends[i] = place
+            place, score = best_split(boundaries[i - 1], boundaries[i + 1])
+        if score > critical_value:
+            boundaries[i] = place
             i += 1
         else:
-            del ends[i]
-    return ends[1:-1]
+            del boundaries[i]
+    return boundaries[1:-1]
 
 
 def fits_a_drift(
@@ -112,7 +112,7 @@ def fits_a_drift(
     if not places or values.size < 3:
         return False
     order = np.arange(values.size)
-    # A line bends on the scale of the values, which shows only in a drift that spans many steps.
+    # Fit a parabola only if the drift spans many steps, because only then does its curvature show.
     degree = 1 if len(places) < 3 else 2
     curve = np.polyval(np.polyfit(order, values, degree), order)
     cost_of_steps = sum(part.size * part.var() for part in np.split(values, places))

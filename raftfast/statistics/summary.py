@@ -87,15 +87,15 @@ class Ordered:
             return self
         if self.cumulative is None and other.cumulative is None:
             return Ordered(np.sort(np.append(self.values, other.values), kind="stable"))
-        own_values, own_counts = self.value_counts()
+        first_values, first_counts = self.value_counts()
         other_values, other_counts = other.value_counts()
-        values = np.append(own_values, other_values)
-        counts = np.append(own_counts, other_counts)
+        values = np.append(first_values, other_values)
+        counts = np.append(first_counts, other_counts)
         ascending = values.argsort(kind="stable")  # A stable sort is fast on two sorted runs.
         return Ordered(values[ascending], counts[ascending].cumsum())
 
-    def capped(self, most: float) -> Ordered:
-        return Ordered(np.minimum(self.values, most), self.cumulative)
+    def capped(self, cap: float) -> Ordered:
+        return Ordered(np.minimum(self.values, cap), self.cumulative)
 
     def below(self, marks: Floats, side: Literal["left", "right"] = "left") -> Ints:
         """Return how many values are below each mark or, with "right", at most that mark."""

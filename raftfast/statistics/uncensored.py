@@ -75,19 +75,19 @@ def statistics(
     """
     distinct, which = np.unique(sizes, return_inverse=True)
     ranks = np.column_stack([np.ones_like(sizes), sizes, interval_ranks(sizes)])
-    least, most, *ends = np.where(ranks > 0, pick(np.maximum(ranks, 1)), np.nan).T
+    minimums, maximums, *ends = np.where(ranks > 0, pick(np.maximum(ranks, 1)), np.nan).T
     t_by_size = [t_quantile(size - 1) if size > 1 else math.nan for size in distinct.tolist()]
     t = np.array(t_by_size)[which]
     half = t * sds / np.sqrt(sizes)
     lows, highs = means - half, means + half
-    lows = np.where(least < 0, lows, np.maximum(lows, 0.0))  # No count or time is negative.
+    lows = np.where(minimums < 0, lows, np.maximum(lows, 0.0))  # No count or time is negative.
     adds_up = ~np.isnan(events)
     if adds_up.any():
         lows[adds_up], highs[adds_up] = _event_interval(
             sizes[adds_up], means[adds_up], sds[adds_up], t[adds_up], events[adds_up]
         )
     between = quantiles(sizes, list(percentiles.values()), pick)
-    return np.column_stack([sizes, means, sds, least, between, most, lows, highs, *ends])
+    return np.column_stack([sizes, means, sds, minimums, between, maximums, lows, highs, *ends])
 
 
 def _event_interval(

@@ -1,4 +1,4 @@
-"""A pinned figure shows only that nothing has changed. These tests confirm each kind of figure
+"""A pinned value shows only that nothing has changed. These tests confirm each kind of value
 once, with scipy or with the formula of a textbook."""
 
 import math
@@ -16,9 +16,9 @@ Z = stats.norm.ppf(0.975)
 
 
 def pinned(case, start=""):
-    """Return the stored figures of a case whose names begin with `start`, without that start."""
-    figures = stored_figures(ANSWERS / f"{case}.txt")
-    return {name.removeprefix(start): x for name, x in figures.items() if name.startswith(start)}
+    """Return the stored values of a case whose names begin with `start`, without that start."""
+    values = stored_figures(ANSWERS / f"{case}.txt")
+    return {name.removeprefix(start): x for name, x in values.items() if name.startswith(start)}
 
 
 def times(*names):

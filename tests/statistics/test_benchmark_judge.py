@@ -1,4 +1,4 @@
-"""The rule that judges the runs of a benchmark, at the edge of each of its decisions."""
+"""The method that judges the runs of a benchmark, at the edge of each of its decisions."""
 
 import math
 

@@ -403,8 +403,8 @@ def test_a_histogram_holds_every_value_once_and_in_its_bin(sample, bins):
 def test_a_short_tail_needs_no_open_bin():
     values = np.random.default_rng(3).uniform(150, 300, 10_000)
     edges, counts = histogram(values, 10)
-    expected, plain = np.histogram(values, 10)
-    assert np.array_equal(edges, plain) and np.array_equal(counts, expected)
+    expected, expected_edges = np.histogram(values, 10)
+    assert np.array_equal(edges, expected_edges) and np.array_equal(counts, expected)
 
 
 @pytest.mark.parametrize("far_share", [0.0005, 0.01])

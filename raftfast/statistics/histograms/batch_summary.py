@@ -48,8 +48,8 @@ class BatchSummary:
         large_series = block.large_series
         self._is_cut = np.zeros(self._series.shape, dtype=bool)
         if self.censored.any():
-            rules = [_censorings(stop) for stop in stops]
-            sources, is_exact, self._missing_ms = np.stack(rules, axis=1)
+            censorings = [_censorings(stop) for stop in stops]
+            sources, is_exact, self._missing_ms = np.stack(censorings, axis=1)
             # Move values that are exact despite censoring into the series for trials that ended.
             is_final = np.zeros(block.size * SERIES_COUNT, dtype=bool)
             is_final[self._series + 1] = is_exact
@@ -81,9 +81,9 @@ class BatchSummary:
 
     def _find(self, series: Ints, first_bin: Ints | int) -> Ints:
         """Return, for each series, the index of its first key whose bin is at least `first_bin`."""
-        found = (series * HISTOGRAM_BINS + first_bin).ravel()
-        self._table.find(found.data, found.size)
-        return found.reshape(series.shape)
+        indices = (series * HISTOGRAM_BINS + first_bin).ravel()
+        self._table.find(indices.data, indices.size)
+        return indices.reshape(series.shape)
 
     def _count(self, series: Ints, first_bin: Ints | int | None = None) -> Ints:
         """Return the number of values in each series, in all bins or from `first_bin` onwards."""
@@ -102,20 +102,22 @@ class BatchSummary:
         if self.censored.any():
             goes_on = np.array([could_go_on(stop) for stop in stops])
 
-        def count(column: str, most: int, *, is_censored: bool) -> Ints:
+        def count(column: str, threshold: int, *, is_censored: bool) -> Ints:
             series = self._first_series + 2 * COLUMNS.index(column) + is_censored
-            return self._count(series, most + 2).ravel()
+            return self._count(series, threshold + 2).ravel()
 
-        def above(column: str, most: int) -> Ints:
-            return count(column, most, is_censored=False) + count(column, most, is_censored=True)
+        def above(column: str, threshold: int) -> Ints:
+            return count(column, threshold, is_censored=False) + count(
+                column, threshold, is_censored=True
+            )
 
-        def censored_above(column: str, most: int) -> Ints | int:
-            return 0 if goes_on is None else goes_on * count(column, most, is_censored=True)
+        def censored_above(column: str, threshold: int) -> Ints | int:
+            return 0 if goes_on is None else goes_on * count(column, threshold, is_censored=True)
 
         counts = [tally(name, self.trials, above, censored_above) for name in RATES]
         # One call for all rates is faster than a call for each.
-        figures = Tally(*np.stack(counts, axis=-1)).figures()
-        return np.stack(figures, axis=-1)
+        proportions = Tally(*np.stack(counts, axis=-1)).proportion()
+        return np.stack(proportions, axis=-1)
 
     def statistics(self) -> tuple[Floats, Ints]:
         """Return a table of statistics, and the row that applies to each point and metric.
@@ -149,7 +151,7 @@ class BatchSummary:
     # Metrics without censored values.
 
     def _equal(self, chosen: NDArray[np.bool_], has_censored: NDArray[np.bool_]) -> Ints:
-        """For each chosen metric, return the index of one with the same statistics, or its own.
+        """Map each chosen metric to the index of a metric with equal statistics, or to itself.
 
         Most metrics are constant or equal to another metric, so few statistics must be computed.
         """
@@ -161,9 +163,9 @@ class BatchSummary:
         self._table.find_equal(series.data, kinds.data, series.size, seen.data, equal.data)
         # Series whose values share bins can still differ in their exact extremes and sums.
         (large,) = (self._ranges[series, 1] > 0).nonzero()
-        own, other = series[large], series[equal[large]]
-        differs = (self._ranges[own] != self._ranges[other]).any(axis=1)
-        differs |= (self._large_sums(own) != self._large_sums(other)).any(axis=0)
+        first, other = series[large], series[equal[large]]
+        differs = (self._ranges[first] != self._ranges[other]).any(axis=1)
+        differs |= (self._large_sums(first) != self._large_sums(other)).any(axis=0)
         equal[large[differs]] = large[differs]
         return equal
 
@@ -180,11 +182,9 @@ class BatchSummary:
             """
             values = np.empty(ranks.shape)
             size = series.size * ranks.shape[-1]
-            for matrix, found in zip(
-                ranks.reshape(-1, size), values.reshape(-1, size), strict=True
-            ):
+            for matrix, row in zip(ranks.reshape(-1, size), values.reshape(-1, size), strict=True):
                 wanted = series.data, series.size, matrix.data, size
-                self._table.values_of_ranks(*wanted, *known, found.data)
+                self._table.values_of_ranks(*wanted, *known, row.data)
             values /= units[:, np.newaxis]
             return values
 
@@ -243,16 +243,16 @@ class BatchSummary:
         is_shared = entries >= first_shared
         is_first = entries == first_shared
         is_last = is_shared & (entries == end[owners] - 1)
-        least, most = np.where(is_shared, self._ranges[series[owners]].T, centers)
-        centers = np.clip(centers, least, most)
+        lowest, highest = np.where(is_shared, self._ranges[series[owners]].T, centers)
+        centers = np.clip(centers, lowest, highest)
         # Split the exact minimum and maximum off their bins.
-        below = is_first & (centers > least)
-        above = is_last & (centers < most)
-        places = [least, centers, most]
-        shares = [below, counts - below - above, above]
-        counts = np.column_stack(shares).ravel()
+        below = is_first & (centers > lowest)
+        above = is_last & (centers < highest)
+        places = [lowest, centers, highest]
+        counts_by_place = [below, counts - below - above, above]
+        counts = np.column_stack(counts_by_place).ravel()
         used = np.flatnonzero(counts)
-        owners = owners[used // len(shares)]
+        owners = owners[used // len(counts_by_place)]
         return Tallies(owners, np.column_stack(places).ravel()[used] / units[owners], counts[used])
 
 
@@ -271,6 +271,9 @@ def _event_sizes(outage_ms: float | None) -> Floats:
 @functools.lru_cache(maxsize=1024)
 def _censorings(stop: StopRule) -> Floats:
     """Return the fields of each metric's `Censoring` as three rows. A source is a series here."""
-    rules = (censoring(name, stop) for name in METRICS)
-    rows = [(2 * COLUMNS.index(rule.source) + 1, rule.is_exact, rule.missing_ms) for rule in rules]
+    censorings = (censoring(name, stop) for name in METRICS)
+    rows = [
+        (2 * COLUMNS.index(meaning.source) + 1, meaning.is_exact, meaning.missing_ms)
+        for meaning in censorings
+    ]
     return np.array(rows, dtype=np.float64).T

@@ -58,9 +58,9 @@ def series_starts(series_count: int) -> Ints:
 @functools.cache
 def bin_centers() -> Floats:
     """Return the value that represents each bin: the midpoint of the integers in the bin."""
-    plain = np.arange(constants.HISTOGRAM_BINS) - 1
-    shifts = np.maximum(plain // constants.OCTAVE_BINS - 1, 0)
-    centers: Floats = np.ldexp(plain - constants.OCTAVE_BINS * shifts + 0.5, shifts) - 0.5
+    integers = np.arange(constants.HISTOGRAM_BINS) - 1
+    shifts = np.maximum(integers // constants.OCTAVE_BINS - 1, 0)
+    centers: Floats = np.ldexp(integers - constants.OCTAVE_BINS * shifts + 0.5, shifts) - 0.5
     return centers
 
 
@@ -144,17 +144,19 @@ class BinnedSeries:
         values = bin_centers()[self.bins]
         counts = self.counts
         if self.large is not None:
-            values, counts = _with_ends(values, counts, self.first_shared, self.large)
+            values, counts = _add_extremes(values, counts, self.first_shared, self.large)
         values /= self.unit
         return Ordered(values, counts.cumsum()) if values.size else Ordered(values)
 
-    def centered(self, most: float) -> Ordered:
-        """Return the centres of the bins, up to `most`, so that the values of one bin tie."""
-        values = np.minimum(bin_centers()[self.bins] / self.unit, most)
+    def centered(self, cap: float) -> Ordered:
+        """Return the centres of the bins, up to `cap`, so that the values of one bin tie."""
+        values = np.minimum(bin_centers()[self.bins] / self.unit, cap)
         return Ordered(values, self.counts.cumsum() if self.size else None)
 
 
-def _with_ends(values: Floats, counts: Ints, first: int, large: LargeValues) -> tuple[Floats, Ints]:
+def _add_extremes(
+    values: Floats, counts: Ints, first: int, large: LargeValues
+) -> tuple[Floats, Ints]:
     """Add separate entries for the exact minimum and maximum of the large values.
 
     `first` is the index of the first bin with large values.

@@ -108,7 +108,7 @@ class _Reader:
         large = {series: self._large_values() for series in used[is_large].tolist()}
         if self.start != len(self.payload):
             raise ValueError("it is too long")
-        return _with_copies(keys, counts, large)
+        return _restore_copies(keys, counts, large)
 
     def _row(self, count: int, width: int) -> Ints:
         """Read `count` one-byte numbers, and replace each placeholder with the full value."""
@@ -134,7 +134,7 @@ class _Reader:
         return LargeValues(*numbers)
 
 
-def _with_copies(keys: Ints, counts: Ints, large: dict[int, LargeValues]) -> HistogramFields:
+def _restore_copies(keys: Ints, counts: Ints, large: dict[int, LargeValues]) -> HistogramFields:
     """Restore the series that were not stored because they equal another series."""
     bounds = keys.searchsorted(series_starts(_SERIES))
     for original, copy in _COPIES:

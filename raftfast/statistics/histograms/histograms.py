@@ -148,8 +148,7 @@ class Histograms:
         return sum(series.total() for series in self.both(name))
 
     def column(self, name: str) -> Floats:
-        """Return a column's sorted values for the trials that ended, and then for the censored
-        ones.
+        """Return a column's sorted values, first for the trials that ended, then for the rest.
 
         The units are those of `Columns`. Values that share a bin are replaced by its centre, so
         that they tie in a comparison, and neither sample wrongly appears smaller.
@@ -158,7 +157,7 @@ class Histograms:
         return values.repeat(counts)
 
     def value_counts(self, name: str) -> tuple[Floats, Ints]:
-        """Return the values of `column` without their repetitions, and how often each occurs."""
+        """Return the values of `column` without duplicates, and how often each occurs."""
         series = 2 * COLUMNS.index(name)
         start, end = self.bounds[series], self.bounds[series + 2]
         bins = self.keys[start:end] % constants.HISTOGRAM_BINS
@@ -187,7 +186,8 @@ class Histograms:
 
         Only quantiles above 2048 in the engine's unit are inexact, by up to 0.05 %. `outage_ms` is
         the length to assume for an outage that was never observed, if trials have a fixed duration.
-        Other trials are assumed to end with their first leader; `summary_under` takes any rule.
+        Other trials are assumed to end with their first leader; `summary_under` takes any stop
+        rule.
         """
         stop = TimeLimit(limit_ms, "leader" if outage_ms is None else "duration")
         return self.summary_under(stop, outage_ms)
@@ -212,16 +212,16 @@ class Histograms:
         values_of: ValuesOf = lambda _, series, __: series.ordered(),
     ) -> Observed:
         """Return a column's exact values and its lower bounds, given a scenario's `stop`."""
-        rule = censoring(name, stop)
+        meaning = censoring(name, stop)
         ended, _ = self.both(name)
-        _, cut = self.both(rule.source)
-        is_joined = rule.is_exact and cut.size
+        _, cut = self.both(meaning.source)
+        is_joined = meaning.is_exact and cut.size
         if is_joined:
             ended, cut = self.as_ended([name]).both(name)
-        if rule.missing_ms is None:
-            bounds = values_of(rule.source, cut, 1)
+        if meaning.missing_ms is None:
+            bounds = values_of(meaning.source, cut, 1)
         else:
-            bounds = repeated(rule.missing_ms, cut.missing)
+            bounds = repeated(meaning.missing_ms, cut.missing)
         exact = values_of(name, ended, None if is_joined else 0)
         absent = self.trials - exact.size - bounds.size
         known = ended.moments(), cut.moments()
@@ -239,16 +239,16 @@ class Histograms:
     def tally(self, rate: str, stop: StopRule) -> Tally:
         """Return the hits of a rate such as "multi_term", given a scenario's `stop`."""
 
-        def above(name: str, most: int) -> int:
-            return sum(_above(series, most) for series in self.both(name))
+        def above(name: str, threshold: int) -> int:
+            return sum(_above(series, threshold) for series in self.both(name))
 
-        def censored_above(name: str, most: int) -> int:
-            return _above(self.both(name)[1], most) if could_go_on(stop) else 0
+        def censored_above(name: str, threshold: int) -> int:
+            return _above(self.both(name)[1], threshold) if could_go_on(stop) else 0
 
         return tally(rate, self.trials, above, censored_above)
 
     def availability(self, duration_ms: float) -> dict[str, Any]:
-        """Deprecated: "availability" in `Result.summary` also allows for outages that are rare."""
+        """Deprecated: "availability" in `Result.summary` also allows for rare outages."""
         warn_renamed("Histograms.availability", 'Result.summary()["rates"]["availability"]')
         metrics, _ = self.summary(limit_ms=duration_ms, outage_ms=0.0)
         return summary.availability(metrics["unavailable_ms"], duration_ms)
@@ -273,9 +273,9 @@ class Histograms:
         return BinnedSeries(places, self.counts[start:end], self.large.get(series), unit)
 
 
-def _above(series: BinnedSeries, most: int) -> int:
-    """Count the values that exceed `most`, which must be below EXACT_END."""
-    return int(series.counts[series.bins - 1 > most].sum())
+def _above(series: BinnedSeries, threshold: int) -> int:
+    """Count the values that exceed `threshold`, which must be below EXACT_END."""
+    return int(series.counts[series.bins - 1 > threshold].sum())
 
 
 def merge(parts: Iterable[Histograms]) -> Histograms:

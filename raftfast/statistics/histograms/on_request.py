@@ -1,4 +1,4 @@
-"""Computes any metric from stored histograms, also one that no summary holds."""
+"""Computes any metric from stored histograms, including metrics that no summary holds."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from .histograms import Histograms
 
 
 def estimate(metric: Metric, histograms: Histograms, stop: StopRule) -> Estimate:
-    """Return a statistic of a measurement, or a share of trials. Large values are within 0.05 %."""
+    """Return a statistic of a measurement, or a rate. Large values are within 0.05 %."""
     if metric.column != RATE:
         return histograms.observed(metric.column, stop).estimate(metric)
     hits = tally_of(metric, histograms, stop)
@@ -24,7 +24,7 @@ def estimate(metric: Metric, histograms: Histograms, stop: StopRule) -> Estimate
 
 
 def tally_of(metric: Metric, histograms: Histograms, stop: StopRule) -> Tally | None:
-    """Return the hits of a share of trials, or None if the histograms do not show them."""
+    """Return the hits of a rate, or None if the histograms do not show them."""
     if metric.winner is None:
         return histograms.tally(metric.statistic, stop)
     wins = _wins(metric.winner, histograms)

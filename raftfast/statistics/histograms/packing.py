@@ -132,9 +132,9 @@ def unpack(data: bytes, series_count: int) -> HistogramFields:
         _require(series in stored.large, "large values without sums")
         first, end = firsts[series], bounds[series + 1]
         base = series * constants.HISTOGRAM_BINS
-        ends = int(keys[first]) - base, int(keys[end - 1]) - base
+        outer_bins = int(keys[first]) - base, int(keys[end - 1]) - base
         count = int(counts[first:end].sum())
-        large[series] = _large_values(stored.large[series], width, ends, count)
+        large[series] = _large_values(stored.large[series], width, outer_bins, count)
     _require(len(large) == len(stored.large), "sums without large values")
     return HistogramFields(keys, counts, large)
 
@@ -157,11 +157,11 @@ def with_new_columns(keys: Ints, counts: Ints, series_count: int) -> tuple[Ints,
     return np.concatenate([keys, new.ravel()]), np.concatenate([counts, missing])
 
 
-def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> LargeValues:
+def _large_values(data: bytes, size: int, outer_bins: tuple[int, int], count: int) -> LargeValues:
     """Read and check the `LargeValues` of a series.
 
-    `ends` holds the first and last bins of the `count` large values. Each field is `size` bytes
-    long.
+    `outer_bins` holds the first and last bins of the `count` large values. Each field is `size`
+    bytes long.
     """
     _require(len(data) == 4 * size, "the sums have the wrong length")
     minimum, maximum, total, squares = (
@@ -169,7 +169,7 @@ def _large_values(data: bytes, size: int, ends: tuple[int, int], count: int) -> 
     )
     _require(
         constants.EXACT_END <= minimum <= maximum < constants.HISTOGRAM_VALUE_END
-        and (bin_of(minimum), bin_of(maximum)) == ends,
+        and (bin_of(minimum), bin_of(maximum)) == outer_bins,
         "the smallest or the largest value is not in its bin",
     )
     # Invalid sums could give a negative variance, or overflow their bytes after a merge.

@@ -16,6 +16,9 @@ because a point may have many more trials."""
 STATISTICS = ("count", "mean", "sd", "min", *PERCENTILES, "max", "restricted_mean")
 """The statistics of each metric. Each has one column in a row, such as "election_ms.p99"."""
 
+SAMPLE_SIZES = frozenset(f"{metric}.count" for metric in METRICS)
+"""The columns that count a metric's values. Unlike the other statistics, they are integers."""
+
 RESTRICTED_MEAN = STATISTICS.index("restricted_mean")
 """The position of the restricted mean among a metric's statistics."""
 

@@ -1,4 +1,4 @@
-"""Parses conditions on the columns of a sweep's results, and defines the sort order of values."""
+"""Parses filters on the columns of a sweep's results, and defines the sort order of values."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Condition:
     """A filter on one column of a sweep's results.
 
     Attributes:
-        text: The condition as the user wrote it.
+        text: The filter as the user wrote it.
         column: The full name of the column.
         sign: The comparison operator: "<", "<=", ">", ">=", "=", "==" or "!=".
         operand: The number to compare with, or a set of values if `sign` is "=", "==" or "!=".
@@ -48,7 +48,7 @@ class Condition:
         return self.sign in _ORDERS
 
     def holds(self, values: Sequence[Any]) -> list[bool]:
-        """Return whether each value meets the condition. None never does."""
+        """Return whether each value passes the filter. None never does."""
         if not self.is_order:
             wanted = self.sign != "!="
             return [
@@ -70,7 +70,7 @@ class Condition:
 def parse_conditions(
     where: str | Sequence[str], column: Callable[[str], str], keys: Collection[str]
 ) -> list[Condition]:
-    """Parse conditions, which may have units and be joined by "and".
+    """Parse filters, which may have units and be joined by "and".
 
     `column` returns the full name of a column. The values of `keys` are written as for -L.
     """
@@ -83,7 +83,7 @@ def _split(text: str) -> Iterator[str]:
     for match in _CONJUNCTION.finditer(text):
         word = (match[1] or match[2] or "").lower()
         if word in ("or", "||"):
-            raise _WHERE.wrong(text, "conditions can only be joined by and; list values as KEY=A,B")
+            raise _WHERE.wrong(text, "filters can only be joined by and; list values as KEY=A,B")
         if word:
             yield text[start : match.start()].strip()
             start = match.end()
@@ -123,10 +123,10 @@ def _number(column: str, written: str, text: str) -> float:
         expected = "a time, such as 800, 800ms or 1.5s"
     elif is_rate or (column in KEYS and KEYS[column].expected.endswith("between 0 and 1")):
         units = SHARES
-        expected = "a share, such as 0.01 or 1%"
+        expected = "a fraction, such as 0.01 or 1%"
     else:
         units = COUNTS
-        expected = "a number without a unit; only rates and shares are in per cent"
+        expected = "a number without a unit; only rates and fractions accept a % sign"
     with _WHERE.blamed():
         number = parse(written, units)
     if "," in written:
@@ -141,8 +141,10 @@ def _number(column: str, written: str, text: str) -> float:
 
 
 def _is_time(column: str) -> bool:
-    if "_ms" in column:
-        return not column.endswith((".count", ".ratio", ".sigma", ".shape"))
+    if Metric.of(column).statistic == "count":
+        return False
+    if "_ms" in column:  # The column may also be a scenario key, or a unitless part of one.
+        return not column.endswith((".ratio", ".sigma", ".shape"))
     return settings.is_time(settings.whole_key(column).partition(".")[2])
 
 

@@ -24,7 +24,7 @@ COUNTING_S = 3e-8
 _EXAMINED_MAX = 10_000
 _TIMED = 150
 """The number of points that are timed, unless a sweep has more groups than that."""
-_CANDIDATES = 50  # for each point that is timed
+_CANDIDATES = 50  # The number of candidates for each point that is timed.
 _FIRST_PASS_S = 1.5
 _DEADLINE_S = 3.0
 _RETIMED = 5
@@ -72,7 +72,8 @@ def estimate(spec: Spec, points: Sequence[int], workers: int = 1) -> TimeEstimat
     block_s = min(spec.trials, BLOCK) * max(trial_s.values())
     is_known = all(timing.trials for timing in timings.values())
     slowest = sorted(trial_s, key=trial_s.__getitem__, reverse=True)
-    return TimeEstimate(max(seconds / workers, block_s), is_known, [x.number for x in slowest])
+    numbers = [point.number for point in slowest]
+    return TimeEstimate(max(seconds / workers, block_s), is_known, numbers)
 
 
 def _groups(spec: Spec, points: Sequence[int]) -> list[list[_Point]]:
@@ -82,7 +83,7 @@ def _groups(spec: Spec, points: Sequence[int]) -> list[list[_Point]]:
     """
     if len(points) > _EXAMINED_MAX:
         points = sorted(random.Random(0).sample(points, _EXAMINED_MAX))
-    columns = spec.swept_values(points, lambda value: (repr(value), _kind_of(value)))
+    columns = spec.swept_values(points, lambda value: (repr(value), _cost_class(value)))
     keys = sorted(columns)
     groups: dict[object, list[_Point]] = defaultdict(list)
     for i, number in enumerate(points):
@@ -93,21 +94,25 @@ def _groups(spec: Spec, points: Sequence[int]) -> list[list[_Point]]:
     return sorted(sorted(group) for group in groups.values())
 
 
-def _kind_of(value: Any) -> object:
-    """Return a name as it is. For anything else, return whether it is 0, which means "off"."""
+def _cost_class(value: Any) -> object:
+    """Return a name unchanged. For any other value, return whether it is 0, which means "off"."""
     return value if isinstance(value, str) else not value
 
 
 def _samples(groups: Sequence[list[_Point]], examined: int) -> list[list[_Point]]:
     """Choose points of each group, so that all values of each key occur about equally often."""
     uses: Counter[tuple[str, str]] = Counter()
+
+    def times_used(point: _Point) -> int:
+        return sum(uses[value] for value in point.values)
+
     samples = []
     for group in groups:
         size = min(len(group), max(1, round(_TIMED * len(group) / examined)))
         candidates = group[: _CANDIDATES * size]
         sample = []
         for _ in range(size):
-            point = min(candidates[:_CANDIDATES], key=lambda x: sum(uses[v] for v in x.values))
+            point = min(candidates[:_CANDIDATES], key=times_used)
             candidates.remove(point)
             # The next choice begins with other candidates.
             candidates = candidates[_CANDIDATES:] + candidates[:_CANDIDATES]
@@ -121,7 +126,7 @@ def _timings(spec: Spec, samples: Sequence[list[_Point]], deadline: float) -> di
     """Time the points briefly, and then the slowest again, because they decide the total."""
 
     def timing_of(point: _Point, limit_s: float) -> Timing:
-        # Each point begins at another trial, or one unusual trial would distort all timings.
+        # Start each point at a different trial, or one unusual trial would distort all timings.
         scenario = spec.simulated(point.number)
         return time_trials(scenario, min(spec.trials, BLOCK), limit_s, point.rank % spec.trials)
 
@@ -140,8 +145,7 @@ def _timings(spec: Spec, samples: Sequence[list[_Point]], deadline: float) -> di
 
 
 class TimeLeft:
-    """Estimates the rest of a running sweep from a few trials of some points that are still to
-    come.
+    """Estimates a running sweep's remaining time from a few trials of some upcoming points.
 
     The speed so far says nothing about later points, which may be a thousand times as slow.
     """
@@ -172,14 +176,17 @@ class TimeLeft:
         """Return the time for the last `trials_left` trials, or 0 if no point has been timed."""
         trials = self._spec.trials
         points_left = trials_left / trials
-        at = len(self._points) - points_left
-        known = self._trial_s
-        shares = {place: min(1.0, place + 1 - at) for place in known if place + 1 > at}
-        if not shares:
+        position = len(self._points) - points_left
+        trial_s = self._trial_s
+        fractions = {
+            place: min(1.0, place + 1 - position) for place in trial_s if place + 1 > position
+        }
+        if not fractions:
             return 0.0
-        mean_s = sum(share * known[place] for place, share in shares.items()) / sum(shares.values())
+        total_s = sum(fraction * trial_s[place] for place, fraction in fractions.items())
+        mean_s = total_s / sum(fractions.values())
         # A block of trials runs on one worker.
         slowest_s = max(
-            min(share * trials, BLOCK) * known[place] for place, share in shares.items()
+            min(fraction * trials, BLOCK) * trial_s[place] for place, fraction in fractions.items()
         )
         return max(trials_left * mean_s / workers, slowest_s)

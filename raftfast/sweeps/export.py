@@ -36,7 +36,7 @@ def export(
     Markdown, lists are written as JSON and missing values are empty. JSON is a single list of
     objects, and JSON lines has one object per line. In both, missing values are null.
 
-    Raises InputError if a condition is invalid, if a row does not match its checksum, or if the
+    Raises InputError if a filter is invalid, if a row does not match its checksum, or if the
     format is Parquet and pyarrow is not installed.
     """
     defaults = _markdown_columns(result) if form == "md" else result.columns
@@ -45,17 +45,19 @@ def export(
 
 
 def _markdown_columns(result: SweepResult) -> list[str]:
-    main_time = result.main_time
-    second = "leader_changes.mean" if main_time == "unavailable_ms" else f"{main_time}.p99"
-    stall_figures = result.table.added[::3]  # Each is followed by the ends of its interval.
+    primary_metric = result.main_time
+    second = f"{primary_metric}.p99"
+    if primary_metric == "unavailable_ms":
+        second = "leader_changes.mean"
+    stall_metrics = result.table.added[::3]  # Each is followed by its two interval columns.
     return [
         "point",
         *result.table.named,
         *result.keys_swept,
         *MARKDOWN_COLUMNS,
-        f"{main_time}.mean",
+        f"{primary_metric}.mean",
         second,
-        *stall_figures,
+        *stall_metrics,
     ]
 
 
@@ -148,7 +150,7 @@ def _array(pa: Any, values: Any, kind: type, arrow_type: Any) -> Any:
 
 def _kind(result: SweepResult, name: str) -> type:
     """Return the type of a column: int, float, str, or object for values written as JSON."""
-    from ..statistics.histograms.rows import COUNTS
+    from ..statistics.histograms.rows import COUNTS, SAMPLE_SIZES
 
     if result.table.is_computed(name):
         return float
@@ -160,7 +162,7 @@ def _kind(result: SweepResult, name: str) -> type:
         return str if kinds == {str} else object
     if name == "digest":
         return str
-    is_count = name in ("point", *COUNTS) or name.endswith(".count")
+    is_count = name in ("point", *COUNTS, *SAMPLE_SIZES)
     return int if is_count else float
 
 

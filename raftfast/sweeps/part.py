@@ -27,7 +27,7 @@ class Begun(NamedTuple):
     events: int = 0  # Older files lack this count.
 
     def trials_outside(self, parts: Iterable[Part]) -> int:
-        """Return how many of the trials can be used, and are in none of a point's parts."""
+        """Return how many of the trials are usable and not already in a point's parts."""
         if self.version != VERSION:
             return 0
         trials = self.trials

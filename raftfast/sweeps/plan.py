@@ -19,7 +19,7 @@ from .storage.batch import HAS_BATCHES
 from .storage.store import Store
 
 POINT_S = 1e-4
-"""The least overhead of one point, in seconds, on top of the time for its trials."""
+"""The minimum overhead of one point, in seconds, on top of the time for its trials."""
 
 PIECES_MAX = 1200
 """The largest number of pieces in a task."""
@@ -134,13 +134,13 @@ class Plan:
         # The trial counts of finished points that need more trials.
         self._trials: dict[int, int] = {}
         columns = store.columns(["point", *needed_columns(spec)])
-        for point, trials, *known in zip(*columns, strict=True):
-            if has_enough(spec, trials, *known):
+        for point, trials, *cells in zip(*columns, strict=True):
+            if has_enough(spec, trials, *cells):
                 self.done.add(point)
             else:
                 self._trials[point] = trials
         self._reproducer = Reproducer(spec, store)
-        # A sweep that needs no more trials mixes nothing, so its results stay as they are.
+        # If no trials are added, old and new results cannot mix, so nothing is checked.
         if self.done and any(point not in self.done for point in points):
             finished = [point for point in self.done if point in points]
             self.done -= set(self._reproducer.outdated(finished))
@@ -180,13 +180,13 @@ class Plan:
         return pieces
 
     def _can_batch(self, points: Sequence[int]) -> bool:
-        """A worker can finish points if they have one stage, and nothing of them is stored."""
+        """Return whether a worker can finish the points: they have one stage and no stored data."""
         if not HAS_BATCHES or self._waiting or self.spec.adaptive is not None:
             return False
         return self._touched[bisect_left(self._touched, points[0])] > points[-1]
 
     def as_pieces(self, points: Sequence[int]) -> list[Piece]:
-        """Follow some points of `Wholes` one by one, because their task did not finish them."""
+        """Track some points of `Wholes` individually, because their task did not finish them."""
         trials = self.spec.trials
         self.open |= {point: PointProgress(point, trials, issued=trials) for point in points}
         self._unopened_trials -= len(points) * trials

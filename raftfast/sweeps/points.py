@@ -280,8 +280,7 @@ class Runner:
     def _continued(
         self, begun: Begun, worker: Worker, seed: int, count: int
     ) -> tuple[NDArray[np.int64], int]:
-        """Run the rest of a block, if its last stored trial can be reproduced, or else all of
-        it."""
+        """Run the rest of a block, or the whole block if its last stored trial now differs."""
         with suppress(ValueError):
             stored = unpack_samples(begun.samples, begun.trials)[:, :count]
             last = stored.shape[1] - 1

@@ -13,7 +13,7 @@ from ..scenarios.round_trips import Excess, excess_of, explanation, rules_of
 from .specs.spec import Spec
 
 _CHECKED_MAX = 20_000
-"""Checking this many points takes about a second. A larger sweep is checked at equal distances."""
+"""Checking this many points takes about a second. In a larger sweep, every n-th is checked."""
 _NAMED_MAX = 8
 
 
@@ -22,34 +22,34 @@ def beyond_limit(spec: Spec, points: Iterable[int]) -> dict[int, Excess]:
     base = spec.parts.base
     if not any(rules_of(preset_of([layer])) for layer in base.all_layers()):
         return {}
-    found = {}
+    excesses = {}
     for point in points:
         layers = base.below(base.sources_of(spec.point(point).values))
         with suppress(InputError):  # The workers report an invalid point of a large sweep.
             if excess := excess_of(spec.simulated(point), rules_of(preset_of(layers))):
-                found[point] = excess
-    return found
+                excesses[point] = excess
+    return excesses
 
 
 def round_trip_warning(spec: Spec) -> str | None:
     """Return a warning that says which points of a sweep reach a limit, and why that matters."""
     step = math.ceil(spec.size / _CHECKED_MAX)
     checked = range(0, spec.size, step)
-    found = beyond_limit(spec, checked)
-    if not found:
+    excesses = beyond_limit(spec, checked)
+    if not excesses:
         return None
-    which = f"{len(found):,} of {counted(spec.size, 'point')}"
+    extent = f"{len(excesses):,} of {counted(spec.size, 'point')}"
     if step > 1:
-        which = f"about {100 * len(found) / len(checked):.2g} % of the points"
-    first = next(iter(found))
+        extent = f"about {100 * len(excesses) / len(checked):.2g} % of the points"
+    first = next(iter(excesses))
     return (
-        f"the round trip is too long for the preset at {which}: {named_points(list(found))}. "
-        f"For point {first}: {explanation(found[first], spec.scenario(first))}"
+        f"the round trip is too long for the preset at {extent}: {named_points(list(excesses))}. "
+        f"For point {first}: {explanation(excesses[first], spec.scenario(first))}"
     )
 
 
 def named_points(points: list[int]) -> str:
-    """Return words such as "points 3, 4 and 9"."""
+    """Return a phrase such as "points 3, 4 and 9"."""
     names = [str(point) for point in points[:_NAMED_MAX]]
     if len(points) > _NAMED_MAX:
         names.append("others")

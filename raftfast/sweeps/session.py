@@ -127,15 +127,15 @@ class SweepSession:
     def run(self) -> None:
         """Compute what is missing. After Ctrl-C, the error message reports how much was stored."""
         self._run_trials()
-        if (settings := self.store.meta.stalls()) is not None:
+        if (stall_options := self.store.meta.stalls()) is not None:
             from .stall_figures import complete
 
-            with _resumable(self.store, self._stored_figures, self.points):
-                complete(self.store, settings, self.workers, self._report_stalls)
+            with _resumable(self.store, self._stored_stall_metrics, self.points):
+                complete(self.store, stall_options, self.workers, self._report_stalls)
 
-    def _stored_figures(self) -> str:
-        stored = sum(point in self.points for point in self.store.meta.figures())
-        return f"the stall figures of {stored:,}"
+    def _stored_stall_metrics(self) -> str:
+        stored = sum(point in self.points for point in self.store.meta.stall_metrics())
+        return f"the stall metrics of {stored:,}"
 
     def _run_trials(self) -> None:
         with _resumable(self.store, lambda: f"{len(self.done):,}", self.points):
@@ -148,7 +148,7 @@ class SweepSession:
             finally:
                 self._end()
         if left := len(self.points) - len(self.done) - len(self.failed):
-            problem = f"the sweep ended with {left:,} of {len(self.points):,} points undone"
+            problem = f"the sweep ended with {left:,} of {len(self.points):,} points unfinished"
             raise RunError(f"{problem}; run the same command again")
 
     def _work(self, interrupts: list[KeyboardInterrupt]) -> None:
@@ -270,7 +270,7 @@ class SweepSession:
         return replace(work, points=left)
 
     def _submit_rest(self, task: _Task, pieces: Sequence[Piece], outcome: Outcome) -> None:
-        """A worker returns only some pieces if it was asked to stop or its task is overdue."""
+        """Resubmit the unfinished pieces of a task that was stopped or became overdue."""
         received = {part[:2]: part.trials for part in outcome.parts}
         received |= {piece[:2]: piece.trials for piece, _ in outcome.failures}
         left = []
@@ -378,7 +378,7 @@ class SweepSession:
             self.store.record_session(elapsed, self.finished, self.trials, self.facts)
         self.unsaved = _Unsaved()
         self.plan.already_done.clear()
-        while self.batches:  # They come last, so that a finished point never lacks its samples.
+        while self.batches:  # Store batches last, so that no finished point lacks its samples.
             self.store.add(self.batches[0], _LOCK_TIMEOUT_S)
             del self.batches[0]
         self.saved = time.monotonic()
@@ -396,7 +396,7 @@ class SweepSession:
                 if time.monotonic() > until:
                     in_batches = sum(len(batch.points) for batch in self.batches)
                     lost = len(self.unsaved.finished) + in_batches
-                    problem = f"{error}, and {lost:,} finished points could not be stored"
+                    problem = f"{error}, and {counted(lost, 'finished point')} could not be stored"
                     raise RunError(f"{problem}; run the same command again") from None
 
     def _collect_finished(self) -> None:
@@ -411,7 +411,7 @@ class SweepSession:
 
 @contextmanager
 def _resumable(store: Store, stored: Callable[[], str], points: range) -> Iterator[None]:
-    """Add to an interruption how many of the points are `stored`, and how to resume."""
+    """Extend the message of an interruption with the number of `stored` points and a remedy."""
     try:
         yield
     except (KeyboardInterrupt, SchedulerLostError) as error:

@@ -1,7 +1,7 @@
 """Adds failover and needless elections to the finished points of a sweep (`sweep --stalls`).
 
-Stalls are simulated over years, whereas a built-in fault lasts for one trial. The cluster that
-stalls therefore lacks that fault, and points that differ only in the fault share their figures.
+Stalls are simulated over years, whereas a built-in scenario lasts for one trial. The stalls are
+therefore simulated without that scenario, and points that differ only in it share their results.
 """
 
 from __future__ import annotations
@@ -24,7 +24,9 @@ from .storage.point_table import PointTable
 from .storage.store import Store
 
 
-def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> dict[str, Any]:
+def stall_options_for(
+    spec: Spec, stalls: Stalls | Literal["own"], crashes: float
+) -> dict[str, Any]:
     """Return the stalls and crashes as they are stored. Raises InputError if they are invalid."""
     check_crashes(crashes)
     if stalls == "own":
@@ -34,73 +36,80 @@ def settings_of(spec: Spec, stalls: Stalls | Literal["own"], crashes: float) -> 
     return {"per_day": lengths and stalls[0], "for_ms": lengths, "crashes": crashes}
 
 
-def complete(store: Store, settings: dict[str, Any], workers: Executor, report: Progress) -> None:
-    """Measure the finished points that have no figures yet, with the stored `settings`."""
+def complete(
+    store: Store, stall_options: dict[str, Any], workers: Executor, report: Progress
+) -> None:
+    """Measure the finished points that have no stall metrics yet."""
     table = PointTable(store)
-    known = store.meta.figures()
-    faultless = store.meta.faultless_figures()
-    due = {point for point in store.columns(["point"])[0] if point not in known}
-    # Old figures must not stand beside corrected figures, even after an interruption or a merge.
+    stored = store.meta.stall_metrics()
+    faultless = store.meta.faultless_stall_metrics()
+    due = {point for point in store.columns(["point"])[0] if point not in stored}
+    # Recompute old values, so that they never mix with corrected values, even after a merge or an
+    # interruption.
     if due or faultless:
-        due |= table.outdated_figures()
+        due |= table.outdated_stall_points()
     report(0, len(due))
     if not due:
         return
     problems = {}
     done = 0
 
-    def keep(points: Sequence[int], figures: list[float] | str) -> None:
+    def keep(points: Sequence[int], values: list[float] | str) -> None:
         nonlocal done
-        store.meta.keep_figures(dict.fromkeys(points, figures), are_faultless=True)
-        if isinstance(figures, str):
-            problems.update(dict.fromkeys(points, figures))
+        store.meta.keep_stall_metrics(dict.fromkeys(points, values), are_faultless=True)
+        if isinstance(values, str):
+            problems.update(dict.fromkeys(points, values))
         done += len(points)
         report(done, len(due))
 
     waiting = {}
-    for group in _groups(settings, table.spec, sorted(due | faultless.keys())):
+    for group in _groups(stall_options, table.spec, sorted(due | faultless.keys())):
         points = [point for point in group if point in due]
         measured = [point for point in group if point in faultless]
         if points and measured:
             keep(points, faultless[measured[0]])
         elif points:
             waiting[points[0]] = points
-    with closing(workers.each_point(partial(_figures, settings), list(waiting))) as results:
-        for first, figures in results:
-            keep(waiting[first], figures)
+    with closing(
+        workers.each_point(partial(_measure_stalls, stall_options), list(waiting))
+    ) as results:
+        for first, values in results:
+            keep(waiting[first], values)
     if problems:
         point = min(problems)
-        what = f"{len(problems):,} of the points cannot be simulated with stalls"
-        warnings.warn(f"{what}; point {point}: {problems[point]}", Notice, stacklevel=2)
+        message = f"{len(problems):,} of the points cannot be simulated with stalls"
+        warnings.warn(f"{message}; point {point}: {problems[point]}", Notice, stacklevel=2)
 
 
-def _groups(settings: dict[str, Any], spec: Spec, points: Sequence[int]) -> list[list[int]]:
+def _groups(stall_options: dict[str, Any], spec: Spec, points: Sequence[int]) -> list[list[int]]:
     """Divide points into groups that have the same stalling cluster."""
     groups: dict[Scenario | int, list[int]] = {}
     for point in points:
         try:
-            groups.setdefault(_stalling(settings, spec, point), []).append(point)
-        except RaftfastError:  # `_figures` gives the reason.
+            groups.setdefault(_stalling_scenario(stall_options, spec, point), []).append(point)
+        except RaftfastError:  # `_measure_stalls` gives the reason.
             groups[point] = [point]
     return list(groups.values())
 
 
-def _stalling(settings: dict[str, Any], spec: Spec, point: int) -> Scenario:
+def _stalling_scenario(stall_options: dict[str, Any], spec: Spec, point: int) -> Scenario:
     """Return a month of a point's cluster, whose only events are the stalls."""
     scenario = spec.scenario(point).replace(seed=spec._seed_without_fault(point))
-    if not settings["for_ms"]:
+    if not stall_options["for_ms"]:
         return faultless_with_stalls(scenario, "own")
-    return faultless_with_stalls(scenario, (settings["per_day"], settings["for_ms"]))
+    return faultless_with_stalls(scenario, (stall_options["per_day"], stall_options["for_ms"]))
 
 
-def _figures(settings: dict[str, Any], spec: Spec, point: int) -> list[float] | str:
-    """Return the values of FIGURES and the ends of their intervals, or an error message."""
+def _measure_stalls(stall_options: dict[str, Any], spec: Spec, point: int) -> list[float] | str:
+    """Return the stall metrics and the ends of their intervals, or an error message."""
     try:
-        scenario = _stalling(settings, spec, point)
-        found = LongTrials(scenario, of_scenario(scenario), settings["crashes"]).expectation()
+        scenario = _stalling_scenario(stall_options, spec, point)
+        expectation = LongTrials(
+            scenario, of_scenario(scenario), stall_options["crashes"]
+        ).expectation()
     except RaftfastError as error:
         return str(error)
-    figures: list[float] = []
+    values: list[float] = []
     for name in FIGURES:
-        figures += [getattr(found, name), *found.interval(name)]
-    return figures
+        values += [getattr(expectation, name), *expectation.interval(name)]
+    return values

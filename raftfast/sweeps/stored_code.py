@@ -33,15 +33,15 @@ def with_stored_code(spec: Spec, path: FilePath | None) -> Spec:
         renamed = {}
         codes = {}
         for code in spec.parts.codes.values():
-            reference = next((x for x in code.references if x in used), code.reference)
+            reference = next((name for name in code.references if name in used), code.reference)
             if reference != code.reference:
                 renamed[code.reference] = reference
             codes[reference] = replace(code, version=code.references[reference])
         if not renamed:
             return spec
         if not Reproducer(stored.with_code(codes), store).agrees():
-            problem = "its trials differ from those of the strategy now, so the strategy or a "
-            problem += f"module that the strategy imports has changed; {_REMEDY}"
+            problem = "the strategy no longer reproduces the stored trials, so the strategy or a "
+            problem += f"module that it imports has changed; {_REMEDY}"
             raise InputError(problem, source=store.path)
     return spec.with_references(renamed).with_code(codes)
 

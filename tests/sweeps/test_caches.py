@@ -19,7 +19,7 @@ def test_a_forgotten_dependency_stops_the_sweep(monkeypatch):
 
 
 @pytest.mark.parametrize("name", [name for name in preset.names() if settings.declared(name)])
-def test_each_point_has_the_tables_of_its_own_setting(name):
+def test_each_point_has_the_tables_of_its_own_values(name):
     key = settings.election_setting(settings.declared(name)) or min(settings.declared(name))
     value = round(Scenario.preset(name).settings[key])
     axes = {"network.loss": [0, 0.01], f"settings.{key}": [value, value + max(1, value // 5)]}

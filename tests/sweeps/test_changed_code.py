@@ -148,7 +148,7 @@ def test_a_value_that_changes_after_the_code_was_loaded_stops_it(here):
     held = raftfast.Scenario.of("paper", strategy=namespace["Mine"])
     raftfast.sweep(held, "r.db", vary={"nodes": [3]}, trials=2).close()
     namespace["LIMIT_MS"] += 1
-    with pytest.raises(InputError, match="began with other code or values than Mine uses now"):
+    with pytest.raises(InputError, match="began with different code or values than Mine uses now"):
         raftfast.sweep(held, "r.db", vary={"nodes": [3]}, trials=3)
 
 
@@ -174,7 +174,7 @@ def test_shards_of_other_values_are_not_merged(here):
     for k in (1, 2):
         raftfast.sweep(held, f"{k}.db", vary={"nodes": [3, 5]}, trials=2, shard=(k, 2)).close()
         namespace["LIMIT_MS"] += 1
-    with pytest.raises(InputError, match="other code or values"):
+    with pytest.raises(InputError, match="different code or values"):
         raftfast.merge("all.db", ["1.db", "2.db"])
 
 

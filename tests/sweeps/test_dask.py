@@ -1,4 +1,4 @@
-"""Sweeps on a Dask cluster: a scheduler and two workers in processes of their own, over TCP."""
+"""Sweeps on a Dask cluster: a scheduler and two workers in separate processes, over TCP."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def free_port() -> int:
 
 @pytest.fixture
 def cluster():
-    """The address of a scheduler, the processes of its two workers, and its own."""
+    """The address of a scheduler, its two worker processes, and the scheduler's process."""
     address = f"tcp://127.0.0.1:{free_port()}"
     quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
     scheduler = [
@@ -100,7 +100,7 @@ def refuses_a_worker_of_another_version_also_when_it_comes_later(address, tmp_pa
     def come_later(progress):
         set_version_of_workers(address, "0.0.1")
 
-    says = "Dask workers run raftfast 0.0.1, and this is"
+    says = "Dask workers run raftfast 0.0.1, but this is"
     path = tmp_path / "late.db"
     # So many trials that the sweep is not over before.
     late = {**SPEC, "trials": 10**9}
@@ -202,7 +202,7 @@ def _trials(path):
 def test_an_unresponsive_scheduler_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr("raftfast.sweeps.executors._SCHEDULER_S", 0.1)
     address = f"tcp://127.0.0.1:{free_port()}"
-    with pytest.raises(InputError, match=r"^scheduler: .*no Dask scheduler answers"):
+    with pytest.raises(InputError, match=r"^scheduler: .*no Dask scheduler responds"):
         sweep(SPEC, tmp_path / "x.db", executor="dask", scheduler=address)
     with pytest.raises(InputError, match=r"needs --executor dask .* argument executor"):
         sweep(SPEC, tmp_path / "y.db", scheduler=address)

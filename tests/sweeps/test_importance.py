@@ -1,4 +1,4 @@
-"""Which keys of a sweep matter: five sweeps whose answer is known by formula, and odd designs.
+"""Which keys of a sweep matter: five sweeps whose effects follow from a formula, and odd designs.
 
 The formulas are those of docs/background/validation.md, for n servers that all start with timeouts
 uniform over [a, a + w) and a latency of l * w.

@@ -68,7 +68,7 @@ def test_bins_are_few_and_hold_their_values(draw):
     assert not is_sampled(sorted(values.tolist())) and not is_sampled([*range(50)] * 4)
 
 
-def test_a_lucky_run_of_points_is_no_safe_range():
+def test_a_chance_run_of_good_points_is_not_a_safe_range():
     rng = np.random.default_rng(1)
     key, other = rng.random(3000), rng.integers(2, size=3000)
     bins = {"key": Bins.of(key.tolist()), "other": Bins.of(other.tolist())}
@@ -90,7 +90,7 @@ def test_exports_have_the_names_of_points(tmp_path):
 @pytest.mark.parametrize(
     "column", ["election_ms.p99", "election_ms.p99.high", "network.latency_ms"]
 )
-def test_a_damaged_number_changes_no_answer(column, tmp_path):
+def test_a_damaged_number_changes_no_result(column, tmp_path):
     spec = {"trials": 400, "sweep": {"network.latency_ms": {"start": 1, "stop": 4, "step": 0.01}}}
     raftfast.sweep(spec, tmp_path / "s.db", jobs=1).close()
     with sqlite3.connect(tmp_path / "s.db") as db:
@@ -125,8 +125,8 @@ def stopped_halfway(monkeypatch, is_slow):
 
 def test_a_slow_point_does_not_hold_back_finished_points(monkeypatch):
     spec = {"trials": 20, "sweep": {"cluster.nodes": [3, 4, 5]}}
-    with raftfast.sweep(spec, jobs=1, executor="threads") as plain:
-        digests = plain["digest"].tolist()
+    with raftfast.sweep(spec, jobs=1, executor="threads") as reference:
+        digests = reference["digest"].tolist()
     runner = Runner(Spec.from_dict(spec))
     with monkeypatch.context() as patch:
         # The timer fires once the last point has begun.

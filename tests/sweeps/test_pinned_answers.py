@@ -1,8 +1,8 @@
-"""The figures of `top` and its effects stay as support/answers.py has pinned them."""
+"""The values of `top` and its effects stay as support/answers.py has pinned them."""
 
 from ..support.answers import assert_pinned, cases
 
 
 @cases("top")
-def test_a_sweep_gives_its_pinned_answer(path, in_tmp_path):
+def test_a_sweep_gives_its_pinned_values(path, in_tmp_path):
     assert_pinned(path)

@@ -37,9 +37,9 @@ def test_a_file_in_write_ahead_mode_is_read_with_its_log(tmp_path):
         shutil.copy(f"{path}-wal", folder / "b-wal")
         shutil.copy(f"{path}-wal", folder / "c-wal").chmod(0)
     (folder / "d-wal").mkdir()
-    plain = [] if os.getuid() else ["setpriv", "--bounding-set=-all", "--inh-caps=-all"]
+    unprivileged = [] if os.getuid() else ["setpriv", "--bounding-set=-all", "--inh-caps=-all"]
     folder.chmod(0o555)
-    command = [*plain, sys.executable, "-c", PROGRAM, *"abcd"]
+    command = [*unprivileged, sys.executable, "-c", PROGRAM, *"abcd"]
     lines = subprocess.check_output(command, cwd=folder, env=environment(), text=True).splitlines()
     folder.chmod(0o755)
     assert lines[:3] == ["2", "1", "cannot be read: Permission denied"]

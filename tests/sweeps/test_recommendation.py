@@ -99,24 +99,26 @@ def test_each_regret_is_the_tightest_true_promise_whatever_the_order_is():
             for by, most_terms in ("mean", 99), ("p50", 1), ("p50", 0):
                 times = eligible_times(rows, first.keys_swept, f"election_ms.{by}", most_terms)
                 where = [f"terms.p50<={most_terms}"]
-                answers = [recommend(x, by, where=where, listed=99) for x in (first, second)]
-                assert answers[0].setting == answers[1].setting
-                outcomes.add(answers[0].setting is None)
-                for answer in answers:
-                    assert_regrets_hold(answer, times)
+                recommendations = [
+                    recommend(x, by, where=where, listed=99) for x in (first, second)
+                ]
+                assert recommendations[0].setting == recommendations[1].setting
+                outcomes.add(recommendations[0].setting is None)
+                for recommendation in recommendations:
+                    assert_regrets_hold(recommendation, times)
     assert outcomes == {True, False}
 
 
-def assert_regrets_hold(answer, times):
-    unstable = {name(answer.setting_at(row)) for row in answer.unstable}
+def assert_regrets_hold(recommendation, times):
+    unstable = {name(recommendation.setting_at(row)) for row in recommendation.unstable}
     stable = {key: value for key, value in times.items() if key not in unstable}
-    regrets = {name(row): row["regret"] for row in answer.rows() if row["qualifies"]}
+    regrets = {name(row): row["regret"] for row in recommendation.rows() if row["qualifies"]}
     assert regrets.keys() == stable.keys()
     for key, regret in regrets.items():
         assert is_within(stable[key], stable.values(), regret + 1e-9)
         assert not is_within(stable[key], stable.values(), regret - 1e-6)
     if regrets:
-        assert regrets[name(answer.setting)] == min(regrets.values())
+        assert regrets[name(recommendation.setting)] == min(regrets.values())
 
 
 @pytest.fixture(scope="module")
@@ -133,9 +135,9 @@ def test_over_names_the_conditions(grid):
 
 
 def test_a_condition_on_a_key_selects_points_and_is_no_limit(grid):
-    answer = grid.recommend("mean", where="election.low>100 and latency=9")
-    assert (answer.setting, answer.points.shape) == ({TIMEOUT: [150, 300]}, (2, 2))
-    assert not answer.limits
+    recommendation = grid.recommend("mean", where="election.low>100 and latency=9")
+    assert (recommendation.setting, recommendation.points.shape) == ({TIMEOUT: [150, 300]}, (2, 2))
+    assert not recommendation.limits
     assert "because no finished point has nodes=4" in words(grid.recommend(where="nodes=4"))
 
 
@@ -168,13 +170,13 @@ def test_a_point_outside_the_conditions_of_the_grid_disqualifies_no_setting():
     points = [{"name": "other", "preset": "etcd-3.5"}, {VOTE: "on", TIMEOUT: [40, 90]}]
     tables = {"base": {"preset": "paper", HEARTBEAT: 10}, "sweep": {TIMEOUT: RANGES[1:]}}
     with swept({**tables, "point": points}) as result:
-        answer = result.recommend("mean")
-    assert answer.setting == {TIMEOUT: [40, 90], VOTE: "on"}
-    assert 'leaves out the point "other"' in " ".join(str(answer).split())
+        recommendation = result.recommend("mean")
+    assert recommendation.setting == {TIMEOUT: [40, 90], VOTE: "on"}
+    assert 'leaves out the point "other"' in " ".join(str(recommendation).split())
 
 
 @pytest.mark.slow
-def test_a_sample_gets_an_answer_unless_it_mixes_choices_and_conditions():
+def test_a_sample_gets_a_recommendation_unless_it_mixes_choices_and_conditions():
     keys = {"election.low": {"low": 100, "high": 300}}
     with swept({"trials": 2, "sample": {"points": 30, "keys": keys}}) as result:
         assert len(result.recommend("mean").rows()) == 30
@@ -202,21 +204,23 @@ def test_unfinished_points_are_named():
 def test_a_condition_without_an_election_is_left_out():
     tables = {"sweep": {TIMEOUT: RANGES[1:3], "under": ["leader-crash", "rejoin"]}}
     with swept(tables) as result, pytest.warns(raftfast.Notice, match="always 0"):
-        answer = result.recommend("election_ms.p50")
-    assert answer.points.tolist() == [[0], [2]]
-    assert "leaves out rejoin, where the trials cannot measure the p50 election" in words(answer)
+        recommendation = result.recommend("election_ms.p50")
+    assert recommendation.points.tolist() == [[0], [2]]
+    assert "leaves out rejoin, where the trials cannot measure the p50 election" in words(
+        recommendation
+    )
 
 
-def words(answer):
-    return " ".join(str(answer).split())
+def words(recommendation):
+    return " ".join(str(recommendation).split())
 
 
-def test_each_row_has_the_figures_of_its_worst_point(grid):
+def test_each_row_has_the_values_of_its_worst_point(grid):
     points = list(grid.rows())
     for row in grid.recommend("mean", where="messages.mean<1e6").rows():
-        own = [point for point in points if point[TIMEOUT] == row[TIMEOUT]]
+        its_points = [point for point in points if point[TIMEOUT] == row[TIMEOUT]]
         for column in ("election_ms.mean", "messages.mean"):
-            assert row[column] == max(point[column] for point in own)
+            assert row[column] == max(point[column] for point in its_points)
         assert row["election_ms.mean"] == points[row["worst_point"]]["election_ms.mean"]
 
 

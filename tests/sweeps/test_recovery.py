@@ -236,7 +236,7 @@ def test_a_lost_results_file_ends_the_sweep_soon(endless, tmp_path, monkeypatch,
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("unshare"), reason="a small disk needs a mount of one's own")
+@pytest.mark.skipif(not shutil.which("unshare"), reason="a small disk needs a private mount")
 def test_a_full_disk_keeps_what_was_finished(spec, undisturbed, tmp_path):
     expected = undisturbed
     disk = tmp_path / "disk"

@@ -9,7 +9,7 @@ from raftfast.sweeps.analysis.regions import best_bins, safest
 
 def test_a_bin_includes_its_lower_edge_and_points_without_the_key_come_last():
     values = [37 * i % 101 for i in range(500)]
-    bins = Bins.of([*values, None], most=5)
+    bins = Bins.of([*values, None], bins_max=5)
     assert bins.values == [(0, 20), (20, 40), (40, 60), (60, 80), (80, 100), None]
     assert [*bins.index] == [*(min(x // 20, 4) for x in values), 5]
     assert is_sampled(values[:21]) and not is_sampled(values[:20])

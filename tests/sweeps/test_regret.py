@@ -1,4 +1,4 @@
-"""The rule that recommends a setting, for figures that are written by hand."""
+"""The method that recommends a configuration, tested on explicit values."""
 
 import math
 
@@ -20,8 +20,10 @@ def estimates(values, half=0.0):
 
 
 def limit(values, sign="<=", bound=1.0, half=0.0):
-    rule = Condition(f"x{sign}{bound}", "x", sign, bound)
-    return Limit(rule, estimates(values, half), np.array([rule.holds(row) for row in values]))
+    constraint = Condition(f"x{sign}{bound}", "x", sign, bound)
+    return Limit(
+        constraint, estimates(values, half), np.array([constraint.holds(row) for row in values])
+    )
 
 
 class Rejecting(Screen):
@@ -43,11 +45,13 @@ class Rejecting(Screen):
 
 
 def decided(
-    values, *limits, half=0.0, is_safe=None, is_time=True, largest=False, floors=0.0, screen=None
+    values, *limits, half=0.0, is_safe=None, is_time=True, largest=False, minimums=0.0, screen=None
 ):
     metric = estimates(values, half)
     counts = ~np.isnan(metric.value) & np.array(is_safe or [True] * len(values))[:, None]
-    costs = Costs.of_times(metric, floors) if is_time else Costs.of_amounts(metric, largest=largest)
+    costs = (
+        Costs.of_times(metric, minimums) if is_time else Costs.of_amounts(metric, largest=largest)
+    )
     return decide(costs, limits, np.where(counts, 0, np.inf), screen)
 
 
@@ -63,10 +67,10 @@ def test_the_mean_regret_breaks_an_exact_tie():
     assert decided([[100, 150, 200], [200, 100, 100]]).winner == 1
 
 
-def test_times_below_the_floor_of_their_condition_count_as_equal():
-    floors = np.array([50, 0])
-    assert decided([[0, 1100], [54, 1000]], floors=floors).winner == 1
-    assert decided([[0, 1100], [56, 1000]], floors=floors).winner == 0
+def test_times_below_the_minimum_of_their_condition_count_as_equal():
+    minimums = np.array([50, 0])
+    assert decided([[0, 1100], [54, 1000]], minimums=minimums).winner == 1
+    assert decided([[0, 1100], [56, 1000]], minimums=minimums).winner == 0
 
 
 def test_a_slow_condition_does_not_hide_the_regret_in_a_fast_one():
@@ -111,7 +115,7 @@ def test_the_closest_setting_fails_least_often_and_then_by_the_least():
 
 
 @pytest.mark.parametrize(
-    ("rival", "half", "is_tied", "needs_trials"),
+    ("alternative", "half", "is_tied", "needs_trials"),
     [
         (101.9, 0, True, False),
         (102.1, 0, False, False),
@@ -119,12 +123,14 @@ def test_the_closest_setting_fails_least_often_and_then_by_the_least():
         (110, 7, False, False),
     ],
 )
-def test_a_rival_is_tied_within_the_band_or_within_the_noise(rival, half, is_tied, needs_trials):
-    decision = decided([[100], [rival]], half=half)
+def test_an_alternative_is_tied_within_the_band_or_within_the_noise(
+    alternative, half, is_tied, needs_trials
+):
+    decision = decided([[100], [alternative]], half=half)
     assert (list(decision.tied) == [1], decision.tie_narrowing > 1) == (is_tied, needs_trials)
 
 
-def test_the_bound_on_the_gain_of_a_rival():
+def test_the_bound_on_the_gain_of_an_alternative():
     margin = 1.6448536 * math.hypot(10 / 100, 10 / 110) / 1.959964
     decision = decided([[100], [110]], half=10)
     assert decision.possible_gain == pytest.approx(margin - math.log(1.1))
@@ -133,17 +139,17 @@ def test_the_bound_on_the_gain_of_a_rival():
 
 @pytest.mark.parametrize(("sign", "side"), [("<=", 1), (">=", -1)])
 def test_an_interval_that_crosses_a_limit_is_a_close_call(sign, side):
-    figures = [[1 + side * distance] for distance in (0.3, 0.05, -0.1, -0.15, -0.5)]
+    values = [[1 + side * distance] for distance in (0.3, 0.05, -0.1, -0.15, -0.5)]
     times = [[100], [200], [300], [400], [500]]
-    decision = decided(times, limit(figures, sign, half=0.2))
+    decision = decided(times, limit(values, sign, half=0.2))
     assert (decision.winner, decision.safe) == (2, 4)
     assert decision.lucky == (2, 0, 0, pytest.approx(2))
     assert decision.unlucky == (1, 0, 0, pytest.approx(4))
-    sure = decided(times, limit(figures, sign, half=0.04))
+    sure = decided(times, limit(values, sign, half=0.04))
     assert (sure.winner, sure.safe, sure.lucky, sure.unlucky) == (2, 2, None, None)
 
 
-def test_a_slower_setting_that_just_misses_a_limit_is_no_doubt():
+def test_a_slower_configuration_that_just_misses_a_constraint_needs_no_caveat():
     assert decided([[100], [200]], limit([[0], [1.05]], half=0.2)).unlucky is None
 
 

@@ -1,4 +1,4 @@
-"""A resumed point never mixes the trials of two rules."""
+"""A resumed point never mixes trials from before and after a correction."""
 
 import pytest
 

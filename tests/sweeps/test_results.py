@@ -86,7 +86,7 @@ def test_each_point_has_its_own_rates_and_limits(swept, point):
 
 
 def test_shares_over_a_deadline_are_the_same_from_rows_and_from_histograms(swept, monkeypatch):
-    monkeypatch.setattr("raftfast.sweeps.storage.point_table._FEW", 0)
+    monkeypatch.setattr("raftfast.sweeps.storage.point_table._SHORTCUT_POINTS_MIN", 0)
     names = [f"election_ms.over_390ms{end}" for end in ("", ".low", ".high")]
     never, always, *cut, _ = ([*row.values()] for row in swept.rows(names))
     # Wilson's interval for 0 of n ends at z² / (n + z²).

@@ -118,7 +118,7 @@ def test_results_that_cannot_be_saved_at_the_end_are_reported(tmp_path, small, m
             other[0].execute("BEGIN IMMEDIATE")
 
     with pytest.raises(
-        RunError, match=r"is locked by another program, and \d+ finished points could"
+        RunError, match=r"is locked by another program, and \d+ finished points? could"
     ):
         small(path, lock)
     other[0].close()

@@ -228,8 +228,8 @@ def test_a_builtin_scenario_depends_on_the_point() -> None:
     spec.validate()
     for point in spec.points():
         keys = {key: value for key, value in point.values.items() if key != "under"}
-        plain = Scenario.from_dict({"stop": {"on": "followed"}}).replace(**keys)
-        assert spec.scenario(point.index) == plain.under(
+        without_fault = Scenario.from_dict({"stop": {"on": "followed"}}).replace(**keys)
+        assert spec.scenario(point.index) == without_fault.under(
             point.values["under"], ["stop.on=followed", "time_unit=own"]
         )
     persist_ms = [spec.scenario(i).node.persist_ms for i in (0, 1)]

@@ -106,8 +106,8 @@ def test_default_seed_and_trials_are_those_of_the_base_file(tmp_path: Path) -> N
     stored = Spec.from_resolved(spec.to_dict())
     assert (stored.seed, stored.trials) == (4, 30)
     assert Spec.from_dict({**tables, "seed": 4}, folder=tmp_path).differences(spec) == []
-    own = Spec.from_dict({**tables, "seed": 1}, folder=tmp_path, overrides=["trials=7"])
-    assert (own.seed, own.trials, own.name) == (1, 7, "")
+    overridden = Spec.from_dict({**tables, "seed": 1}, folder=tmp_path, overrides=["trials=7"])
+    assert (overridden.seed, overridden.trials, overridden.name) == (1, 7, "")
     file(tmp_path, "seed = -1", "run.toml")
     with pytest.raises(InputError, match=r"run\.toml: seed: value -1: must be a whole number"):
         Spec.from_dict(tables, folder=tmp_path)

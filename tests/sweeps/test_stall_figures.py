@@ -35,7 +35,7 @@ STALLS = ["--stalls", "1/week", "--stall-ms", "{lognormal=[0.2s,0.5]}"]
 
 
 @pytest.mark.slow
-def test_the_figures_can_be_filtered_ranked_exported_and_merged(tmp_path, monkeypatch):
+def test_the_stall_metrics_can_be_filtered_ranked_exported_and_merged(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for k in (1, 2):
         done = command(*SWEEP, *STALLS, "--shard", f"{k}/2", "-o", f"{k}.db")
@@ -68,7 +68,7 @@ def test_a_resumed_sweep_keeps_its_stalls(tmp_path):
     with raftfast.SweepResult.open(path) as points:
         assert (points["failover_ms"] > 100).tolist() == [True] * 3
     assert (
-        "has figures for other stalls"
+        "has results for different stalls"
         in command(*SWEEP, *STALLS, "--crashes", "2/month", "-o", path).stderr
     )
     with closing(sqlite3.connect(path)) as db, db:
@@ -78,7 +78,7 @@ def test_a_resumed_sweep_keeps_its_stalls(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_point_that_cannot_keep_a_leader_has_no_figures():
+def test_a_point_that_cannot_keep_a_leader_has_no_stall_metrics():
     tables = {"trials": 5, "sweep": {"timeouts.heartbeat_ms": [50, 200]}}
     with pytest.warns(raftfast.Notice, match="point 1: .*heartbeat_ms"):
         points = raftfast.sweep(tables, stalls=(0.1, 100), jobs=1)
@@ -86,11 +86,11 @@ def test_a_point_that_cannot_keep_a_leader_has_no_figures():
         assert [row["failover_ms"] is None for row in points.rows()] == [False, True]
 
 
-def test_each_figure_has_its_own_columns_and_the_given_crashes(monkeypatch):
-    figures = {"failover_ms": 10, "failover_tail_ms": 20, "failover_p99_ms": 30}
+def test_each_metric_has_its_own_columns_and_the_given_crashes(monkeypatch):
+    metrics = {"failover_ms": 10, "failover_tail_ms": 20, "failover_p99_ms": 30}
 
     def long_trials(scenario, stalls, crashes):
-        values = {**figures, "needless_per_month": crashes}
+        values = {**metrics, "needless_per_month": crashes}
         found = SimpleNamespace(**values, interval=lambda x: (values[x] - 1, values[x] + 2))
         return SimpleNamespace(expectation=lambda: found)
 
@@ -98,14 +98,14 @@ def test_each_figure_has_its_own_columns_and_the_given_crashes(monkeypatch):
     tables, reports = {"trials": 2, "sweep": {"cluster.nodes": [3, 5]}}, []
     options = {"stalls": (0.1, 100), "crashes_per_month": 7, "progress": reports.append}
     with raftfast.sweep(tables, jobs=1, executor="threads", **options) as points:
-        for name, x in {**figures, "needless_per_month": 7}.items():
+        for name, x in {**metrics, "needless_per_month": 7}.items():
             assert [points[name + end][1] for end in ("", ".low", ".high")] == [x, x - 1, x + 2]
     assert [x.stalled for x in reports if x.stalled] == [(0, 2), (1, 2), (2, 2)]
 
 
 @pytest.fixture
 def simulated(monkeypatch):
-    """The scenarios whose stalls are simulated. Each figure is the number of its simulation."""
+    """The scenarios whose stalls are simulated. Each value is the number of its simulation."""
     scenarios = []
 
     def long_trials(scenario, stalls, crashes):
@@ -124,7 +124,7 @@ def stalled(tables, path=None, stalls=(1, 100), **options):
 
 
 @pytest.mark.parametrize("shares_numbers", [True, False])
-def test_all_faults_share_the_figures_of_a_cluster_without_a_fault(simulated, shares_numbers):
+def test_all_faults_share_the_stall_metrics_of_a_cluster_without_a_fault(simulated, shares_numbers):
     tables = {"common_random_numbers": shares_numbers, "sweep": {"cluster.nodes": [3, 5]}}
     assert stalled(tables) == [1, 2]
     tables["sweep"]["under"] = builtin.names()
@@ -157,10 +157,10 @@ def test_own_stalls_may_come_from_the_fault(simulated):
 
 
 def as_of_an_earlier_release(path, needless):
-    """Replace the figures as a release would that knows nothing of the corrected figures."""
+    """Replace the stall metrics as a release from before the correction would."""
     with raftfast.SweepResult.open(path) as points:
         meta = points._store.meta
-        rows = {f"figures of point {point}": needless[point] for point in meta.figures()}
+        rows = {f"figures of point {point}": needless[point] for point in meta.stall_metrics()}
     with closing(sqlite3.connect(path)) as db, db:
         for key, value in rows.items():
             text = json.dumps([value] * 3 * len(FIGURES))
@@ -172,7 +172,7 @@ FAULTS = {"sweep": {"timeouts.scale": [1, 2], "under": ["flaky-link", "leader-cr
 
 
 @pytest.mark.slow
-def test_earlier_figures_stay_until_a_sweep_computes_any(simulated, tmp_path):
+def test_earlier_stall_metrics_stay_until_a_sweep_computes_any(simulated, tmp_path):
     whole, half = tmp_path / "whole.db", tmp_path / "half.db"
     stalled(FAULTS, whole)
     as_of_an_earlier_release(whole, [339, 2.7, 100, 0.5])
@@ -186,7 +186,7 @@ def test_earlier_figures_stay_until_a_sweep_computes_any(simulated, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_merge_keeps_corrected_figures_and_a_resumed_sweep_reuses_them(simulated, tmp_path):
+def test_a_merge_keeps_corrected_stall_metrics_and_a_resumed_sweep_reuses_them(simulated, tmp_path):
     old, new, merged = (tmp_path / f"{name}.db" for name in ("old", "new", "merged"))
     stalled(FAULTS, old)
     as_of_an_earlier_release(old, [339, 2.7, 100, 0.5])

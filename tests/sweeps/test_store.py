@@ -220,7 +220,7 @@ def test_a_file_is_recovered_after_its_writer_was_killed(file):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("unshare"), reason="needs a mount of one's own")
+@pytest.mark.skipif(not shutil.which("unshare"), reason="needs a private mount")
 def test_results_are_read_in_a_folder_that_cannot_be_written_to(file):
     """Also if a reader prevented the file from being closed properly."""
     with sqlite3.connect(file) as db:

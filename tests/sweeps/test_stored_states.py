@@ -115,8 +115,8 @@ def test_a_results_file_can_be_resumed_without_its_sweep_file(tmp_path):
     *states, whole = stored_states(SHORT, tmp_path / "state.db", options, random.Random(0))
     for state in states:
         with SweepResult.open(state) as result:
-            figures = [row["failover_ms"] for row in result.rows(["failover_ms"])]
-            assert result.status()["left"] == 4 - sum(x is not None for x in figures) > 0
+            failovers = [row["failover_ms"] for row in result.rows(["failover_ms"])]
+            assert result.status()["left"] == 4 - sum(ms is not None for ms in failovers) > 0
     for form in ("table", "json"):
         top = command("top", str(states[-2]), "--by", "failover_ms", "--format", form)
         assert "missing for 2 points" in top.stderr
@@ -131,11 +131,11 @@ def test_interrupted_stalls_say_how_to_resume(tmp_path):
         if progress.stalled == (1, 4):
             raise KeyboardInterrupt
 
-    with pytest.raises(KeyboardInterrupt, match=r"figures of 1 of 4 points .* to resume"):
+    with pytest.raises(KeyboardInterrupt, match=r"metrics of 1 of 4 points .* to resume"):
         raftfast.sweep(SHORT, tmp_path / "a.db", progress=interrupt, **STALLS)
 
 
-def test_a_sweep_that_leaves_points_undone_fails(monkeypatch):
+def test_a_sweep_that_leaves_points_unfinished_fails(monkeypatch):
     monkeypatch.setattr(plan.Plan, "take", lambda *_: [])
-    with pytest.raises(RunError, match="4 of 4 points undone"):
+    with pytest.raises(RunError, match="4 of 4 points unfinished"):
         raftfast.sweep(SHORT, executor="threads")

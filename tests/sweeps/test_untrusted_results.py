@@ -114,7 +114,7 @@ def test_a_table_with_duplicate_page_references_is_reported_as_damaged(
     monkeypatch.setattr(results_file, "_CHECKED_TO_READ_MAX", 0)
     monkeypatch.setattr(store, "_READ_MAX", 0)
     monkeypatch.setattr(results_file, "_STEPS", 100_000)
-    monkeypatch.setattr(results_file, "_STEPS_A_BYTE", 0.5)
+    monkeypatch.setattr(results_file, "_STEPS_PER_BYTE", 0.5)
     with closing(sqlite3.connect(file)) as db, db:
         db.executemany("INSERT INTO failure VALUES (?, ?)", [(i, "x" * 99) for i in range(2000)])
         ((root,),) = db.execute("SELECT rootpage FROM sqlite_master WHERE name = 'failure'")

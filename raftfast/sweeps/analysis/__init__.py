@@ -1,1 +1,1 @@
-"""Answers questions about a sweep: which points are best, and which keys matter."""
+"""Analyses a sweep's results: the best points, the effects of keys, and a recommendation."""

@@ -28,7 +28,7 @@ from .valid_values import has_value_beyond
 ENVIRONMENT = ("network.", "node.", "scenario.", "under")
 """The prefixes of keys that describe what happens to a cluster, not how it is configured."""
 
-_MORE = (
+_EXTRA_COLUMNS = (
     "mean",
     "p99",
     "rate.split_first_term",
@@ -37,21 +37,21 @@ _MORE = (
     "needless_campaigns.mean",
     "messages.mean",
 )
-_MORE_LASTING = (
+_EXTRA_COLUMNS_FIXED_DURATION = (
     "leader_changes.mean",
     "needless_campaigns.mean",
     "rate.availability",
     "unavailable_ms.p99",
     "messages.mean",
 )
-"""The default extra columns for trials with a fixed duration. Other trials use `_MORE`.
+"""The default extra columns for trials with a fixed duration.
 
 A table shows as many extra columns as fit beside the ranked column.
 """
 
-_MORE_STALLING = ("failover_ms", "needless_per_month")
+_EXTRA_COLUMNS_WITH_STALLS = ("failover_ms", "needless_per_month")
 
-_COUNT = 10
+_DEFAULT_COUNT = 10
 _REGIONS_MAX = 3
 _ROWS_MAX = 10_000
 
@@ -59,7 +59,7 @@ PointRow = Mapping[str, Any]
 
 
 def bound_of(column: str) -> str:
-    """Return the name under which a row of `BestPoints` has the bound of an unknown value."""
+    """Return the key under which a `BestPoints` row stores the lower bound of an unknown value."""
     return f"{column}.at_least"
 
 
@@ -69,9 +69,9 @@ class Group:
 
     Attributes:
         values: The shared value of each key, or its bin if the key is sampled.
-        points: The points that meet the conditions, best first.
+        points: The points that meet the filters, best first.
         rows: The result rows of the points that were chosen for display.
-        rivals: The number of other points whose interval overlaps the interval of the best point.
+        alternatives: The number of other points whose interval overlaps the best point's interval.
         region: The best ranges of the keys in `BestPoints.regions`.
     """
 
@@ -93,10 +93,10 @@ class BestPoints:
     Attributes:
         by: The column that the points are sorted by.
         largest: Whether large values are best.
-        where: The conditions that the points meet.
+        where: The filters that the points meet.
         per: The keys by which the points are grouped.
         frontier: An optional second column. If it is set, a point is chosen only if no other point
-            in its group beats it when both columns are considered.
+            in its group dominates it in the two columns.
         groups: One group for each combination of values of `per`, or a single group.
         without_election: The number of points that were omitted because they had no election.
         keys: The swept keys to display.
@@ -105,10 +105,10 @@ class BestPoints:
         more: Additional columns, most important first.
         edges: The timeout keys for which a best point lies at the edge of the sweep. Each key maps
             to "smallest" or "largest".
-        has_limits: Whether a condition is about results, and not only about keys.
-        regions: The sampled settings for which each group has ranges.
-        trials_needed: The trials per point that a condition on a small share needs, if there are
-            fewer.
+        has_limits: Whether any filter applies to a result instead of a key.
+        regions: The sampled keys for which each group has ranges.
+        trials_needed: The trials per point that a filter on a small rate needs, or 0 if the sweep
+            has enough trials.
     """
 
     by: str
@@ -127,7 +127,7 @@ class BestPoints:
     regions: Sequence[str] = ()
     trials_needed: int = 0
     filtered: Sequence[str] = ()
-    """The columns that the conditions name."""
+    """The columns that the filters name."""
     worst: bool = False
     """Whether the order is reversed, so that the worst point comes first."""
     is_named: bool = False
@@ -153,7 +153,7 @@ class BestPoints:
 
     @property
     def total(self) -> int:
-        """The number of points that meet the conditions."""
+        """The number of points that meet the filters."""
         return sum(len(group.points) for group in self.groups)
 
     @property
@@ -183,11 +183,11 @@ class BestPoints:
             if not rows and self.per:
                 rows = [group.values]
             for row in rows:
-                cells = {name: row.get(name) for name in names}
-                # A bin is not a value of its key, so it has a column of its own.
-                record = {
-                    name: None if isinstance(cell, Span) else cell for name, cell in cells.items()
-                }
+                # A bin is not a value of its key, so it moves to a separate column.
+                record = dict.fromkeys(names)
+                for name in names:
+                    if not isinstance(row.get(name), Span):
+                        record[name] = row.get(name)
                 record |= {f"{key}.bin": group.values[key] for key in binned}
                 record |= self._region_cells(group.region)
                 records.append(record)
@@ -201,14 +201,14 @@ class BestPoints:
         return cells
 
     def ranges_of(self, region: Region | None) -> Mapping[str, Any]:
-        """Return the ranges of a region, or none if too few of its points meet the conditions."""
+        """Return the ranges of a region, or none if too few of its points meet the filters."""
         if region is None or (self.has_limits and not region.is_reliable):
             return {}
         return region.values
 
     @property
     def unlike(self) -> list[str]:
-        """The keys of the environment, including the size, in which the rows of `per` differ."""
+        """The environment keys, including the cluster size, that differ between the rows."""
         if not self.per:
             return []
         keys = [key for key in self.settings if key.startswith((*ENVIRONMENT, "cluster.nodes"))]
@@ -232,98 +232,115 @@ def best_points(
     `count` applies to each group. By default, it is the whole frontier, one if only `per` is set,
     and otherwise ten. `more` are further columns to display.
     """
-    by = result.sort_column(by or usual_metric(result))
-    largest = Metric.of(by).is_better_if_larger if largest is None else largest
+    by = result.sort_column(by or default_sort_column(result))
+    if largest is None:
+        largest = Metric.of(by).is_better_if_larger
     if worst:
         refuse_given("applies only to the best points", frontier=frontier)
         largest = not largest
     per = list(dict.fromkeys(swept_key(result, key, "per", DERIVED) for key in per))
-    frontier = None if frontier is None else _second_column(result, frontier, by)
-    compared = [condition.column for condition in result.conditions(where)]
-    named = (by, *filter(None, [frontier]), *compared, *map(result.column, more or ()))
-    warn_of_inapplicable_metrics(dict.fromkeys(named), result.spec.kinds)
-    is_named = bool(more)
-    if more is None and result.table.added:
-        more = [*compared, *_MORE_STALLING]
-    names = [*compared, *_usual_columns(result.main_time)] if more is None else more
+    if frontier is not None:
+        frontier = _second_column(result, frontier, by)
+    sort_columns = [by] if frontier is None else [by, frontier]
+    filters = result.conditions(where)
+    compared = [row_filter.column for row_filter in filters]
+    _warn_of_inapplicable_columns(result, [*sort_columns, *compared], more or ())
+
     swept = list(dict.fromkeys([*per, *result.keys_swept]))
     ranges = dict.fromkeys(PART_KEYS[key][0] for key in swept if key in PART_KEYS)
-    shown = ("point", by, frontier, *swept, *ranges)
-    others = [name for name in dict.fromkeys(map(result.column, names)) if name not in shown]
-    every = filter(None, (by, *result.interval_of(by), frontier, *per, *ranges, *others, *compared))
-    derived = [name for name in every if name not in result.columns]
-    on_keys = [
-        condition
-        for condition in result.conditions(where)
-        if condition.column in (*swept, *DERIVED)
-    ]
-    has_limits = len(on_keys) < len(compared)
+    shown = ("point", *sort_columns, *swept, *ranges)
+    extra = [name for name in _extra_columns(result, more, compared) if name not in shown]
+    needed = [by, *result.interval_of(by), *sort_columns, *per, *ranges, *extra, *compared]
+    derived = [name for name in needed if name not in result.columns]
+    key_filters = [row_filter for row_filter in filters if row_filter.column in (*swept, *DERIVED)]
+    has_limits = len(key_filters) < len(filters)
     timeouts = [key for key in swept if key.startswith("timeouts.") and key not in per]
-    ends = [end for name in (by, *compared) for end in result.interval_of(name)]
+    interval_columns = [end for name in (by, *compared) for end in result.interval_of(name)]
     with result.unchanging():
-        # Read all columns in one pass over the file, with those that a recommendation needs.
-        result.table.columns([by, *per, *compared, *timeouts], also=ends)
+        # Read all columns in one pass, including the columns that a recommendation needs.
+        result.table.columns([by, *per, *compared, *timeouts], also=interval_columns)
         points = ranked(result, by, largest=largest, where=where)
-        groups, places = _groups(result, points, per, on_keys)
-        wants_regions = per and not (frontier or worst)
-        regions = _sampled_settings(result, per) if wants_regions else []
+        groups, places = _groups(result, points, per, key_filters)
+        regions = []
+        if per and not (frontier or worst):
+            regions = _sampled_choices(result, per)
         if regions:
-            is_meaningless = np.any([means_nothing(result, name) for name in (by, *compared)], 0)
-            places = [rows[~is_meaningless[rows]] for rows in places]
-        if regions and has_limits:
-            _add_safest_regions(result, regions, zip(groups, places, strict=True), points)
-        elif regions:
-            _add_best_regions(result, regions, zip(groups, places, strict=True), by, largest)
+            placed = zip(groups, _meaningful_rows(result, places, [by, *compared]), strict=True)
+            if has_limits:
+                _add_safest_regions(result, regions, placed, points)
+            else:
+                _add_best_regions(result, regions, placed, by, largest)
         chosen = [group.points for group in groups]
         if frontier is not None:
             chosen = _frontiers(result, chosen, (by, largest), frontier)
         elif per and not worst:
-            _count_rivals(result, groups, by)
+            _count_alternatives(result, groups, by)
         count = count or _default_count(per, frontier)
         displayed = [point for points in chosen for point in points[:count]]
-        rows = _rows_with_bounds(result, displayed, derived, filter(None, (by, frontier, *others)))
+        rows = _rows_with_bounds(result, displayed, derived, [*sort_columns, *extra])
         left_out = len(result.without_election(by))
     for group, points in zip(groups, chosen, strict=True):
         group.rows = [rows[point] for point in points[:count]]
     keys = _displayed_keys(swept, per, by, rows.values())
-    displayed_timeouts = [key for key in keys if key in timeouts]
+    # Under a constraint, the points beyond an edge may all be slower, or may all violate it.
+    edge_keys = [] if frontier or has_limits else [key for key in keys if key in timeouts]
+    has_regions = any(group.region for group in groups)
     return BestPoints(
-        by,
-        largest,
-        where,
-        per,
-        frontier,
-        groups,
-        left_out,
-        keys,
-        [key for key in ranges if key not in swept],
-        result.interval_of(by),
-        others,
+        by=by,
+        largest=largest,
+        where=where,
+        per=per,
+        frontier=frontier,
+        groups=groups,
+        without_election=left_out,
+        keys=keys,
+        ranges=[key for key in ranges if key not in swept],
+        ends=result.interval_of(by),
+        more=extra,
+        edges=_edges(result, groups, edge_keys),
         has_limits=has_limits,
-        is_named=is_named,
+        regions=regions if has_regions else (),
         trials_needed=_trials_needed(result, where),
         filtered=compared,
         worst=worst,
-        regions=regions if any(group.region for group in groups) else (),
-        # Under a limit, the points beyond an edge may all be slower, or may all miss the limit.
-        edges={} if frontier or has_limits else _edges(result, groups, displayed_timeouts),
+        is_named=bool(more),
     )
 
 
-def usual_metric(result: SweepColumns) -> str:
+def _warn_of_inapplicable_columns(
+    result: SweepColumns, used: Sequence[str], requested: Sequence[str]
+) -> None:
+    columns = [*used, *(result.column(name) for name in requested)]
+    warn_of_inapplicable_metrics(dict.fromkeys(columns), result.spec.kinds)
+
+
+def default_sort_column(result: SweepColumns) -> str:
     statistic = "mean" if result.main_time == "unavailable_ms" else "p99"
     return f"{result.main_time}.{statistic}"
 
 
-def _usual_columns(main_time: str) -> list[str]:
-    names = _MORE_LASTING if main_time == "unavailable_ms" else _MORE
-    return [full_metric(name, main_time) for name in names]
+def _extra_columns(
+    result: SweepColumns, requested: Sequence[str] | None, filtered: Sequence[str]
+) -> list[str]:
+    """Return the requested columns, or else the filtered columns and the default columns."""
+    if requested is not None:
+        names = requested
+    elif result.table.added:
+        names = [*filtered, *_EXTRA_COLUMNS_WITH_STALLS]
+    else:
+        names = [*filtered, *_default_columns(result.main_time)]
+    return list(dict.fromkeys(result.column(name) for name in names))
+
+
+def _default_columns(primary_metric: str) -> list[str]:
+    names = _EXTRA_COLUMNS_FIXED_DURATION if primary_metric == "unavailable_ms" else _EXTRA_COLUMNS
+    return [full_metric(name, primary_metric) for name in names]
 
 
 def _default_count(per: Sequence[str], frontier: str | None) -> int:
     if frontier:
         return _ROWS_MAX
-    return 1 if per else _COUNT
+    return 1 if per else _DEFAULT_COUNT
 
 
 def _rows_with_bounds(
@@ -336,8 +353,8 @@ def _rows_with_bounds(
     }
     for name in bounded:
         cells = [row[name] for row in rows.values()]
-        for point, least in result.table.bounds(name, list(rows), cells).items():
-            rows[point][bound_of(name)] = least
+        for point, lower_bound in result.table.bounds(name, list(rows), cells).items():
+            rows[point][bound_of(name)] = lower_bound
     return rows
 
 
@@ -354,14 +371,22 @@ def _displayed_keys(
     return keys
 
 
-def _bins_of(result: SweepColumns, keys: Sequence[str]) -> dict[str, Bins]:
+def _meaningful_rows(
+    result: SweepColumns, places: Sequence[NDArray[np.intp]], columns: Sequence[str]
+) -> list[NDArray[np.intp]]:
+    """Return each group's rows, without the points to which one of the columns does not apply."""
+    is_meaningless = np.any([means_nothing(result, name) for name in columns], 0)
+    return [rows[~is_meaningless[rows]] for rows in places]
+
+
+def _bins_by_key(result: SweepColumns, keys: Sequence[str]) -> dict[str, Bins]:
     return dict(zip(keys, map(Bins.of, result.table.columns(keys)), strict=True))
 
 
 def _add_safest_regions(
     result: SweepColumns, keys: Sequence[str], groups: _PlacedGroups, qualified: Sequence[int]
 ) -> None:
-    bins = _bins_of(result, keys)
+    bins = _bins_by_key(result, keys)
     first_key = np.array(result.table.columns(keys)[0], float)
     qualifies = np.isin(result["point"], qualified)
     for group, places in groups:
@@ -374,22 +399,25 @@ def _add_best_regions(
     if (values := result.table.numbers(by)) is None:
         return
     values = np.where(result.is_leaderless(), np.nan, values)
-    bins = _bins_of(result, keys)
+    bins = _bins_by_key(result, keys)
     for group, places in groups:
         group.region = best_bins(bins, places, values, largest)
 
 
 def _trials_needed(result: SweepColumns, where: Sequence[str]) -> int:
-    """With fewer trials, even a point without any slow trial may be above a limit on their
-    share."""
-    shares = []
-    for condition in result.conditions(where):
-        is_limit = condition.sign in ("<", "<=") and Metric.of(condition.column).is_share
-        if is_limit and 0 < condition.operand < 1:
-            shares.append(condition.operand)
-    if not shares or min(shares) <= 1e-15:
+    """Return the trials per point that the filters on rates need, or 0 if the sweep has enough.
+
+    With fewer trials, even a point without a single slow trial may have an interval that exceeds
+    the filter's bound.
+    """
+    upper_bounds = []
+    for row_filter in result.conditions(where):
+        is_upper_bound = row_filter.sign in ("<", "<=") and Metric.of(row_filter.column).is_share
+        if is_upper_bound and 0 < row_filter.operand < 1:
+            upper_bounds.append(row_filter.operand)
+    if not upper_bounds or min(upper_bounds) <= 1e-15:
         return 0
-    needed = trials_for(min(shares))
+    needed = trials_for(min(upper_bounds))
     return needed if needed > result.spec.trials else 0
 
 
@@ -433,11 +461,11 @@ def _second_column(result: SweepColumns, name: str, by: str) -> str:
 
 
 def _groups(
-    result: SweepColumns, points: list[int], per: Sequence[str], on_keys: Sequence[Condition]
+    result: SweepColumns, points: list[int], per: Sequence[str], key_filters: Sequence[Condition]
 ) -> tuple[list[Group], list[NDArray[np.intp]]]:
     """Divide ranked points into groups, sorted by the groups' values.
 
-    Also return the rows of each group's finished points that meet the conditions `on_keys`. A group
+    Also return the rows of each group's finished points that meet the `key_filters`. A group
     is empty if it has finished points but none of them is in `points`. Raises InputError if there
     are more groups than a table can show.
     """
@@ -445,9 +473,9 @@ def _groups(
         return [Group({}, points)], []
     if not result["point"].size:
         return [], []
-    meets, (_, *columns) = result.table.meet(on_keys, per)
-    most = 9 if sum(map(is_sampled, columns)) < 2 else 5
-    bins = [Bins.of(values, most) for values in columns]
+    meets, (_, *columns) = result.table.meet(key_filters, per)
+    bins_max = 9 if sum(map(is_sampled, columns)) < 2 else 5
+    bins = [Bins.of(values, bins_max) for values in columns]
     group_of = np.zeros(meets.size, dtype=np.intp)
     for key in bins:
         _, firsts, group_of = np.unique(
@@ -470,8 +498,8 @@ def _groups(
     return groups, places
 
 
-def _sampled_settings(result: SweepColumns, per: Sequence[str]) -> list[str]:
-    """Return the first few settings of a sample, beginning with a numeric timeout."""
+def _sampled_choices(result: SweepColumns, per: Sequence[str]) -> list[str]:
+    """Return a sample's first few configurable keys, beginning with a numeric timeout."""
     drawn: dict[str, bool] = {}
     for axis in result.spec.parts.axes:
         are_sampled = [is_sampled(column) for column in axis.columns]
@@ -482,7 +510,7 @@ def _sampled_settings(result: SweepColumns, per: Sequence[str]) -> list[str]:
     return keys[:_REGIONS_MAX] if keys and drawn[keys[0]] else []
 
 
-def _count_rivals(result: SweepColumns, groups: Sequence[Group], by: str) -> None:
+def _count_alternatives(result: SweepColumns, groups: Sequence[Group], by: str) -> None:
     if not result.interval_of(by):
         return
     numbers = result["point"]
@@ -493,16 +521,16 @@ def _count_rivals(result: SweepColumns, groups: Sequence[Group], by: str) -> Non
             places = numbers.searchsorted(group.points)
             best = places[0]
             is_apart = (lows[places] > highs[best]) | (highs[places] < lows[best])
-            has_figure = ~np.isnan(np.fmin(values[places], lows[places]))
-            group.rivals = int((~is_apart & has_figure)[1:].sum())
+            has_value = ~np.isnan(np.fmin(values[places], lows[places]))
+            group.rivals = int((~is_apart & has_value)[1:].sum())
 
 
 def _frontiers(
     result: SweepColumns, groups: Sequence[list[int]], first: tuple[str, bool], second: str
 ) -> list[list[int]]:
-    """Return the unbeaten points of each group, sorted by the column in `first`.
+    """Return the non-dominated points of each group, sorted by the column in `first`.
 
-    A point beats another point if it is better in one column and at least as good in the other
+    A point dominates another point if it is better in one column and at least as good in the other
     column. Points with a missing value, and points that never elect a leader, are omitted.
     """
     by, largest = first
@@ -518,12 +546,12 @@ def _frontiers(
     for points in groups:
         places = numbers.searchsorted(points)
         located = zip(xs[places].tolist(), ys[places].tolist(), points, strict=True)
-        known = [(x, y, point) for x, y, point in located if not math.isnan(x + y)]
+        candidates = [(x, y, point) for x, y, point in located if not math.isnan(x + y)]
         last = (math.inf, math.inf)
-        unbeaten = []
-        for x, y, point in sorted(known):
+        non_dominated = []
+        for x, y, point in sorted(candidates):
             if y < last[1] or (x, y) == last:
                 last = x, y
-                unbeaten.append(point)
-        frontiers.append(unbeaten)
+                non_dominated.append(point)
+        frontiers.append(non_dominated)
     return frontiers

@@ -19,7 +19,7 @@ from ..specs.axes import are_numbers, comparable, round_to_12_digits
 _DISTINCT_MAX = 20
 _LOG_RATIO = 5
 _LOG_STEPS = ((1, 1.25, 1.6, 2, 2.5, 3, 4, 5, 6, 8), (1, 1.5, 2, 3, 5, 7), (1, 2, 5), (1, 3), (1,))
-_LOOKED_AT = 400
+_EXAMINED_MAX = 400
 
 
 class Span(NamedTuple):
@@ -30,8 +30,8 @@ class Span(NamedTuple):
 
 
 def is_sampled(values: Sequence[Any]) -> bool:
-    """Return whether a key has many numbers in no order. Those of a grid's axis rise or repeat."""
-    first = values[:_LOOKED_AT]
+    """Return whether a key has many numbers in random order. Values in a grid rise or repeat."""
+    first = values[:_EXAMINED_MAX]
     if not are_numbers(first):
         return False
     steps = np.diff(list(dict.fromkeys(first)))
@@ -59,12 +59,11 @@ class Bins:
     index: NDArray[np.intp]
 
     @classmethod
-    def of(cls, values: Sequence[Any], most: int = 9) -> Bins:
-        """Return at most `most` bins for a key that `is_sampled`, and otherwise one for each
-        value."""
+    def of(cls, values: Sequence[Any], bins_max: int = 9) -> Bins:
+        """Return up to `bins_max` bins for a sampled key, and otherwise one bin for each value."""
         if is_sampled(values):
             numbers = np.array(values, dtype=np.float64)  # A [[point]] may lack the key.
-            edges = _edges(numbers[~np.isnan(numbers)], most)
+            edges = _edges(numbers[~np.isnan(numbers)], bins_max)
             spans: list[Any] = [Span(*pair) for pair in pairwise(edges)]
             index = np.searchsorted(edges[1:-1], numbers, side="right")
             index[np.isnan(numbers)] = len(spans)
@@ -78,18 +77,24 @@ class Bins:
         return cls([distinct[name] for name in in_order], index)
 
 
-def _edges(numbers: Floats, most: int) -> list[float]:
+def _edges(numbers: Floats, bins_max: int) -> list[float]:
     low, high = float(numbers.min()), float(numbers.max())
     # A bin that the sample barely touches would have few points, and an edge that nobody tried.
-    first, last = np.quantile(numbers, (0.2 / most, 1 - 0.2 / most))
-    choices = _log_edges(low, high) if is_logarithmic(numbers) else _linear_edges(low, high, most)
+    first, last = np.quantile(numbers, (0.2 / bins_max, 1 - 0.2 / bins_max))
+    choices = (
+        _log_edges(low, high) if is_logarithmic(numbers) else _linear_edges(low, high, bins_max)
+    )
     # Take the finest choice with few enough bins, or else the coarsest choice.
     for edges in choices:
         chosen = [round_to_12_digits(edge) for edge in edges if first < edge < last]
-        if len(chosen) < most:
+        if len(chosen) < bins_max:
             break
-    ends = [low, *chosen, high]
-    return [_near(low, ends[1] - low), *chosen, _near(high, high - ends[-2])]
+    all_edges = [low, *chosen, high]
+    return [
+        _roundest_near(low, all_edges[1] - low),
+        *chosen,
+        _roundest_near(high, high - all_edges[-2]),
+    ]
 
 
 def _log_edges(low: float, high: float) -> list[list[float]]:
@@ -101,9 +106,9 @@ def _log_edges(low: float, high: float) -> list[list[float]]:
     return choices
 
 
-def _linear_edges(low: float, high: float, most: int) -> list[list[float]]:
+def _linear_edges(low: float, high: float, bins_max: int) -> list[list[float]]:
     """Return several choices of round edges at equal distances, the finest first."""
-    unit = 10.0 ** math.floor(math.log10((high - low) / most))
+    unit = 10.0 ** math.floor(math.log10((high - low) / bins_max))
     choices = []
     for factor in (1, 2, 2.5, 5, 10):
         width = unit * factor
@@ -111,7 +116,7 @@ def _linear_edges(low: float, high: float, most: int) -> list[list[float]]:
     return choices
 
 
-def _near(value: float, width: float) -> float:
+def _roundest_near(value: float, width: float) -> float:
     """Return the roundest number within a tenth of `width`."""
     rounded = (0.0, *(float(f"{value:.{digits}g}") for digits in range(1, 18)))
     return next(number for number in rounded if abs(number - value) <= width / 10)

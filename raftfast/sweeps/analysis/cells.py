@@ -22,7 +22,7 @@ from .settings import ABSENT
 NEEDLESS = "needless_per_month"
 CENSORED = "rate.censored"
 CENSORED_MAX = 0.01
-"""Up to this fraction of a point's trials may reach the time limit, and count with that limit."""
+"""The largest fraction of censored trials that a point may have. They count at the time limit."""
 
 
 class State(IntEnum):
@@ -41,7 +41,8 @@ def is_from_stalls(column: str) -> bool:
 
 
 def is_time(column: str) -> bool:
-    return Metric.of(column).is_time or (is_from_stalls(column) and "_ms" in column)
+    metric = Metric.of(column)
+    return metric.is_time or (metric.column in FIGURES and metric.column != NEEDLESS)
 
 
 def wanted_points(result: SweepColumns, filters: Sequence[Condition]) -> Bools:
@@ -54,9 +55,9 @@ def wanted_points(result: SweepColumns, filters: Sequence[Condition]) -> Bools:
     unfinished = np.flatnonzero(is_wanted).tolist()
     is_wanted[finished] = result.table.meet(filters)[0]
     values = {"point": unfinished, **result.spec.swept_values(unfinished, lambda value: value)}
-    for rule in filters:
+    for key_filter in filters:
         # Other columns, such as the parts of a range, are known only for finished points.
-        holds = rule.holds(values.get(rule.column, [None] * len(unfinished)))
+        holds = key_filter.holds(values.get(key_filter.column, [None] * len(unfinished)))
         is_wanted[unfinished] &= np.array(holds, dtype=bool)
     return is_wanted
 
@@ -98,8 +99,10 @@ class Cells:
         return is_rarely_censored & (self.censored < 1) & is_unknown
 
     def estimates(self, name: str) -> Estimates:
-        ends = self._result.interval_of(name) or (name, name)
-        value, low, high = (self.of(self._result[column], np.nan) for column in (name, *ends))
+        interval_columns = self._result.interval_of(name) or (name, name)
+        value, low, high = (
+            self.of(self._result[column], np.nan) for column in (name, *interval_columns)
+        )
         is_bound = self.is_bound(name)
         if is_bound.any():
             value[is_bound] = self._bounds(name, is_bound)
@@ -110,19 +113,23 @@ class Cells:
 
     def _bounds(self, name: str, is_bound: Bools) -> Floats:
         metric = Metric.of(name)
-        if metric.statistic == "mean":  # This bound is stored, whereas others need the histograms.
+        if (
+            metric.statistic == "mean"
+        ):  # This bound is stored, whereas other bounds need the histograms.
             means: Floats = self.of(self._result[f"{metric.column}.restricted_mean"], np.nan)
             return means[is_bound]
         points = self._points[is_bound].tolist()
         bounds = self._result.table.bounds(name, points, [None] * len(points))
         return np.array([bounds.get(point, np.nan) for point in points])
 
-    def limit(self, rule: Condition) -> Limit:
-        estimates = self.estimates(rule.column)
-        is_met = self.of(self._result.table.meet([rule])[0], False)
-        is_bound = self.is_bound(rule.column) & ~np.isnan(estimates.value)
-        is_met[is_bound] |= np.array(rule.holds(estimates.value[is_bound].tolist()), dtype=bool)
-        return Limit(rule, estimates, is_met)
+    def limit(self, constraint: Condition) -> Limit:
+        estimates = self.estimates(constraint.column)
+        is_met = self.of(self._result.table.meet([constraint])[0], False)
+        is_bound = self.is_bound(constraint.column) & ~np.isnan(estimates.value)
+        is_met[is_bound] |= np.array(
+            constraint.holds(estimates.value[is_bound].tolist()), dtype=bool
+        )
+        return Limit(constraint, estimates, is_met)
 
     def states(self, name: str) -> Ints:
         result = self._result
@@ -147,10 +154,10 @@ class Cells:
         return states
 
 
-def of_mildest_fault(result: SweepColumns, points: Ints, conditions: Sequence[str]) -> Cells:
-    """Let the fault with the fewest needless elections stand for a cluster without any fault.
+def mildest_fault_cells(result: SweepColumns, points: Ints, conditions: Sequence[str]) -> Cells:
+    """Use the fault with the fewest needless elections as a proxy for a fault-free cluster.
 
-    Releases before 0.9.0 kept the keys of a fault, so that a flaky link stayed broken for years.
+    Releases before 0.9.0 kept the fault's keys, so a flaky link stayed broken for years.
     """
     rates = Cells(result, points).of(result[NEEDLESS], np.nan)
     others = [key for key in conditions if key != "under"]
@@ -160,7 +167,7 @@ def of_mildest_fault(result: SweepColumns, points: Ints, conditions: Sequence[st
         groups.setdefault(repr([values[key] for key in others]), []).append(column)
     sources = points.copy()
     for columns in groups.values():
-        own = rates[:, columns]
-        mildest = np.lexsort([np.nansum(own, axis=0), np.isnan(own).sum(axis=0)])[0]
+        group_rates = rates[:, columns]
+        mildest = np.lexsort([np.nansum(group_rates, axis=0), np.isnan(group_rates).sum(axis=0)])[0]
         sources[:, columns] = points[:, [columns[mildest]]]
     return Cells(result, sources)

@@ -1,4 +1,4 @@
-"""Finds the limits that a configuration meets or misses perhaps only by chance."""
+"""Finds the constraints that a configuration may meet or miss only by chance."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from .limits import Limit
 
 
 class CloseCall(NamedTuple):
-    """A setting whose interval crosses a limit.
+    """A configuration whose interval crosses the bound of a constraint.
 
     Attributes:
-        limit: The position of the limit among all limits.
-        narrowing: The factor by which the interval must shrink to clear the limit, or inf.
+        limit: The index of the constraint.
+        narrowing: The factor by which the interval must shrink to clear the bound, or inf.
     """
 
     setting: int
@@ -25,27 +25,31 @@ class CloseCall(NamedTuple):
     narrowing: float
 
 
-def narrow_pass(setting: int, limits: Sequence[Limit]) -> CloseCall | None:
-    """Return the limit that a qualifying configuration is least sure to meet, if there is any."""
-    return _hardest(setting, limits, [~limit.is_surely_met[setting] for limit in limits])
+def narrow_pass(configuration: int, limits: Sequence[Limit]) -> CloseCall | None:
+    """Return the constraint that a qualifying configuration is least certain to meet, if any."""
+    return _hardest_call(
+        configuration, limits, [~limit.is_surely_met[configuration] for limit in limits]
+    )
 
 
-def narrow_miss(setting: int, limits: Sequence[Limit]) -> CloseCall | None:
-    """Return the hardest to settle of the limits that a configuration misses."""
-    return _hardest(setting, limits, [~limit.is_met[setting] for limit in limits])
+def narrow_miss(configuration: int, limits: Sequence[Limit]) -> CloseCall | None:
+    """Return the missed constraint that needs the most trials to settle, if any."""
+    return _hardest_call(configuration, limits, [~limit.is_met[configuration] for limit in limits])
 
 
-def _hardest(setting: int, limits: Sequence[Limit], crossed: Sequence[Bools]) -> CloseCall | None:
-    """Return the hardest of a setting's close calls. `crossed` marks them for each limit."""
+def _hardest_call(
+    configuration: int, limits: Sequence[Limit], crossed: Sequence[Bools]
+) -> CloseCall | None:
+    """Return the close call that is hardest to settle. `crossed` has a mask per constraint."""
     calls = []
     for place, (limit, is_crossed) in enumerate(zip(limits, crossed, strict=True)):
         if not is_crossed.any():
             continue
-        value, low, high = (figures[setting] for figures in limit.estimates)
+        value, low, high = (numbers[configuration] for numbers in limit.estimates)
         bound = limit.bound
         reach = np.where(value <= bound, high - value, value - low)
         with np.errstate(divide="ignore", invalid="ignore"):
             narrowing = np.nan_to_num(reach / np.abs(bound - value), nan=np.inf, posinf=np.inf)
         condition = int(np.where(is_crossed, narrowing, -1).argmax())
-        calls.append(CloseCall(setting, place, condition, float(narrowing[condition])))
+        calls.append(CloseCall(configuration, place, condition, float(narrowing[condition])))
     return max(calls, key=lambda call: call.narrowing, default=None)

@@ -29,10 +29,10 @@ from .pairing import Pairing
 _INTERACTING_MAX = 12
 """The maximum number of axes to search for interactions. Axes with larger effects come first."""
 
-_GOOD_SHARE = 0.1
+_GOOD_FRACTION = 0.1
 """The top fraction of a sweep's points that count as good points."""
 
-_POINTS_FOR_KEY = 20
+_POINTS_PER_KEY_MIN = 20
 """The minimum number of points per key for estimating effects among a sample's best points."""
 
 ONE_VALUE = "has one value only"
@@ -73,7 +73,8 @@ class Effect:
         problem: The reason why `difference` is None.
         relative: The effect as a ratio, if the column is a time.
         negligible: Whether the effect is clearly small, both overall and among the best points.
-        best_varies: Whether another value beats the best value for some values of the other keys.
+        best_varies: Whether another value is better than the best value for some values of the
+            other keys.
     """
 
     best: Values
@@ -141,17 +142,17 @@ class EffectGrid:
         """Yield the effect of each key. Keys that cannot be separated share one effect."""
         for i, (axis, levels) in enumerate(zip(self.axes, self.levels, strict=True)):
             if levels is None:
-                yield unknown_effect(axis.keys, self._reason(i))
+                yield unknown_effect(axis.keys, self._gap_reason(i))
             elif not _varies(levels):
                 yield unknown_effect(axis.keys, ONE_VALUE)
             elif axis.keys in self.scattered:
                 yield from self.scattered[axis.keys].effects()
             else:
                 effect = _effect(levels, [axis.values(k) for k in range(len(axis))])
-                yield replace(effect, best_varies=self._is_beaten(i, levels.spread()[0]))
+                yield replace(effect, best_varies=self._is_outperformed(i, levels.spread()[0]))
 
-    def _is_beaten(self, i: int, best: int) -> bool:
-        """Return whether a value of axis `i` is worse than another anywhere, beyond the noise."""
+    def _is_outperformed(self, i: int, best: int) -> bool:
+        """Return whether another value of axis `i` is significantly better than `best` anywhere."""
         values = self.values.take([best], axis=i)
         errors = self.errors.take([best], axis=i)
         noise = np.hypot(self.errors, errors)
@@ -161,10 +162,12 @@ class EffectGrid:
     @cached_property
     def is_good(self) -> NDArray[np.bool_]:
         """A mask that marks the best points of the grid."""
-        known = np.sort(self.values[np.isfinite(self.values)])
-        return np.asarray(self.values <= known[int(_GOOD_SHARE * (known.size - 1))])
+        finite_values = np.sort(self.values[np.isfinite(self.values)])
+        return np.asarray(
+            self.values <= finite_values[int(_GOOD_FRACTION * (finite_values.size - 1))]
+        )
 
-    def _axis_of(self, effect: Effect) -> int:
+    def _axis_index(self, effect: Effect) -> int:
         return next(i for i, axis in enumerate(self.axes) if effect.keys[0] in axis.keys)
 
     def among_good(self, effect: Effect) -> float:
@@ -172,7 +175,7 @@ class EffectGrid:
 
         Return inf if that effect is unknown.
         """
-        i = self._axis_of(effect)
+        i = self._axis_index(effect)
         lines = self.is_good.any(axis=i, keepdims=True)
         levels = levels_in_grid(np.where(lines, self.values, np.nan), self.errors, i)
         if levels is None or not _varies(levels):
@@ -187,7 +190,7 @@ class EffectGrid:
         A key may matter only because it decides which values of other keys are allowed. The result
         is 0 for sampled keys, whose values each occur in one point.
         """
-        i = self._axis_of(effect)
+        i = self._axis_index(effect)
         if self.axes[i].keys in self.scattered:
             return 0.0
         by_value = np.moveaxis(self.values, i, 0).reshape(len(self.axes[i]), -1)
@@ -200,27 +203,27 @@ class EffectGrid:
         Only effects that are significantly above the mean effect count. Return None if there is no
         such effect.
         """
-        i = self._axis_of(effect)
+        i = self._axis_index(effect)
         axis = self.axes[i]
         levels = self.levels[i]
         if axis.keys in self.scattered or levels is None:
             return None
-        ends = levels.spread()[:2]
-        values = self.values.take(ends, axis=i).swapaxes(0, i)
-        errors = self.errors.take(ends, axis=i).swapaxes(0, i)
+        extremes = levels.spread()[:2]
+        values = self.values.take(extremes, axis=i).swapaxes(0, i)
+        errors = self.errors.take(extremes, axis=i).swapaxes(0, i)
         changes = np.ravel(values[1] - values[0])
         noise = np.ravel(np.hypot(*errors))
         is_above = changes - z_of(ALPHA / changes.size) * noise > (effect.difference or 0.0)
         return float(changes[is_above].max()) if is_above.any() else None
 
-    def _reason(self, i: int) -> str:
+    def _gap_reason(self, i: int) -> str:
         """Explain why gaps in the grid make it impossible to estimate the effect of axis `i`."""
         if len(self.axes[i]) > VALUES_MAX:
             return f"has more than {VALUES_MAX:,} values, too many for a grid with gaps"
-        there = np.isfinite(self.values)
+        is_known = np.isfinite(self.values)
         for k, other in enumerate(self.axes):
             rest = tuple(set(range(len(self.axes))) - {i, k})
-            table = np.asarray(there.any(axis=rest))
+            table = np.asarray(is_known.any(axis=rest))
             if k != i and not are_linked(table if i < k else table.T):
                 return f"changes only together with {' and '.join(other.keys)}"
         return "changes only together with other keys"
@@ -246,16 +249,16 @@ class EffectGrid:
             levels = levels_in_grid(values[1] - values[0], np.hypot(*errors), dimension)
             if levels is None or not _varies(levels):
                 continue
-            least, most, _, ends = levels.spread(len(pairs))
+            smallest, largest, _, interval = levels.spread(len(pairs))
             axis, other = self.axes[i], self.axes[k]
             interaction = Interaction(
                 axis.values(best),
                 axis.values(worst),
-                other.values(least),
-                float(levels.means[least]),
-                other.values(most),
-                float(levels.means[most]),
-                ends,
+                other.values(smallest),
+                float(levels.means[smallest]),
+                other.values(largest),
+                float(levels.means[largest]),
+                interval,
             )
             interactions.append(interaction)
         certain = [interaction for interaction in interactions if interaction.ci95[0]]
@@ -272,22 +275,24 @@ class _Scattered:
 
     def __init__(self, axis: Axis, levels: Levels) -> None:
         self.axis = axis.keys
-        known = np.flatnonzero(np.isfinite(levels.means)).tolist()
-        self.means = levels.means[known]
-        self.noise = levels.noise[known]
+        finite_rows = np.flatnonzero(np.isfinite(levels.means)).tolist()
+        self.means = levels.means[finite_rows]
+        self.noise = levels.noise[finite_rows]
         self.settings: list[tuple[Floats, Floats]] = []
         self.values: list[list[Values]] = []
         for key, column in zip(axis.keys, axis.columns, strict=True):
-            own = [column[i] for i in known]
-            if are_numbers(own):
-                numbers = np.array(own, dtype=np.float64)
+            key_values = [column[i] for i in finite_rows]
+            if are_numbers(key_values):
+                numbers = np.array(key_values, dtype=np.float64)
                 knots = knots_of(numbers, len(axis.keys))
             else:
-                places = {text: i for i, text in enumerate(dict.fromkeys(map(repr, own)))}
-                numbers = np.array([places[repr(value)] for value in own], dtype=np.float64)
+                places = {text: i for i, text in enumerate(dict.fromkeys(map(repr, key_values)))}
+                numbers = np.array([places[repr(value)] for value in key_values], dtype=np.float64)
                 knots = np.arange(len(places), dtype=np.float64)
             self.settings.append((numbers, knots))
-            self.values.append([{key: own[int(np.argmax(numbers == knot))]} for knot in knots])
+            self.values.append(
+                [{key: key_values[int(np.argmax(numbers == knot))]} for knot in knots]
+            )
         self.levels = levels_of_scattered(self.means, self.noise, self.settings)
 
     def effects(self) -> Iterator[Effect]:
@@ -302,17 +307,17 @@ class _Scattered:
 
         Return inf if that effect is unknown.
         """
-        own = self.axis.index(key)
+        key_index = self.axis.index(key)
         others = np.zeros(self.means.size)
         for i, levels in enumerate(self.levels):
-            if i != own and levels is not None:
+            if i != key_index and levels is not None:
                 others += np.interp(*self.settings[i], levels.means)
-        count = max(self.means.size // 4, _POINTS_FOR_KEY * len(self.axis))
+        count = max(self.means.size // 4, _POINTS_PER_KEY_MIN * len(self.axis))
         good = np.argsort(others, kind="stable")[:count]
-        settings = [
+        factors = [
             (numbers[good], knots_of(numbers[good], len(self.axis))) for numbers, _ in self.settings
         ]
-        levels = levels_of_scattered(self.means[good], self.noise[good], settings)[own]
+        levels = levels_of_scattered(self.means[good], self.noise[good], factors)[key_index]
         return math.inf if levels is None else levels.spread()[2]
 
     def interactions(self) -> Iterator[Interaction]:
@@ -320,13 +325,13 @@ class _Scattered:
 
         The model assumes that the effect of one key changes linearly with the other key.
         """
-        known = {i: levels for i, levels in enumerate(self.levels) if levels is not None}
-        spreads = {i: levels.spread() for i, levels in known.items()}
+        estimable = {i: levels for i, levels in enumerate(self.levels) if levels is not None}
+        spreads = {i: levels.spread() for i, levels in estimable.items()}
         order = sorted(spreads, key=lambda i: -spreads[i][2])[:_INTERACTING_MAX]
         pairs = list(combinations(order, 2))
         z = z_of(ALPHA / max(1, len(pairs)))
         mean = float(self.means.mean())
-        at_knots = {i: levels.means - mean for i, levels in known.items()}
+        at_knots = {i: levels.means - mean for i, levels in estimable.items()}
         parts = {i: np.interp(*self.settings[i], at_knots[i]) for i in order}
         for i, k in pairs:
             factor, error = product_of_scattered(self.means, self.settings, (parts[i], parts[k]))
@@ -335,17 +340,19 @@ class _Scattered:
             change = abs(factor) * effect * other
             # A difference of two effects involves four values, which doubles the noise.
             margin = z * float(np.hypot(error * effect * other, 2 * self.noise.mean()))
-            ends = (max(0.0, change - margin), change + margin)
-            least, most = (low, high) if factor > 0 else (high, low)
-            at = [effect * (1 + factor * float(at_knots[k][end])) for end in (least, most)]
+            interval = (max(0.0, change - margin), change + margin)
+            smallest, largest = (low, high) if factor > 0 else (high, low)
+            extreme_effects = [
+                effect * (1 + factor * float(at_knots[k][end])) for end in (smallest, largest)
+            ]
             yield Interaction(
                 self.values[i][best],
                 self.values[i][worst],
-                self.values[k][least],
-                at[0],
-                self.values[k][most],
-                at[1],
-                ends if np.isfinite(margin) else UNKNOWN,
+                self.values[k][smallest],
+                extreme_effects[0],
+                self.values[k][largest],
+                extreme_effects[1],
+                interval if np.isfinite(margin) else UNKNOWN,
             )
 
 
@@ -360,5 +367,5 @@ def unknown_effect(keys: Sequence[str], problem: str) -> Effect:
 
 
 def _effect(levels: Levels, values: Sequence[Values]) -> Effect:
-    best, worst, difference, ends = levels.spread()
-    return Effect(values[best], values[worst], difference, ends)
+    best, worst, difference, interval = levels.spread()
+    return Effect(values[best], values[worst], difference, interval)

@@ -20,7 +20,7 @@ from .pairing import Pairing
 from .point_scores import PointScores
 from .selection import GridColumn
 
-_LITTLE = 0.1
+_NEGLIGIBLE = 0.1
 """The fraction below which an effect counts as negligible.
 
 An effect is compared with this fraction of the best points' values, and with this fraction of the
@@ -66,13 +66,13 @@ def importance(
     effects.
 
     The arguments are the same as for `selection.ranked`. Raises InputError for an unknown or
-    non-numeric column, or for an invalid condition.
+    non-numeric column, or for an invalid filter.
     """
     column = GridColumn.read(result, by, largest=largest, where=where)
     axes = result.spec.parts.axes
     total = math.prod(map(len, axes)) if axes else 0
     limited = int(np.sum((column.point >= 0) & np.isnan(column.value)))
-    value, low, high = _up_to_limit(result, by, column)
+    value, low, high = _capped_estimates(result, by, column)
     single = int(np.sum(column.point[total:] >= 0))
     if not np.isfinite(value[:total]).any():
         return Importance(by, [], [], limited, single)
@@ -99,34 +99,39 @@ def importance(
     interactions = grid.interactions
     ratio_interactions: list[Interaction] = []
     if logs:
-        ratios = {tuple(effect.keys): effect for effect in _judged(logs, math.log1p(_LITTLE))}
-        effects = [_with_ratio(effect, ratios.get(tuple(effect.keys)), logs) for effect in effects]
+        ratios = {
+            tuple(effect.keys): effect
+            for effect in _effects_marked_negligible(logs, math.log1p(_NEGLIGIBLE))
+        }
+        effects = [_add_ratio(effect, ratios.get(tuple(effect.keys)), logs) for effect in effects]
         ratio_interactions = [_as_ratios(interaction) for interaction in logs.interactions]
     else:
         # Judge an effect on availability relative to the unavailability, 1 - value.
         scale = np.abs(1 - value if by == "rate.availability" else value)[grid.is_good].mean()
-        effects = _judged(grid, _LITTLE * float(scale), _LITTLE)
-    effects.sort(key=_size, reverse=True)
+        effects = _effects_marked_negligible(grid, _NEGLIGIBLE * float(scale), _NEGLIGIBLE)
+    effects.sort(key=_effect_size, reverse=True)
     effects += [unknown_effect(axis.keys, ONE_VALUE) for axis in axes if len(axis) == 1]
     return Importance(by, effects, interactions, limited, single, ratio_interactions)
 
 
-def _size(effect: Effect) -> tuple[float, float]:
+def _effect_size(effect: Effect) -> tuple[float, float]:
     """Return a sort key that compares effects by their ratio, and then by their difference."""
     ratio = effect.relative.ratio if effect.relative else 0
     return ratio, effect.difference or 0
 
 
-def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[Effect]:
+def _effects_marked_negligible(
+    grid: EffectGrid, tolerance: float, fraction: float | None = None
+) -> list[Effect]:
     """Return the effects of a grid, and mark the negligible ones.
 
-    A negligible effect is not part of any interaction, and is at most `limit` among the best
+    A negligible effect is not part of any interaction, and is at most `tolerance` among the best
     points and for the very best point. In addition, the upper end of its interval is at most
-    `share` times the largest effect, or at most `limit` if `share` is None.
+    `fraction` times the largest effect, or at most `tolerance` if `fraction` is None.
     """
     effects = list(grid.effects())
     largest = max((effect.difference or 0.0 for effect in effects), default=0.0)
-    end_max = limit if share is None else share * largest
+    end_max = tolerance if fraction is None else fraction * largest
     involved: set[str] = set()
     for interaction in grid.interactions:
         involved.update(interaction.best, interaction.at_most)
@@ -135,27 +140,35 @@ def _judged(grid: EffectGrid, limit: float, share: float | None = None) -> list[
         is_small = effect.ci95[1] is not None and effect.ci95[1] <= end_max
         if not is_small or not involved.isdisjoint(effect.keys):
             return False
-        return grid.among_good(effect) <= limit and grid.cost_of_ignoring(effect) <= limit
+        return grid.among_good(effect) <= tolerance and grid.cost_of_ignoring(effect) <= tolerance
 
     return [replace(effect, negligible=is_negligible(effect)) for effect in effects]
 
 
-def _with_ratio(effect: Effect, of_logs: Effect | None, logs: EffectGrid) -> Effect:
+def _add_ratio(effect: Effect, log_effect: Effect | None, logs: EffectGrid) -> Effect:
     """Return `effect` with its ratio added. The ratio comes from the effect on the logarithms."""
-    if of_logs is None or of_logs.difference is None:
+    if log_effect is None or log_effect.difference is None:
         return effect
-    ratio = math.exp(of_logs.difference)
-    most = _exp(logs.largest_effect(of_logs))
-    ends = _exp(of_logs.ci95[0]), _exp(of_logs.ci95[1])
-    relative = Ratio(of_logs.best, of_logs.worst, ratio, ends, most)
+    ratio = math.exp(log_effect.difference)
+    largest_ratio = _exp(logs.largest_effect(log_effect))
+    interval = _exp(log_effect.ci95[0]), _exp(log_effect.ci95[1])
+    relative = Ratio(log_effect.best, log_effect.worst, ratio, interval, largest_ratio)
     return replace(
-        effect, relative=relative, negligible=of_logs.negligible, best_varies=of_logs.best_varies
+        effect,
+        relative=relative,
+        negligible=log_effect.negligible,
+        best_varies=log_effect.best_varies,
     )
 
 
-def _as_ratios(of_logs: Interaction) -> Interaction:
-    ends = _exp(of_logs.ci95[0]), _exp(of_logs.ci95[1])
-    return replace(of_logs, least=math.exp(of_logs.least), most=math.exp(of_logs.most), ci95=ends)
+def _as_ratios(log_interaction: Interaction) -> Interaction:
+    interval = _exp(log_interaction.ci95[0]), _exp(log_interaction.ci95[1])
+    return replace(
+        log_interaction,
+        least=math.exp(log_interaction.least),
+        most=math.exp(log_interaction.most),
+        ci95=interval,
+    )
 
 
 def _exp(number: float | None) -> float | None:
@@ -168,7 +181,7 @@ class _Estimates(NamedTuple):
     high: Floats
 
 
-def _up_to_limit(result: SweepColumns, by: str, column: GridColumn) -> _Estimates:
+def _capped_estimates(result: SweepColumns, by: str, column: GridColumn) -> _Estimates:
     """Return the values of a column, and the lower and upper ends of their intervals.
 
     If a time statistic is unknown because trials reached the time limit, the statistic is computed

@@ -1,4 +1,4 @@
-"""The results of a sweep's configurations, and the limits that they must meet.
+"""The results of a sweep's configurations, and the constraints that they must meet.
 
 Every array has a row for each configuration and a column for each condition.
 """
@@ -24,10 +24,10 @@ class Estimates(NamedTuple):
 
 @dataclass(frozen=True)
 class Limit:
-    """A condition on results, with the figures that it applies to.
+    """A constraint on a result column, with the estimates that it applies to.
 
     Attributes:
-        is_met: Whether each point meets the limit. A censored point may do so without a value.
+        is_met: Whether each point meets the constraint. A censored point may do so without a value.
     """
 
     rule: Condition
@@ -40,18 +40,18 @@ class Limit:
 
     @property
     def bound(self) -> float:
-        """The number to compare with. Of a list of values, the smallest stands for all."""
+        """The number to compare with. For a list of values, it is the smallest."""
         return float(self.rule.operand if self.rule.is_order else min(self.rule.operand))
 
-    def worst(self, setting: int) -> int:
-        """Return the condition in which a setting has its worst value, or an unknown value."""
-        values = self.estimates.value[setting]
+    def worst(self, configuration: int) -> int:
+        """Return the condition of a configuration's worst value, or of an unknown value."""
+        values = self.estimates.value[configuration]
         costs = np.nan_to_num(values if self.is_upper else -values, nan=np.inf)
-        return int(np.lexsort([costs, ~self.is_met[setting]])[-1])
+        return int(np.lexsort([costs, ~self.is_met[configuration]])[-1])
 
     @property
     def is_surely_met(self) -> Bools:
-        """Whether the whole interval meets the limit."""
+        """Whether the whole interval meets the constraint."""
         if not self.rule.is_order:
             return self.is_met
         if self.is_upper:
@@ -60,7 +60,7 @@ class Limit:
 
     @property
     def may_be_met(self) -> Bools:
-        """Whether a part of the interval meets the limit."""
+        """Whether a part of the interval meets the constraint."""
         if not self.rule.is_order:
             return self.is_met
         if self.is_upper:
@@ -69,6 +69,6 @@ class Limit:
 
     @property
     def excess(self) -> Floats:
-        """The distance by which each point misses the limit, as a share of the limit."""
+        """The distance by which each point misses the bound, as a fraction of the bound."""
         distance = np.abs(self.estimates.value - self.bound) / (abs(self.bound) or 1)
         return np.where(self.is_met, 0, np.nan_to_num(distance, nan=np.inf))

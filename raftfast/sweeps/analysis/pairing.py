@@ -1,7 +1,8 @@
 """Narrows the interval of an effect by pairing the trials of points with the same random numbers.
 
 A *line* of the grid consists of the points that differ only in one axis. The trials of a few lines
-show how the errors are correlated. All estimates and standard errors remain the stored ones.
+show how the errors are correlated. All estimates and standard errors still come from the results
+file.
 """
 
 from __future__ import annotations
@@ -22,16 +23,16 @@ _REPLAYED_LINES = (3, 2)
 """The number of lines to replay, and the number to fall back on if that takes too many events."""
 _STORED_LINES_MAX = 32
 _STORED_TRIALS = 100_000
-"""With samples, as many lines are paired as hold this many trials for each value of the key."""
+"""With stored samples, lines are paired until they hold this many trials per value of the key."""
 _LEVELS_MAX = 6
 """If an axis has more values, only its best and its worst value are paired."""
 
 Lines = dict[int, float]
-"""The chosen lines, each with the relative number of lines that it stands for."""
+"""The chosen lines, each with the relative number of lines that it represents."""
 
 
 class Pairing:
-    """Pairs the trials of a sweep. `points` has the number of the point at each grid position."""
+    """Pairs the trials of a sweep. `points` holds the point number at each grid position."""
 
     def __init__(self, points: Ints, trials: int, scores: PointScores) -> None:
         self._points = points
@@ -48,33 +49,33 @@ class Pairing:
         has_trials = may_replay or self._scores.has_samples or axis in self._lines
         if low is None or not difference or not has_trials:
             return levels
-        known = np.flatnonzero(np.isfinite(levels.means)).tolist()
+        known_levels = np.flatnonzero(np.isfinite(levels.means)).tolist()
         points = np.moveaxis(self._points, axis, 0).reshape(levels.means.size, -1)
         errors = np.moveaxis(errors, axis, 0).reshape(points.shape)
-        is_whole = np.isfinite(errors[known]).all(axis=0)
+        is_whole = np.isfinite(errors[known_levels]).all(axis=0)
         noise = np.where(is_whole, np.hypot(errors[best], errors[worst]), 0.0)
         # In a grid with gaps, two levels are also compared by way of all other levels.
         has_gaps = levels.detours is not None
-        choices = [known] if len(known) <= _LEVELS_MAX else []
+        choices = [known_levels] if len(known_levels) <= _LEVELS_MAX else []
         if not has_gaps:
             choices.append([best, worst])
         for count in self._counts:
             lines = self._lines.get(axis) or _chosen_lines(noise, count)
             for chosen in choices:
-                shares = self._shares(chosen, lines, points, errors, may_replay)
-                if not shares:
+                fractions = self._remaining_variances(chosen, lines, points, errors, may_replay)
+                if not fractions:
                     continue
                 self._lines[axis] = lines
                 if has_gaps:
-                    shares = dict.fromkeys(shares, max(shares.values()))
-                paired = {pair: share for pair, share in shares.items() if share < 1}
+                    fractions = dict.fromkeys(fractions, max(fractions.values()))
+                paired = {pair: fraction for pair, fraction in fractions.items() if fraction < 1}
                 return replace(levels, paired=paired)
         return levels
 
-    def _shares(
+    def _remaining_variances(
         self, levels: Sequence[int], lines: Lines, points: Ints, errors: Floats, may_replay: bool
     ) -> dict[tuple[int, int], float]:
-        """Return the remaining variance for each pair of levels, or nothing without the trials."""
+        """Return the remaining variance for each pair of levels, or {} if trials are missing."""
         places = [(level, line) for level in levels for line in lines]
         scores = self._scores.of([int(points[place]) for place in places], may_replay=may_replay)
         if scores is None:
@@ -96,7 +97,7 @@ def _chosen_lines(noise: Floats, count: int) -> Lines:
     if lines.size <= count:
         return dict.fromkeys(lines.tolist(), 1.0)
     lines = lines[np.argsort(noise[lines], kind="stable")]
-    ends = noise[lines].cumsum()
-    positions = ends[-1] * (np.arange(count) + 0.5) / count
-    drawn = lines[ends.searchsorted(positions)]
+    cumulative = noise[lines].cumsum()
+    positions = cumulative[-1] * (np.arange(count) + 0.5) / count
+    drawn = lines[cumulative.searchsorted(positions)]
     return {line: times / noise[line] for line, times in Counter(drawn.tolist()).items()}

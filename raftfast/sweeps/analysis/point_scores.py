@@ -1,4 +1,4 @@
-"""Gets the single trials of a few points, from stored samples or by simulating them again."""
+"""Gets the individual trials of a few points, from stored samples or by simulating them again."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from ..specs.spec import Spec
 from ..storage.store import Store
 
 _EVENTS_MIN, _EVENTS_MAX = 5e7, 5e8
-_EVENTS_SHARE = 0.02
-"""Replays may take this share of the sweep's events, within these bounds. Unlike a time, a count
+_EVENTS_FRACTION = 0.02
+"""Replays may take this fraction of the sweep's events, within these bounds. Unlike a time, a count
 gives the same output on every machine. It includes the heartbeats that the engine skips."""
 _GROWTH = 32
 _STORED_MAX = 20 * BLOCK
@@ -43,7 +43,7 @@ class PointScores:
         return self._store.has_samples()
 
     def of(self, points: Sequence[int], *, may_replay: bool) -> list[Scores | None] | None:
-        """Return the scores of the same trials at each point, or None if they are out of reach."""
+        """Return the scores of the same trials at each point, or None if they are unavailable."""
         wholes = [whole for whole in map(self._whole, points) if whole]
         if len(wholes) < len(points) or len({whole.trials for whole in wholes}) > 1:
             return None
@@ -53,14 +53,14 @@ class PointScores:
                     self._keep(whole.point, trials)
         if missing := [whole for whole in wholes if whole.point not in self._scores]:
             in_sweep = self._spec.size * sum(whole.events for whole in wholes) / len(wholes)
-            limit = min(max(_EVENTS_SHARE * in_sweep, _EVENTS_MIN), _EVENTS_MAX)
+            events_max = min(max(_EVENTS_FRACTION * in_sweep, _EVENTS_MIN), _EVENTS_MAX)
             needed = sum(whole.events * min(1, BLOCK / whole.trials) for whole in missing)
-            if not may_replay or self._events + needed > limit:
+            if not may_replay or self._events + needed > events_max:
                 return None
             for whole in missing:
-                self._keep(whole.point, self._replayed(whole, limit))
+                self._keep(whole.point, self._replayed(whole, events_max))
         scores = [self._scores[point] for point in points]
-        sizes = {own.values.size for own in scores if own}
+        sizes = {point_scores.values.size for point_scores in scores if point_scores}
         return scores if len(sizes) == 1 else None
 
     def _keep(self, point: int, trials: Columns | None) -> None:
@@ -99,7 +99,7 @@ class PointScores:
                 values, events = interruptible(run, worker.stop)
                 trials.add(first, values)
                 self._events += events
-        except RaftfastError:  # This version may refuse a point that an earlier one ran.
+        except RaftfastError:  # This version may reject a point that an earlier version ran.
             return None
         digest = block_digest(weighted_sums(trials.cut(0, trials.trials)))
         return trials if digest == whole.blocks[:DIGEST_BYTES] else None

@@ -27,7 +27,7 @@ from .stability import Flaw, Tolerance
 
 _TRIALS_FACTOR_MAX = 100
 _TRIALS_FACTOR_UNKNOWN = 10
-_TRIALS_RESERVE = 2  # With just enough trials, a doubt would remain in half of all cases.
+_TRIALS_RESERVE = 2  # With just enough trials, a caveat would remain in half of all cases.
 
 
 class NoSettingsError(InputError):
@@ -71,14 +71,15 @@ class SweepRecommendation(Displayed):
     Attributes:
         by: The metric that the configurations are judged by.
         largest: Whether large values of the metric are best.
-        where: The filters and limits, as they were given.
+        where: The filters and constraints, as they were given.
         filters: The parts of `where` that select points.
         choices: The keys of a configuration.
         conditions: The keys of a condition.
         points: The number of each point, or -1 if the sweep has no such point.
-        states: Whether each point has a value of the metric that counts, or else why it has none.
+        states: Whether each point has a value of the metric that is usable, or else why it has
+            none.
         estimates: The values of the metric, with their intervals.
-        limits: The limits, with the values that they apply to.
+        limits: The constraints, with the values that they apply to.
         is_safe: Whether each configuration is free of safety violations.
         decision: The order of the configurations, and how chance may have decided it.
         left_out: The conditions in which no configuration has a result.
@@ -87,8 +88,8 @@ class SweepRecommendation(Displayed):
         stalls: The stalls and crashes of the sweep, or None.
         has_outdated_stalls: Whether an earlier release simulated stalls together with a fault.
         censored: The fraction of each point's trials that reached the time limit.
-        is_bound: Whether such trials make each value of the metric a lower bound.
-        floors_ms: The shortest time that the regret distinguishes in each condition, or 0.
+        is_bound: Whether censored trials make each value of the metric a lower bound.
+        floors_ms: The minimum time in each condition, or 0. Shorter times count as this minimum.
         stable: The rows that passed the stability check, or None if there was no such check.
         unstable: The first failed check of each row that failed.
         unchecked: The reason why a necessary stability check could not be made, or None.
@@ -132,7 +133,7 @@ class SweepRecommendation(Displayed):
 
     @property
     def columns(self) -> list[str]:
-        """The metric, and the columns of the limits."""
+        """The metric, and the columns of the constraints."""
         return list(dict.fromkeys([self.by, *(limit.rule.column for limit in self.limits)]))
 
     @property
@@ -172,7 +173,7 @@ class SweepRecommendation(Displayed):
         return int(values.argmin() if self.largest else values.argmax())
 
     def regret(self, row: int) -> float:
-        """Return a configuration's worst regret: a share for times, and otherwise a difference."""
+        """Return a configuration's worst regret: a fraction for times, or else a difference."""
         regret = float(self.decision.regrets[row].max())
         return math.expm1(regret) if is_time(self.by) else regret
 
@@ -188,9 +189,10 @@ class SweepRecommendation(Displayed):
         """Return a dict for each of the first `count` configurations, or for all, best first.
 
         Each has the choices, "recommended", "qualifies", "tied" and "regret". The metric, with its
-        interval, and the column of each limit follow, each in the configuration's worst condition.
-        "worst_point" is the number of the point with the worst value of the metric. Only the best
-        configurations are checked for stability, so "qualifies" may be None for slower ones.
+        interval, and the column of each constraint follow, each in the configuration's worst
+        condition. "worst_point" is the number of the point with the worst value of the metric. Only
+        the best configurations are checked for stability, so "qualifies" may be None for slower
+        ones.
         """
         tied = set(self.decision.tied)
         rows = []
@@ -202,14 +204,14 @@ class SweepRecommendation(Displayed):
             cells["qualifies"] = qualifies
             cells["tied"] = row in tied
             cells["regret"] = None if qualifies is False else self.regret(row)
-            for end, figures in zip(("", ".low", ".high"), self.estimates, strict=True):
+            for end, numbers in zip(("", ".low", ".high"), self.estimates, strict=True):
                 if not end or self.result.interval_of(self.by):
-                    cells[f"{self.by}{end}"] = _known(figures[row, worst])
+                    cells[f"{self.by}{end}"] = _nan_to_none(numbers[row, worst])
             if self.is_bound[row, worst] and self.result.interval_of(self.by):
                 cells[f"{self.by}.high"] = None
             for limit in self.limits:
                 value = limit.estimates.value[row, limit.worst(row)]
-                cells.setdefault(limit.rule.column, _known(value))
+                cells.setdefault(limit.rule.column, _nan_to_none(value))
             point = int(self.points[row, worst])
             cells["worst_point"] = None if point == ABSENT else point
             rows.append(cells)
@@ -218,18 +220,22 @@ class SweepRecommendation(Displayed):
     @cached_property
     def edges(self) -> dict[str, str]:
         """The choices in which the winner has the "smallest" or the "largest" of all values."""
-        setting = self.setting
-        if setting is None:
+        configuration = self.setting
+        if configuration is None:
             return {}
         edges = {}
         for key, values in self._tried.items():
             # One of two values is always at an edge, which says little if other choices vary.
             if len(values) < (2 if len(self.choices) == 1 else 3):
                 continue
-            own = tuple(setting[key]) if isinstance(setting[key], list) else setting[key]
-            if own == min(values) and own != 0:
+            chosen = (
+                tuple(configuration[key])
+                if isinstance(configuration[key], list)
+                else configuration[key]
+            )
+            if chosen == min(values) and chosen != 0:
                 edges[key] = "smallest"
-            elif own == max(values):
+            elif chosen == max(values):
                 edges[key] = "largest"
         return edges
 
@@ -254,23 +260,23 @@ class SweepRecommendation(Displayed):
     @property
     def ignores_needless_elections(self) -> bool:
         """Whether stability was not checked. This is deprecated; use `unchecked`."""
-        text = "SweepRecommendation.ignores_needless_elections is deprecated; use unchecked"
-        warnings.warn(text, DeprecationWarning, stacklevel=2)
+        message = "SweepRecommendation.ignores_needless_elections is deprecated; use unchecked"
+        warnings.warn(message, DeprecationWarning, stacklevel=2)
         return self.unchecked is not None
 
     @cached_property
     def unsettled(self) -> dict[str, float]:
-        """The columns behind a doubt, each with the factor by which its intervals must shrink."""
+        """The columns behind a caveat, each with the factor by which its intervals must shrink."""
         decision = self.decision
-        doubts = {self.by: decision.tie_narrowing}
+        narrowings = {self.by: decision.tie_narrowing}
         for call in filter(None, (decision.lucky, decision.unlucky)):
             column = self.limits[call.limit].rule.column
-            doubts[column] = max(call.narrowing, doubts.get(column, 0))
-        return {column: factor for column, factor in doubts.items() if factor > 1}
+            narrowings[column] = max(call.narrowing, narrowings.get(column, 0))
+        return {column: factor for column, factor in narrowings.items() if factor > 1}
 
     @cached_property
     def trials_to_settle(self) -> int | None:
-        """The trials per point that would probably settle the doubts, if trials can settle any."""
+        """The trials per point that would probably resolve the caveats, or None if none would."""
         needed = [
             _trials_for_narrowing(column, narrowing, self.trials)
             for column, narrowing in self.unsettled.items()
@@ -284,7 +290,7 @@ class SweepRecommendation(Displayed):
         return trials if trials > self.trials else None
 
 
-def _known(value: float) -> float | None:
+def _nan_to_none(value: float) -> float | None:
     return None if math.isnan(value) else float(value)
 
 

@@ -1,6 +1,6 @@
-"""Finds the ranges of sampled settings that are best within a group of points.
+"""Finds the ranges of sampled keys that are best within a group of points.
 
-The single best point of a sample says little, because it is also lucky in all its other keys.
+The single best point of a sample says little, because it may owe its result to the other keys.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from ..._util.array_types import Bools, Floats
 from .bins import Bins, Span
 
 RELIABLE = 0.9
-"""The least share of qualifying points in a range that is shown."""
+"""The minimum fraction of qualifying points in a range that is shown."""
 _NEARLY_ALL = 0.95
 _GAIN_MIN = 0.05
 _POINTS_MIN = 10
@@ -31,7 +31,7 @@ class Region(NamedTuple):
     Attributes:
         values: A `Span` or a value for each key that restricts the region.
         points: The number of points in the region.
-        outcome: The share of those points that qualify, or their median in the ranked column.
+        outcome: The fraction of those points that qualify, or their median in the ranked column.
     """
 
     values: Mapping[str, Any]
@@ -40,30 +40,30 @@ class Region(NamedTuple):
 
     @property
     def is_reliable(self) -> bool:
-        """Whether nearly all points qualify, if `outcome` is their share."""
+        """Whether nearly all points qualify, if `outcome` is the fraction that qualifies."""
         return self.outcome >= RELIABLE
 
 
 def safest(
     keys: Mapping[str, Bins], first: Floats, places: Places, qualifies: Bools
 ) -> Region | None:
-    """Return a wide range of the first key in which as many of the `places` qualify as anywhere.
+    """Return a wide range of the first key in which the largest fraction of `places` qualifies.
 
     `first` holds that key's values. Further keys are restricted only until nearly all qualify.
     """
     name, *others = keys
-    best = _widest(name, first[places], qualifies[places])
+    best = _widest_range(name, first[places], qualifies[places])
     fixed: dict[str, Any] = {}
     for key in others:
         if best is None or best.outcome >= _NEARLY_ALL:
             break
-        parts = _parts(keys[key], places)
+        parts = _rows_by_bin(keys[key], places)
         if len(parts) < 2:
             continue
         i = max(parts, key=lambda i: qualifies[parts[i]].mean())
-        found = _widest(name, first[parts[i]], qualifies[parts[i]])
-        if found and found.outcome >= best.outcome + _GAIN_MIN:
-            best = found
+        candidate = _widest_range(name, first[parts[i]], qualifies[parts[i]])
+        if candidate and candidate.outcome >= best.outcome + _GAIN_MIN:
+            best = candidate
             places = parts[i]
             fixed[key] = keys[key].values[i]
     if best is None:
@@ -71,12 +71,12 @@ def safest(
     return best._replace(values={**best.values, **fixed})
 
 
-def _widest(name: str, key: Floats, qualifies: Bools) -> Region | None:
+def _widest_range(name: str, key: Floats, qualifies: Bools) -> Region | None:
     in_order = key.argsort()[: np.isfinite(key).sum()]
     marks = qualifies[in_order]
     if marks.size < _POINTS_MIN or not marks.any():
         return None
-    # A level from wide parts keeps a lucky run of a few points from being chosen.
+    # Take the level from wide parts, so that a chance run of a few good points is not chosen.
     parts = np.array_split(marks, min(_PARTS, marks.size // _POINTS_MIN))
     level = _NEARLY_ALL * max(part.mean() for part in parts)
     # The stretch with the largest sum cannot gain by dropping an end, so its ends are good, too.
@@ -98,7 +98,7 @@ def _widest(name: str, key: Floats, qualifies: Bools) -> Region | None:
 def best_bins(
     keys: Mapping[str, Bins], places: Places, values: Floats, largest: bool
 ) -> Region | None:
-    """Choose the bin with the best median for one key after another, while all bins compare.
+    """Choose the bin with the best median for each key in turn, while all bins have enough points.
 
     If only some bins of the first key have enough points, the region has no values.
     """
@@ -106,14 +106,14 @@ def best_bins(
     costs = np.nan_to_num(sign * values, nan=np.inf)
     chosen: dict[str, Any] = {}
     for key, bins in keys.items():
-        parts = _parts(bins, places)
+        parts = _rows_by_bin(bins, places)
         if len(parts) < 2:
             break
         if any(i not in parts for i, value in enumerate(bins.values) if value is not None):
             if not chosen:
                 return Region({}, 0, math.nan)
             break
-        # The mean breaks the ties of a share whose median is 0.
+        # The mean breaks ties between rates whose median is 0.
         *_, best = min((np.median(costs[part]), costs[part].mean(), i) for i, part in parts.items())
         places = parts[best]
         chosen[key] = bins.values[best]
@@ -125,7 +125,7 @@ def best_bins(
     return Region(chosen, places.size, sign * median)
 
 
-def _parts(bins: Bins, places: Places) -> dict[int, Places]:
+def _rows_by_bin(bins: Bins, places: Places) -> dict[int, Places]:
     index = bins.index[places]
     filled = np.flatnonzero(np.bincount(index) >= _POINTS_MIN).tolist()
     return {i: places[index == i] for i in filled}

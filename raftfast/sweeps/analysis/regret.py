@@ -25,11 +25,11 @@ BAND = 0.02
 TIES_NAMED = 2
 """The number of tied configurations that a report names."""
 
-_FLOOR_MIN_MS = 1e-6
+_TIME_MIN_MS = 1e-6
 
 
 class Screen:
-    """A test that is too slow for all configurations. This base class accepts every one.
+    """A test that is too slow for all configurations. This base class accepts all of them.
 
     Attributes:
         rejected: The configurations that have failed so far. A larger value is a worse failure.
@@ -55,9 +55,9 @@ class Costs(NamedTuple):
     band: float = 0.0
 
     @classmethod
-    def of_times(cls, metric: Estimates, floors_ms: Floats | float = 0.0) -> Costs:
-        """Compare times by their ratios. A time counts as at least the floor of its condition."""
-        times_ms = np.maximum(metric.value, np.maximum(floors_ms, _FLOOR_MIN_MS))
+    def of_times(cls, metric: Estimates, minimums_ms: Floats | float = 0.0) -> Costs:
+        """Compare times by their ratios. A time counts as at least its condition's minimum."""
+        times_ms = np.maximum(metric.value, np.maximum(minimums_ms, _TIME_MIN_MS))
         return cls(np.log(times_ms), _standard_errors(metric) / times_ms, math.log1p(BAND))
 
     @classmethod
@@ -77,19 +77,21 @@ class Decision:
 
     Attributes:
         order: The configurations, best first. Those that do not qualify follow, the closest first.
-        qualifies: Whether each configuration has a result and meets every limit in every
+        qualifies: Whether each configuration has a result and meets every constraint in every
             condition, and has not been found unstable.
-        passes: Whether it has a result and meets every limit, for each condition.
+        passes: For each condition, whether the configuration has a result and meets every
+            constraint.
         regrets: The regret in each condition: the logarithm of a ratio for times, and otherwise a
             difference. It is negative if a configuration is better but does not qualify.
         leaders: The best qualifying configuration of each condition.
         tied: The other configurations that may be as good as the winner, best first.
-        possible_gain: By how much the worst regret of a tied one may be below the winner's.
+        possible_gain: How far the worst regret of a tied configuration may be below the winner's.
         tie_narrowing: The factor by which the intervals must shrink to settle the ties. It is at
             most 1 if they are settled, and inf if an interval has an open end.
-        lucky: The limit that the winner may meet only by chance.
-        safe: The best configuration whose intervals meet all limits.
-        unlucky: The best configuration that would win but misses a limit, perhaps only by chance.
+        borderline_pass: The constraint that the winner may meet only by chance.
+        best_clear_pass: The best configuration whose intervals meet all constraints.
+        borderline_fail: The best configuration that would win but misses a constraint, perhaps only
+            by chance.
     """
 
     order: Ints
@@ -119,8 +121,8 @@ def decide(
 ) -> Decision:
     """Order the configurations, and find out whether chance may have decided the winner.
 
-    `defects` is 0 for each point whose result counts, and larger the further a point is from
-    that. The `screen` tests the best `listed` configurations, and all that the decision names.
+    `defects` is 0 for each point with a usable result, and grows as the result gets less usable.
+    The `screen` tests the best `listed` configurations, and all others that the decision names.
     """
     screen = screen or Screen()
     passes = defects == 0
@@ -133,10 +135,10 @@ def decide(
     screen.first(order[is_candidate[order]], listed)
 
     unscreened = Decision(order, is_candidate, passes, regrets, leaders)
-    decision = _without_rejected(unscreened, screen)
-    decision = _with_close_calls(decision, limits, defects, costs.band, screen)
-    decision = _with_ties(decision, costs, screen)
-    return _without_rejected(decision, screen)
+    decision = _demote_rejected(unscreened, screen)
+    decision = _add_close_calls(decision, limits, defects, costs.band, screen)
+    decision = _add_ties(decision, costs, screen)
+    return _demote_rejected(decision, screen)
 
 
 def _leaders(costs: Costs, is_candidate: Bools, screen: Screen) -> Ints:
@@ -168,7 +170,7 @@ def _order(regrets: Floats, limits: Sequence[Limit], defects: Floats, passes: Bo
     return np.lexsort(most_important_first[::-1])
 
 
-def _without_rejected(decision: Decision, screen: Screen) -> Decision:
+def _demote_rejected(decision: Decision, screen: Screen) -> Decision:
     """Move the candidates that have failed the screen behind those that qualify."""
     is_candidate = np.asarray(decision.passes.all(axis=1))
     rejected = [row for row in screen.rejected if is_candidate[row]]
@@ -181,7 +183,7 @@ def _without_rejected(decision: Decision, screen: Screen) -> Decision:
     return replace(decision, order=np.concatenate(groups), qualifies=qualifies)
 
 
-def _with_close_calls(
+def _add_close_calls(
     decision: Decision, limits: Sequence[Limit], defects: Floats, band: float, screen: Screen
 ) -> Decision:
     order = decision.order
@@ -203,7 +205,7 @@ def _with_close_calls(
     return decision
 
 
-def _with_ties(decision: Decision, costs: Costs, screen: Screen) -> Decision:
+def _add_ties(decision: Decision, costs: Costs, screen: Screen) -> Decision:
     winner = decision.winner
     if winner is None:
         return decision
@@ -213,10 +215,10 @@ def _with_ties(decision: Decision, costs: Costs, screen: Screen) -> Decision:
     alternatives = decision.order[1 : decision.passes.all(axis=1).sum()]
     ties = find_ties(decision.regrets, variances, winner, alternatives, costs.band)
     screen.first(ties.rows, TIES_NAMED)
-    counts = ~np.isin(ties.rows, list(screen.rejected))
+    is_accepted = ~np.isin(ties.rows, list(screen.rejected))
     return replace(
         decision,
-        tied=ties.rows[counts].tolist(),
-        possible_gain=float(ties.possible_gains[counts].max(initial=0)),
-        tie_narrowing=float(ties.narrowings[counts].max(initial=0)),
+        tied=ties.rows[is_accepted].tolist(),
+        possible_gain=float(ties.possible_gains[is_accepted].max(initial=0)),
+        tie_narrowing=float(ties.narrowings[is_accepted].max(initial=0)),
     )

@@ -22,8 +22,8 @@ MISSING = -1
 FILTERED = -2
 """The placeholder point number for a point that was filtered out."""
 
-_KEYS_OF_MEANING = (*BASE_KEYS, "scenario.kind", "stop.", "clients.lease", "cluster.")
-"""The prefixes of the keys that decide whether a metric means something."""
+_APPLICABILITY_KEYS = (*BASE_KEYS, "scenario.kind", "stop.", "clients.lease", "cluster.")
+"""The prefixes of the keys that decide whether a metric applies to a point."""
 
 
 def ranked(
@@ -47,7 +47,7 @@ def means_nothing(result: SweepColumns, column: str) -> Bools:
     points = result["point"].astype(np.int64)
     metric = Metric.of(column)
     lacks_election = np.isin(points, list(result.without_election(column)))
-    keys = [key for key in result.keys_swept if key.startswith(_KEYS_OF_MEANING)]
+    keys = [key for key in result.keys_swept if key.startswith(_APPLICABILITY_KEYS)]
     depends_on_values = metric.winner is not None or metric.over_ms is not None
     depends_on_kind = any(inapplicability(column, kind) for kind in result.spec.kinds)
     if lacks_election.any() or not keys or not (depends_on_values or depends_on_kind):

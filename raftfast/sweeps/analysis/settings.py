@@ -1,7 +1,7 @@
-"""Arranges the points of a sweep by setting and by condition.
+"""Arranges the points of a sweep by configuration and by condition.
 
-A *setting* is a combination of the keys that a user chooses. A *condition* is a combination of the
-other keys, which describe what happens to the cluster.
+A *configuration* is a combination of the keys that a user chooses. A *condition* is a combination
+of the other keys, which describe what happens to the cluster.
 """
 
 from __future__ import annotations
@@ -26,8 +26,11 @@ _CONDITION_TABLES = (*ENVIRONMENT, "cluster.", "clients.", "stop.")
 
 
 def is_condition(key: str) -> bool:
-    """Return whether a key is a condition by default. No sweep counts the cost of more servers or
-    of another system, so those are conditions too."""
+    """Return whether a key is a condition by default.
+
+    The cluster size and the preset are conditions too, because a sweep does not measure the cost of
+    more servers or of another system.
+    """
     return key in (*BASE_KEYS, "seed") or key.startswith(_CONDITION_TABLES)
 
 
@@ -41,7 +44,7 @@ def condition_keys(spec: Spec, over: Collection[str] | None) -> list[str]:
 
 
 def has_mixed_sample(spec: Spec, over: Collection[str] | None) -> bool:
-    """Return whether choices and conditions are drawn together, so that no setting recurs."""
+    """Return whether choices and conditions are drawn together, so no configuration recurs."""
     for axis in spec.parts.axes:
         roles = {is_condition(key) if over is None else key in over for key in axis.keys}
         if len(roles) > 1 and any(map(is_sampled, axis.columns)):
@@ -53,8 +56,9 @@ class Arrangement(NamedTuple):
     """The points of a sweep in a table.
 
     Attributes:
-        points: The point, or ABSENT, with a row for each setting and a column for each condition.
-        strays: The [[point]] tables whose condition lacks some settings of the grid.
+        points: The point, or ABSENT, with a row for each configuration and a column for each
+            condition.
+        strays: The [[point]] tables whose condition lacks some configurations of the grid.
     """
 
     points: Ints
@@ -62,26 +66,26 @@ class Arrangement(NamedTuple):
 
 
 def arranged(spec: Spec, conditions: Collection[str], is_wanted: Bools) -> Arrangement:
-    """Arrange the wanted points, whether they are finished or not. The first of two equals wins."""
+    """Arrange the wanted points, finished or not. If two points are equal, keep the first."""
     grid = Grid(spec.parts.axes, spec.parts.excludes, None)
     choices = [key for key in spec.keys if key not in conditions]
     points = np.flatnonzero(is_wanted)
-    rows = _dense(_combinations(spec, grid, choices)[points])
-    columns = _dense(_combinations(spec, grid, conditions)[points])
+    rows = _renumbered(_combinations(spec, grid, choices)[points])
+    columns = _renumbered(_combinations(spec, grid, conditions)[points])
     table = np.full((rows.max(initial=-1) + 1, columns.max(initial=-1) + 1), spec.size)
     np.minimum.at(table, (rows, columns), points)
-    is_there = table < spec.size
-    table[~is_there] = ABSENT
+    is_present = table < spec.size
+    table[~is_present] = ABSENT
 
-    # One reference point, such as another preset, must not disqualify all settings of the grid.
-    is_in_grid = is_there & (table < len(grid))
-    is_complete = is_there[is_in_grid.any(axis=1)].all(axis=0)
-    counts = is_in_grid.any(axis=0) | is_complete
-    strays = sorted(table[is_there & ~counts].tolist())
-    return Arrangement(table[is_there[:, counts].any(axis=1)][:, counts], strays)
+    # One reference point, such as another preset, must not disqualify the grid's configurations.
+    is_in_grid = is_present & (table < len(grid))
+    is_complete = is_present[is_in_grid.any(axis=1)].all(axis=0)
+    is_kept = is_in_grid.any(axis=0) | is_complete
+    strays = sorted(table[is_present & ~is_kept].tolist())
+    return Arrangement(table[is_present[:, is_kept].any(axis=1)][:, is_kept], strays)
 
 
-def _dense(numbers: Ints) -> Ints:
+def _renumbered(numbers: Ints) -> Ints:
     """Renumber values from 0 without gaps, in the same order."""
     ranks: Ints = np.cumsum(np.bincount(numbers) > 0) - 1
     return ranks[numbers]
@@ -96,14 +100,14 @@ def _combinations(spec: Spec, grid: Grid, keys: Collection[str]) -> Ints:
         stride //= len(axis)
         if axis.keys[0] in keys:
             positions = grid.combinations // stride % len(axis)
-            numbers = numbers * len(axis) + _first_equals(axis)[positions]
+            numbers = numbers * len(axis) + _first_equal_positions(axis)[positions]
             axes.append(axis)
     if not spec.parts.points:
         return numbers
-    return np.append(numbers, _combinations_of_tables(spec, len(grid), axes, keys))
+    return np.append(numbers, _explicit_point_combinations(spec, len(grid), axes, keys))
 
 
-def _first_equals(axis: Axis) -> Ints:
+def _first_equal_positions(axis: Axis) -> Ints:
     """Return the first position with the same values, as a sample may draw its choices again."""
     if any(map(is_sampled, axis.columns)):
         return np.arange(len(axis))
@@ -112,7 +116,7 @@ def _first_equals(axis: Axis) -> Ints:
     return np.array([firsts.setdefault(row, position) for position, row in enumerate(rows)])
 
 
-def _combinations_of_tables(
+def _explicit_point_combinations(
     spec: Spec, first: int, axes: Sequence[Axis], keys: Collection[str]
 ) -> list[int]:
     """Return the number of each [[point]]. A combination that is not in the grid is appended."""
@@ -129,12 +133,15 @@ def _combinations_of_tables(
     for point in range(first, spec.size):
         values = spec.effective_values(point)
         rows_on_axes = [_comparable(values, axis.keys) for axis in axes]
-        found = [known.get(row) for known, row in zip(positions, rows_on_axes, strict=True)]
-        if None in found or _comparable(values, others) != usual:
+        axis_positions = [
+            position_by_row.get(row)
+            for position_by_row, row in zip(positions, rows_on_axes, strict=True)
+        ]
+        if None in axis_positions or _comparable(values, others) != usual:
             numbers.append(appended.setdefault(_comparable(values, keys), size + len(appended)))
             continue
         number = 0
-        for axis, position in zip(axes, found, strict=True):
+        for axis, position in zip(axes, axis_positions, strict=True):
             number = number * len(axis) + (position or 0)
         numbers.append(number)
     return numbers

@@ -15,7 +15,7 @@ class Ties(NamedTuple):
 
     Attributes:
         rows: The tied configurations, best first.
-        possible_gains: By how much the worst regret of each may be below the winner's.
+        possible_gains: How far the worst regret of each configuration may be below the winner's.
         narrowings: The factor by which the intervals must shrink to settle each tie.
     """
 
@@ -29,7 +29,7 @@ def find_ties(
 ) -> Ties:
     """Find the alternatives that are within the band, or that no condition proves to be worse.
 
-    The errors count as independent, which is cautious if the points share their random numbers.
+    The errors count as independent, which is conservative if the points share their random numbers.
     """
     winner_regret = regrets[winner].max()
     winner_variance = 0.0

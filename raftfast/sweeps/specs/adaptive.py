@@ -18,7 +18,7 @@ _KEYS = ("metric", "precision", "max_trials")
 
 @dataclass(frozen=True)
 class Adaptive:
-    """The rule for adding trials to a point until a metric is precise enough.
+    """The criterion for adding trials to a point until a metric is precise enough.
 
     Attributes:
         metric: "rate.NAME", or a measurement followed by .mean, .p50, .p99 or .p99.9.
@@ -36,7 +36,7 @@ class Adaptive:
 
     @classmethod
     def read(
-        cls, table: object, trials: int, source: str | None, main_time: str = "election_ms"
+        cls, table: object, trials: int, source: str | None, primary_metric: str = "election_ms"
     ) -> Adaptive:
         """Read an [adaptive] table. `trials` is the initial number of trials per point.
 
@@ -46,19 +46,19 @@ class Adaptive:
         table = at.table(table, "[adaptive]", _KEYS)
         precision = table.get("precision", _PRECISION)
         if type(precision) not in (int, float) or not 0 < precision < 1e9:
-            expected = "a number above 0, a share of the metric's value"
+            expected = "a number above 0, a fraction of the metric's value"
             raise at.part("precision").mismatch(precision, expected)
-        metric = single_metric(str(table.get("metric", _METRIC)), main_time)
-        known = metrics()
-        if metric not in known:
+        metric = single_metric(str(table.get("metric", _METRIC)), primary_metric)
+        known_metrics = metrics()
+        if metric not in known_metrics:
             expected = "COLUMN.mean, .p50, .p99, .p99.9 or rate.NAME"
-            raise at.part("metric").mismatch(metric, expected, known)
+            raise at.part("metric").mismatch(metric, expected, known_metrics)
         if "max_trials" not in table:
             problem = "is missing; must be a whole number from trials to 2^63-1"
             raise at.part("max_trials").error(problem)
         with at.part("max_trials").blamed():
-            most = checked("trials", table["max_trials"])
-        adaptive = cls(metric, float(precision), most, source)
+            max_trials = checked("trials", table["max_trials"])
+        adaptive = cls(metric, float(precision), max_trials, source)
         adaptive.check_trials(trials)
         return adaptive
 

@@ -72,8 +72,8 @@ def _loaded(axis: Axis, codes: dict[str, Any]) -> Axis:
     from ...scenarios.strategy_code import all_loaded
 
     values = [value if _is_object(value) else str(value) for value in axis.columns[0]]
-    references, its_codes = all_loaded(values)
-    codes.update(its_codes)
+    references, axis_codes = all_loaded(values)
+    codes.update(axis_codes)
     return replace(axis, columns=(references,))
 
 
@@ -82,16 +82,18 @@ def _strategies_of(axis: Axis) -> Sequence[object]:
 
 
 def _is_object(value: object) -> bool:
-    """Return whether a value is a strategy that has been passed as itself, and not as a text."""
+    """Return whether a value is a strategy object, as opposed to a string."""
     return callable(value) or is_python(value)
 
 
-def sorted_keywords(
+def spec_arguments(
     given: Any, vary: Mapping[str, Any], under: str | None, strategy: object, keys: Any
 ) -> dict[str, Any]:
-    """Convert the arguments of `sweep` to the arguments of `spec_of`."""
-    own = [given.timeouts.formula] if isinstance(given, Scenario) else formulas_in_file(given)
-    formulas = [strategy, *own, *formulas_in([given, vary, keys])]
+    """Convert the arguments of `sweep` to the arguments of `build_spec`."""
+    base_formulas = (
+        [given.timeouts.formula] if isinstance(given, Scenario) else formulas_in_file(given)
+    )
+    formulas = [strategy, *base_formulas, *formulas_in([given, vary, keys])]
     keys = plain_data(keyword_keys(keys, formulas))
     lists = {key: value for key, value in keys.items() if not is_one_value(key, value)}
     keys = {key: value for key, value in keys.items() if key not in lists}
@@ -107,7 +109,7 @@ def sorted_keywords(
     if given is None:
         given = keys.pop("file", None)
     if not vary and not lists and isinstance(given, Scenario | None):
-        Scenario.of(None, **keys)  # A mistyped argument gets its own error.
+        Scenario.of(None, **keys)  # Report a mistyped argument first.
         raise InputError("is missing; pass a scenario and vary={'nodes': [3, 5]}", key="vary")
     axes = axes_of(vary, preset, formulas) + axes_of(lists, preset, formulas)
     return {"given": given, "axes": axes, "preset": preset, "under": under, "keys": keys}

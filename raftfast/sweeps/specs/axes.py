@@ -75,7 +75,7 @@ class Axis:
         columns: The values of each key. `columns[k][j]` is the value of `keys[k]` at position j.
         source: The file or option that defined the axis, for error messages.
         recipe: The way to draw the values again, if they come from [sample].
-        name: The key as an option or an argument spelt it.
+        name: The key as it was spelt in an option or an argument.
     """
 
     keys: tuple[str, ...]
@@ -162,16 +162,16 @@ def entries(table: object, at: Origin) -> Iterator[tuple[str, Any]]:
             problem = f"{whole} and a part of it are both given; give one of the two"
             raise at.part(key).error(problem)
         if key == "preset":
-            yield key, _with_full_presets(plain(value))
+            yield key, _expand_preset_names(plain(value))
         else:
             yield key, plain(value)
 
 
-def _with_full_presets(value: Any) -> Any:
+def _expand_preset_names(value: Any) -> Any:
     if isinstance(value, list):
-        return [_with_full_presets(part) for part in value]
+        return [_expand_preset_names(part) for part in value]
     if isinstance(value, dict):
-        return {name: _with_full_presets(part) for name, part in value.items()}
+        return {name: _expand_preset_names(part) for name, part in value.items()}
     return preset.full_name(value) if isinstance(value, str) else value
 
 
@@ -236,10 +236,10 @@ def expand(key: str, written: object, at: Origin) -> list[Any]:
         raise at.mismatch(written, _FORMS)
     if not written:
         raise at.error("value []: must have at least one value")
-    return [_in_numbers(key, value) for value in written]
+    return [_without_units(key, value) for value in written]
 
 
-def _in_numbers(key: str, value: object, folder: Path | None = None) -> Any:
+def _without_units(key: str, value: object, folder: Path | None = None) -> Any:
     """Convert quantities with units to plain numbers, which is how results store them.
 
     If `folder` is given, file names are also made absolute.
@@ -256,7 +256,7 @@ def _in_numbers(key: str, value: object, folder: Path | None = None) -> Any:
     return value
 
 
-def _axis_of(key: str, written: object, at: Origin) -> Axis:
+def _single_key_axis(key: str, written: object, at: Origin) -> Axis:
     """Return the axis for one key and its list or range. Raises InputError if it is invalid."""
     return _one_axis((key,), (expand(key, written, at),), at)
 
@@ -379,7 +379,7 @@ def _steps(first: Fraction, by: Fraction, count: int) -> list[float]:
 def read_axes(sweep: object, zips: object, source: str | None) -> list[Axis]:
     """Read the axes of [sweep], followed by those of each [[zip]]. Raises InputError if invalid."""
     at = Origin("sweep", source)
-    axes = [_axis_of(key, written, at.part(key)) for key, written in entries(sweep, at)]
+    axes = [_single_key_axis(key, written, at.part(key)) for key, written in entries(sweep, at)]
     for table, at in tables_of(zips, Origin("zip", source)):
         columns = {key: expand(key, written, at.part(key)) for key, written in entries(table, at)}
         if not columns:
@@ -406,7 +406,7 @@ def parse_range(text: str) -> Axis:
     Raises InputError with the source "-P" if the value is invalid.
     """
     key, (start, stop, step), at = _range_numbers(text)
-    axis = _axis_of(key, {"start": start, "stop": stop, "step": step}, at)
+    axis = _single_key_axis(key, {"start": start, "stop": stop, "step": step}, at)
     return replace(axis, name=text.partition("=")[0].strip())
 
 
@@ -429,7 +429,7 @@ def _range_numbers(text: str) -> _RangeOption:
     match = _RANGE.fullmatch(written)
     groups = match.groups() if match else ()
     texts = [group.strip() for group in groups if group]
-    units = [_unit_of(quantity) for quantity in texts]
+    units = [_quantity_unit(quantity) for quantity in texts]
     if not texts or None in units:
         raise at.wrong(written, "must be START..STOP or START..STOP:STEP, such as 3..9:2")
     # Zero needs no unit, and times without a unit are in ms.
@@ -445,14 +445,14 @@ def _range_numbers(text: str) -> _RangeOption:
             raise at.wrong(written, "needs a step, because its ends have different units")
         texts.append(f"1{max(used, default='')}")
     parsed = [parse_value(quantity, key, RANGE) for quantity in texts]
-    numbers = [_in_numbers(key, value) if isinstance(value, str) else value for value in parsed]
+    numbers = [_without_units(key, value) if isinstance(value, str) else value for value in parsed]
     if not all(map(_is_number, numbers)):
         problem = "has a unit that does not suit this key, or a number that is too large"
         raise at.wrong(written, problem)
     return _RangeOption(key, numbers, at)
 
 
-def _unit_of(text: str) -> str | None:
+def _quantity_unit(text: str) -> str | None:
     """Return the unit of a quantity, such as "ms", "/s" or "", or None if it is not a quantity."""
     quantity, slash, period = text.partition("/")
     if parts := split(quantity):
@@ -475,15 +475,15 @@ def parse_list(text: str, *, is_axis: bool = True) -> Axis:
     # Make file names absolute. In an option they are relative to the working directory, but in a
     # sweep file they are relative to that file's folder.
     folder = Path.cwd()
-    values = [_in_numbers(key, parse_value(part, key, LIST), folder) for part in parts]
+    values = [_without_units(key, parse_value(part, key, LIST), folder) for part in parts]
     if key == "file":
         values = [
             str(folder / os.path.expanduser(name)) if isinstance(name, str) else name
             for name in values
         ]
     elif key == "preset":
-        values = _with_full_presets(values)
-    axis = _axis_of(key, values, at)
+        values = _expand_preset_names(values)
+    axis = _single_key_axis(key, values, at)
     return replace(axis, name=text.partition("=")[0].strip())
 
 

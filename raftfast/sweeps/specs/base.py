@@ -76,8 +76,8 @@ class Base:
                 raise Origin("base", source).part(name).error(ONLY_AT_TOP)
         keys = {name: value for name, value in table.items() if name not in BASE_KEYS}
         at = f"{source}: [base]" if source else "[base]"
-        own = Layer(at, folder, flatten(keys, at))
-        base = cls(BaseSources(None, None, None), own, over, source, folder)
+        base_layer = Layer(at, folder, flatten(keys, at))
+        base = cls(BaseSources(None, None, None), base_layer, over, source, folder)
         try:
             base.sources = base.sources_of(table)
         except InputError as error:
@@ -184,28 +184,32 @@ class Base:
         file = () if sources.file is None else self.files[sources.file]
         return preset, file
 
-    def layer_of(self, own: Mapping[str, Any]) -> Layer:
+    def layer_of(self, point_values: Mapping[str, Any]) -> Layer:
         """Return the layer of a point's own values, without the keys in BASE_KEYS."""
-        keys = {key: value for key, value in own.items() if key not in BASE_KEYS}
+        keys = {key: value for key, value in point_values.items() if key not in BASE_KEYS}
         return from_keys(keys, source=self.source, folder=self.folder)
 
-    def above(self, own: Mapping[str, Any]) -> Layers:
+    def above(self, point_values: Mapping[str, Any]) -> Layers:
         """Return the layers for the keys in [base], the -p options and a point's own values."""
-        return (self.own, *self.over, self.layer_of(own))
+        return (self.own, *self.over, self.layer_of(point_values))
 
-    def description(self, own: Mapping[str, Any]) -> Description:
+    def description(self, point_values: Mapping[str, Any]) -> Description:
         """Describe the point with these values."""
-        sources = self.sources if own.keys().isdisjoint(BASE_KEYS) else self.sources_of(own)
+        sources = (
+            self.sources
+            if point_values.keys().isdisjoint(BASE_KEYS)
+            else self.sources_of(point_values)
+        )
         below = self.below(sources)
-        above = self.above(own)
+        above = self.above(point_values)
         return Description(
             below, sources.under, above, {}, self.time_unit_ms, self.keys_win, self.site_is_place
         )
 
-    def layers(self, own: Mapping[str, Any]) -> Layers:
+    def layers(self, point_values: Mapping[str, Any]) -> Layers:
         """Return all layers of a point, given its own values. Raises InputError if invalid."""
         try:
-            return self.description(own).layers()
+            return self.description(point_values).layers()
         except InputError as error:
             if error.key != "scenario" or error.source:
                 raise

@@ -24,19 +24,22 @@ from .axes import BASE_KEYS, canonical
 
 
 def read(
-    values: Iterable[tuple[str, object]], source: str | None, folder: PurePath, known: ParsedFiles
+    values: Iterable[tuple[str, object]],
+    source: str | None,
+    folder: PurePath,
+    parsed_files: ParsedFiles,
 ) -> None:
-    """Read the files named in the given (key, value) pairs, and add their contents to `known`.
+    """Read the files named in the given (key, value) pairs into `parsed_files`.
 
     Unreadable files are skipped. The error is raised later, by the scenario that needs the file.
     """
     for key, value in values:
         if shape_of(key) and names_file(key, value):
             with suppress(InputError):
-                parse_value(key, value, Layer(source, folder, {}), known)
+                parse_value(key, value, Layer(source, folder, {}), parsed_files)
 
 
-def store(known: ParsedFiles) -> list[dict[str, Any]]:
+def store(parsed_files: ParsedFiles) -> list[dict[str, Any]]:
     """Return the contents of the files in a form that can be written as JSON.
 
     Each entry's "written" string lists the keys of its table in their original order. That order
@@ -44,7 +47,7 @@ def store(known: ParsedFiles) -> list[dict[str, Any]]:
     """
     return [
         {"written": written, "folder": folder, **_stored(read)}
-        for (written, folder), read in known.items()
+        for (written, folder), read in parsed_files.items()
     ]
 
 
@@ -95,12 +98,12 @@ def restore(stored: object) -> ParsedFiles:
 
 
 def comparable_value(
-    key: str, value: Any, source: str | None, folder: PurePath, known: ParsedFiles
+    key: str, value: Any, source: str | None, folder: PurePath, parsed_files: ParsedFiles
 ) -> Any:
     """Return a normalised value, so that equivalent sweeps compare equal.
 
     A file name is replaced by the hash of the file's contents. Raises InputError if a file is not
-    in `known` and cannot be read.
+    in `parsed_files` and cannot be read.
     """
     if key in BASE_KEYS or type(value) in (int, float, bool):
         return value
@@ -111,7 +114,7 @@ def comparable_value(
         is_range = shape and shape.is_range
         is_fixed = isinstance(value, list) and len(value) == 2 and value[0] == value[1]
         return value[0] if is_range and is_fixed else value
-    read = parse_value(whole, written, layer, dict(known))
+    read = parse_value(whole, written, layer, dict(parsed_files))
     contents = read.matrix if isinstance(read, Latencies) else read
     return {"sha256": digest(msgspec.to_builtins(contents))}
 

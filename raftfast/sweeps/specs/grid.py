@@ -109,7 +109,7 @@ class Grid:
         inner[random.Random(0).choices(range(len(self)), k=CHECKED_DRAWS)] = 0
         return np.flatnonzero(inner <= 1)
 
-    def telling_draws(self) -> Ints:
+    def representative_draws(self) -> Ints:
         """Return the points with a sample's first draws, or with a key's extremes or choices.
 
         The sample must be the first axis.
@@ -117,14 +117,14 @@ class Grid:
         import numpy as np
 
         draws = self.combinations // self._steps[0][0]
-        is_telling = np.arange(len(self.axes[0])) < draws[0] + CHECKED_DRAWS
+        is_chosen = np.arange(len(self.axes[0])) < draws[0] + CHECKED_DRAWS
         for column in self.axes[0].columns:
             if are_numbers(column):
-                is_telling[[np.argmin(column), np.argmax(column)]] = True
+                is_chosen[[np.argmin(column), np.argmax(column)]] = True
             else:
                 last_draws = {repr(value): i for i, value in enumerate(column)}
-                is_telling[list(last_draws.values())] = True
-        return np.flatnonzero(is_telling[draws])
+                is_chosen[list(last_draws.values())] = True
+        return np.flatnonzero(is_chosen[draws])
 
     @cached_property
     def _included(self) -> NDArray[np.integer] | None:

@@ -47,14 +47,14 @@ def identity(spec: SpecParts, grid: Grid) -> Identity:
     is unreadable.
     """
     base = spec.base
-    known = spec.known
+    parsed_files = spec.known
     points = [values for _, values in spec.points]
     axis_columns = chain.from_iterable(axis.columns for axis in grid.axes)
     columns = dict(zip(grid.keys, axis_columns, strict=True))
     varied = set(columns).union(*points)
 
     def comparable(key: str, value: Any) -> Any:
-        return comparable_value(key, value, base.source, base.folder, known)
+        return comparable_value(key, value, base.source, base.folder, parsed_files)
 
     parts: dict[str, Any] = {"seed": spec.seed, "common_random_numbers": spec.common_random_numbers}
     parts |= _base(spec, grid, varied)
@@ -67,7 +67,7 @@ def identity(spec: SpecParts, grid: Grid) -> Identity:
     for name, layers_of in (("preset", base.presets), ("file", base.files)):
         chosen = [point[name] for point in points if name in point]
         for choice in dict.fromkeys([*chosen, *columns.get(name, ())]):
-            for key, value, _ in _given_values(layers_of[choice], known):
+            for key, value, _ in _given_values(layers_of[choice], parsed_files):
                 parts[f"{name} {choice}: {key}"] = value
     for key, column in columns.items():
         if isinstance(column, array):
@@ -109,7 +109,7 @@ def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, 
     scenario.
     """
     base = spec.base
-    known = spec.known
+    parsed_files = spec.known
     in_grid = set(grid.keys) if len(grid) else varied
     set_by_all = in_grid.intersection(*(values for _, values in spec.points))
     under = base.sources.under is not None or "under" in varied
@@ -119,9 +119,9 @@ def _base(spec: SpecParts, grid: Grid, varied: set[str]) -> Iterator[tuple[str, 
     else:
         for name, layers in zip(BASE_KEYS[:2], base.source_layers(base.sources), strict=True):
             if name not in set_by_all:
-                for key, value, _ in _given_values(layers, known):
+                for key, value, _ in _given_values(layers, parsed_files):
                     yield f"base.{name}: {key}", value
-    for key, value, rank in _given_values((*below, *base.above({})), known):
+    for key, value, rank in _given_values((*below, *base.above({})), parsed_files):
         suffix = _BELOW if under and rank <= len(below) else ""
         yield f"base.{key}{suffix}", value
     if base.sources.under is not None and "under" not in set_by_all:
@@ -147,13 +147,15 @@ def _settings(base: Base, varied: Iterable[str]) -> dict[str, Any]:
     return controlled
 
 
-def _given_values(layers: Sequence[Layer], known: ParsedFiles) -> Iterator[tuple[str, Any, int]]:
+def _given_values(
+    layers: Sequence[Layer], parsed_files: ParsedFiles
+) -> Iterator[tuple[str, Any, int]]:
     """Yield each key that the layers set, its `comparable_value` and its 1-based layer number."""
     merged = merge_layers(layers)
     for key, value in merged.values.items():
         if key in merged and key not in _ELSEWHERE:
             layer = merged.layer(key)
-            comparable = comparable_value(key, value, layer.source, layer.folder, known)
+            comparable = comparable_value(key, value, layer.source, layer.folder, parsed_files)
             is_below = key == _LOSS and merged.rank[_LOSS] < merged.rank.get(_LATENCY, 0)
             if is_below and names_file(_LATENCY, merged.values[_LATENCY]):
                 # The loss measured in a ping file overrides any loss set in a lower layer.
@@ -168,7 +170,7 @@ def fingerprint(parts: Identity) -> str:
 class KeyChange(NamedTuple):
     """A key that differs between two identities, with its two values as they are shown.
 
-    `places` label the two identities, and `position` is the first one at which two axes differ.
+    `places` label the two identities, and `position` is the first index at which two axes differ.
     """
 
     key: str

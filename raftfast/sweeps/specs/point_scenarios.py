@@ -47,7 +47,7 @@ class Point:
 
 
 class PointScenarios:
-    """The points of a sweep: first those of its grid, and then each [[point]].
+    """The points of a sweep: first the grid's points, and then each [[point]].
 
     The caches of an instance serve a single thread.
     """
@@ -110,12 +110,12 @@ class PointScenarios:
 
         In a large sweep, they cover only the points that `validate_to_start` checks.
         """
-        return self.first_points([self.shared.axes_of([table])], self.telling)
+        return self.first_points([self.shared.axes_of([table])], self.representative_points)
 
     def strategy_points(self) -> list[int]:
         """Return points that cover every strategy and failure detector, in ascending order."""
         axes = self.shared.axes_of([STRATEGY, FORMULA, "timeouts.detector"])
-        return self.first_points([axes], self.telling)
+        return self.first_points([axes], self.representative_points)
 
     def first_points(self, groups: Iterable[tuple[int, ...]], among: Ints | None) -> list[int]:
         """Return the first point for each combination in each group of axes, and each [[point]]."""
@@ -133,7 +133,7 @@ class PointScenarios:
 
     @cached_property
     def checked_axes(self) -> set[tuple[int, ...]]:
-        """Each axis by itself, and the axes that each rule across keys depends on."""
+        """Each axis by itself, and the axes that each cross-key check depends on."""
         each_axis = {(i,) for i in range(len(self.grid.axes))}
         return each_axis | {self.shared.axes_of(concerned) for concerned in CHECKS.values()}
 
@@ -147,10 +147,10 @@ class PointScenarios:
         return max(sizes) > _CHECKS_MAX and not self.parts.excludes
 
     @cached_property
-    def telling(self) -> Ints | None:
-        """The points that stand for a large sweep in checks and warnings, or None for all."""
+    def representative_points(self) -> Ints | None:
+        """The points that represent a large sweep in checks and warnings, or None for all."""
         if self._has_large_sample:
-            return self.grid.telling_draws()
+            return self.grid.representative_draws()
         return self.grid.edges_and_others() if self.is_checked_late else None
 
     def scenario_with(self, values: Mapping[str, Any]) -> Scenario:
@@ -161,13 +161,13 @@ class PointScenarios:
         return self._last
 
     def built(self, values: Mapping[str, Any], like: Scenario | None) -> Scenario:
-        *below, own = self.parts.base.layers(values)
-        top = {**own.values, "seed": self._seed(values), "trials": self.parts.trials}
-        layers = (*below, replace(own, values=top))
+        *below, point_layer = self.parts.base.layers(values)
+        top = {**point_layer.values, "seed": self._seed(values), "trials": self.parts.trials}
+        layers = (*below, replace(point_layer, values=top))
         return Scenario.from_layers(layers, self.parts.known, like, self.parts.codes)
 
     def seed_without_fault(self, index: int) -> int:
-        """Return the seed that a point shares with the points of other built-in faults."""
+        """Return the seed that a point shares with its counterparts in other built-in scenarios."""
         values = self.point(index).values
         return self._seed({key: value for key, value in values.items() if key != "under"})
 
@@ -188,12 +188,14 @@ class PointScenarios:
         """
         if type(value) in (int, float, bool):
             return value
-        at = key, repr(value)
-        if at not in self._comparable:
+        cache_key = key, repr(value)
+        if cache_key not in self._comparable:
             base = self.parts.base
             known = self.parts.known
-            self._comparable[at] = comparable_value(key, value, base.source, base.folder, known)
-        return self._comparable[at]
+            self._comparable[cache_key] = comparable_value(
+                key, value, base.source, base.folder, known
+            )
+        return self._comparable[cache_key]
 
     def point_error(self, point: Point, error: InputError) -> InputError:
         """Return a new error that also names the point and any option that gave the bad value."""
@@ -203,10 +205,10 @@ class PointScenarios:
             if error.key and source == self.source and error.key.startswith(keys):
                 source = axis.source
         name = "" if point.name is None else f" {show(point.name)}"
-        of = ""
+        origin = ""
         if self.source and self.source not in (source or ""):
-            of = f" of {self.source}"
-        problem = f"{error.problem} (point {point.index}{name}{of}: {shown_values(point)})"
+            origin = f" of {self.source}"
+        problem = f"{error.problem} (point {point.index}{name}{origin}: {shown_values(point)})"
         if self.is_conflict(point):
             problem += "; use [[exclude]] to leave out this combination"
         return InputError(problem, key=error.key, source=source)

@@ -59,13 +59,13 @@ def read_sample(sample: object, source: str | None) -> Axis:
         raise at.part("keys").error(problem)
     if points * len(specs) > VALUES_MAX:
         limit = f"a sample can have {VALUES_MAX:,} values"
-        most = f"with {len(specs)} keys, use at most {VALUES_MAX // len(specs):,} points"
-        raise at.part("points").wrong(points, f"{limit}; {most}")
+        remedy = f"with {len(specs)} keys, use at most {VALUES_MAX // len(specs):,} points"
+        raise at.part("points").wrong(points, f"{limit}; {remedy}")
     columns = []
     recipe = Recipe({**sample, "keys": specs}, {})
     for key, spec in specs.items():
-        shares = _shares(method, points, Random(f"{seed} {key}"))
-        column = _values(key, spec, shares, at.part("keys").part(key))
+        fractions = _draw_fractions(method, points, Random(f"{seed} {key}"))
+        column = _values(key, spec, fractions, at.part("keys").part(key))
         if not isinstance(column, list):
             column, close = _rounded(column)
             if "log" in spec:
@@ -82,7 +82,7 @@ def _integer(value: object, low: int, high: int, at: Origin) -> int:
     raise at.error(problem)
 
 
-def _shares(method: str, points: int, random: Random) -> Floats:
+def _draw_fractions(method: str, points: int, random: Random) -> Floats:
     """Draw numbers in [0, 1), one per point."""
     import numpy as np
 
@@ -111,7 +111,7 @@ def _rounded(numbers: Floats) -> tuple[array[float], list[int]]:
     return rounded, np.flatnonzero(is_close).tolist()
 
 
-def _values(key: str, spec: object, shares: Floats, at: Origin) -> Any:
+def _values(key: str, spec: object, fractions: Floats, at: Origin) -> Any:
     """Map numbers in [0, 1) to a list of a key's values, or to an array that must be rounded.
 
     Raises InputError if `spec` does not describe a valid range or choice.
@@ -134,20 +134,23 @@ def _values(key: str, spec: object, shares: Floats, at: Origin) -> Any:
             if is_integer_key(key):
                 problem = f"the key takes whole numbers; use {{ int = [{low:g}, {high:g}] }}"
                 raise at.wrong(spec, problem)
-            return float(low) + shares * float(high - low)
+            return float(low) + fractions * float(high - low)
         case {"log": ends, **rest} if not rest:
             low, high = checked_ends(ends, "[low, high], two numbers above 0", 0.0)
-            exponents = math.log(high / low) * shares
+            exponents = math.log(high / low) * fractions
             numbers = float(low) * np.fromiter(map(math.exp, exponents.data), np.float64)
             return list(map(round, numbers.data)) if is_integer_key(key) else numbers
         case {"int": ends, **rest} if not rest:
             low, high = checked_ends(ends, "[low, high], two whole numbers")
             if not isinstance(low, int) or not isinstance(high, int):
                 raise at.wrong(spec, "must be [low, high], two whole numbers")
-            return [low + min(int(share * (high - low + 1)), high - low) for share in shares.data]
+            return [
+                low + min(int(fraction * (high - low + 1)), high - low)
+                for fraction in fractions.data
+            ]
         case {"choice": choices, **rest} if not rest:
             if not isinstance(choices, list) or not choices:
                 raise at.wrong(spec, "choice must be a list of values, at least one")
-            chosen = np.minimum((shares * len(choices)).astype(int), len(choices) - 1)
+            chosen = np.minimum((fractions * len(choices)).astype(int), len(choices) - 1)
             return list(map(choices.__getitem__, chosen.data))
     raise at.wrong(spec, f"must be {_FORMS}")

@@ -64,10 +64,10 @@ class SharedTables:
         self._grid = grid
         self._base = base
         self._build = lru_cache(maxsize=1)(build)
-        given = set(grid.keys).union(*(layer.values for layer in base.all_layers()))
-        self._has_own_units = TIME_UNIT in given or base.time_unit_ms is None
+        given_keys = set(grid.keys).union(*(layer.values for layer in base.all_layers()))
+        self._has_own_units = TIME_UNIT in given_keys or base.time_unit_ms is None
         self._fault_keys = set(builtin.CLUSTER_KEYS)
-        if PLACES in given:
+        if PLACES in given_keys:
             self._fault_keys.update(PLACE_KEYS)
         self._columns = [
             _Column(key, i, values)
@@ -81,7 +81,9 @@ class SharedTables:
                 fixed.add(whole)
         independent = {key for key in grid.keys if scenario_key(key) not in fixed}
         self._caches = {
-            name: _Cache(name, self._deciding([name, _SOURCES.get(name, name)]), independent)
+            name: _Cache(
+                name, self._relevant_columns([name, _SOURCES.get(name, name)]), independent
+            )
             for name in TABLES
         }
         self._others = [column for column in self._columns if column.key not in independent]
@@ -122,7 +124,7 @@ class SharedTables:
 
     def axes_of(self, concerned: Iterable[str]) -> tuple[int, ...]:
         """Return the axes that affect any of these tables or keys."""
-        return tuple(sorted({column.axis for column in self._deciding(concerned)}))
+        return tuple(sorted({column.axis for column in self._relevant_columns(concerned)}))
 
     def _new(self, cache: _Cache, point: int, at: Sequence[int]) -> Any:
         shape = _shape(cache.others, at)
@@ -137,13 +139,13 @@ class SharedTables:
             table = template.table
         else:
             with suppress(InputError):  # `build` raises an error that names the point.
-                own = {key: values[at[axis]] for key, axis, values in cache.independent}
-                table = template.changed(self._base.layer_of(own))
+                point_values = {key: values[at[axis]] for key, axis, values in cache.independent}
+                table = template.changed(self._base.layer_of(point_values))
         table = table or getattr(self._build(point), cache.name)
         _keep(cache.tables, cache.place(at), table)
         return table
 
-    def _deciding(self, concerned: Iterable[str]) -> list[_Column]:
+    def _relevant_columns(self, concerned: Iterable[str]) -> list[_Column]:
         names = {*BASE_KEYS, *concerned}
         return [column for column in self._columns if not names.isdisjoint(self._names(column.key))]
 

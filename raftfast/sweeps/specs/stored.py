@@ -139,7 +139,7 @@ def to_stored(parts: SpecParts) -> dict[str, Any]:
     # allows for the error of the estimate.
     if axes and axes[0].recipe:
         rest = json.dumps(msgspec.to_builtins(stored))
-        if _share_of_limits(axes, rest) > 0.98:
+        if _fraction_of_limits(axes, rest) > 0.98:
             stored.format = RECIPE_FORMAT
             stored.recipe = axes[0].recipe
             axes = axes[1:]
@@ -157,21 +157,21 @@ def has_recipe(text: str) -> bool:
 
 def check_size(parts: SpecParts) -> None:
     """Raise InputError if the lists and ranges of a sweep are clearly too long to be stored."""
-    load = _share_of_limits(axis for axis in parts.axes if axis.recipe is None)
+    load = _fraction_of_limits(axis for axis in parts.axes if axis.recipe is None)
     if load > 1.02:
         problem = f"its lists and ranges are {load:.2f} times as long as a results file can hold"
         remedy = "use fewer values for each key, or use [sample]"
         raise InputError(f"{problem}; {remedy}", key="sweep", source=parts.base.source)
 
 
-def _share_of_limits(axes: Iterable[Axis], rest: str = "") -> float:
-    """Estimate which share of a definition's limits the axes and some other JSON would take."""
+def _fraction_of_limits(axes: Iterable[Axis], rest: str = "") -> float:
+    """Estimate what fraction of a definition's limits the axes and some other JSON would take."""
     texts = [(rest, 1.0)]
     for column in chain.from_iterable(axis.columns for axis in axes):
         # A prime step avoids picking only the round numbers of a range.
         step = 101 if len(column) > 100_000 else 1
-        some = list(column[::step])
-        texts.append((json.dumps(some, default=str), len(column) / len(some)))
+        sample = list(column[::step])
+        texts.append((json.dumps(sample, default=str), len(column) / len(sample)))
     size = sum(len(text) * weight for text, weight in texts)
     containers = sum((text.count("[") + text.count("{")) * weight for text, weight in texts)
     return max(size / BYTES_MAX, containers / _CONTAINERS_MAX)

@@ -1,4 +1,4 @@
-"""Chooses the unit of time with which all points of a sweep face the same built-in fault."""
+"""Chooses the unit of time with which all points of a sweep get the same built-in scenario."""
 
 from __future__ import annotations
 

@@ -44,7 +44,7 @@ class PointChecker:
     def check_to_start(self, progress: Progress | None) -> None:
         if self._scenarios.is_checked_late:
             progress = None  # It would claim that all points were checked.
-        points = () if self._may_start else self._to_check(self._scenarios.telling)
+        points = () if self._may_start else self._to_check(self._scenarios.representative_points)
         self._check_points(points, progress)
 
     def trust_points(self) -> None:
@@ -81,7 +81,7 @@ class PointChecker:
     def _to_check(self, among: Ints | None) -> Sequence[int]:
         """Return a sorted subset of the points whose validity implies that all points are valid.
 
-        Each validation rule depends on only a few keys. If several points have the same values for
+        Each check depends on only a few keys. If several points have the same values for
         these keys, it is enough to check the first point.
         """
         return self._scenarios.first_points(self._scenarios.checked_axes, among)
@@ -99,18 +99,22 @@ class PointChecker:
                 self._scenarios.table("timeouts", i) for i in self._scenarios.strategy_points()
             ]
             if not any(uses_parameter(timeouts, name) for timeouts in tables):
-                known: set[str] = set()
+                other_names: set[str] = set()
                 for timeouts in tables:
-                    known.update(other for other, _ in timeouts.parameters or ())
-                known.discard(name)
-                others = f"; the other parameters are {', '.join(sorted(known))}" if known else ""
+                    other_names.update(other for other, _ in timeouts.parameters or ())
+                other_names.discard(name)
+                others = (
+                    f"; the other parameters are {', '.join(sorted(other_names))}"
+                    if other_names
+                    else ""
+                )
                 raise InputError(f"no formula or class of this sweep uses {name}{others}", key=key)
 
     def _check_caches(self) -> None:
-        """Build a sample of the points from nothing, as lanes replay a sample of their trials.
+        """Rebuild a sample of the points without the caches, and compare the results.
 
-        The caches rest on hand-kept tables of dependencies, and a missing entry would otherwise
-        simulate the wrong scenario in silence.
+        The caches rely on manually maintained dependency tables. Without this check, a missing
+        entry would silently simulate the wrong scenario.
         """
         size = self._scenarios.size
         for index in random.Random(size).sample(range(size), min(size, _REBUILT)):

@@ -1,6 +1,6 @@
 """A checksum for each column of the `result` table, so that one column can be verified quickly.
 
-The checksums of the rows remain the authority. If a column does not match its sum, as after a
+The checksums of the rows remain authoritative. If a column does not match its sum, as after a
 release without these sums has added rows, all rows are verified instead.
 """
 
@@ -20,14 +20,14 @@ Sums = NDArray[np.uint64]
 _GOLDEN = np.uint64(0x9E3779B97F4A7C15)
 
 
-def of_rows(heads: Sequence[Sequence[Any]], stored: NDArray[np.float64]) -> Sums:
+def row_sums(heads: Sequence[Sequence[Any]], stored: NDArray[np.float64]) -> Sums:
     """Return what some rows add to the sum of each column. The first column is the point.
 
     `stored` holds the statistics as `as_stored` returns them.
     """
     cells = list(zip(*heads, strict=True))
     weights = weights_of(cells[0])
-    first = np.array([of_column(weights, column) for column in cells], dtype=np.uint64)
+    first = np.array([column_sum(weights, column) for column in cells], dtype=np.uint64)
     return np.append(first, np.einsum("i,ij->j", weights, _mixed(stored)))
 
 
@@ -36,7 +36,7 @@ def weights_of(points: Sequence[int]) -> Sums:
     return (2 * np.array(points, dtype=np.uint64) + np.uint64(1)) * _GOLDEN
 
 
-def of_column(weights: Sums, cells: Sequence[Any]) -> int:
+def column_sum(weights: Sums, cells: Sequence[Any]) -> int:
     if str in set(map(type, cells)):
         cells = [
             crc32(cell.encode(errors="replace")) if type(cell) is str else cell for cell in cells
@@ -45,7 +45,7 @@ def of_column(weights: Sums, cells: Sequence[Any]) -> int:
 
 
 def _mixed(numbers: NDArray[np.float64]) -> Sums:
-    """Return the bits of some numbers. Changes of the high bits alone could cancel each other."""
+    """Fold each number's high bits into its low bits, or high-bit changes could cancel out."""
     bits = numbers.view(np.uint64)
     mixed = bits >> np.uint64(32)
     mixed ^= bits

@@ -15,45 +15,45 @@ import numpy as np
 from ..._util.array_types import Floats
 from ...statistics.censoring import OPEN_RATES
 from ...statistics.histograms.histograms import block_of
-from ...statistics.histograms.rows import METRICS, statistics
+from ...statistics.histograms.rows import METRICS, SAMPLE_SIZES, statistics
 from ...statistics.rates import bounds_behind
 from ..point_rows import rows_of
 from ..specs.spec import Spec
 from .store import RowBlock, Store
 
 _MEAN_OF = {f"{name}.restricted_mean": f"{name}.mean" for name in METRICS}
-_SIGNS = ("point", "censored", "election_ms.max", "election_ms.p99.9.low")
+_INDICATORS = ("point", "censored", "election_ms.max", "election_ms.p99.9.low")
 _RATE_ENDS = [f"rate.{name}.{end}" for name in OPEN_RATES for end in ("low", "high")]
-_RATE_SIGNS = ("point", "censored", "trials", *_RATE_ENDS)
-_OF_OPEN_RATES = {*_RATE_ENDS, *(f"rate.{name}" for name in OPEN_RATES)}
+_RATE_INDICATORS = ("point", "censored", "trials", *_RATE_ENDS)
+_OPEN_RATE_COLUMNS = {*_RATE_ENDS, *(f"rate.{name}" for name in OPEN_RATES)}
 _BLOCK = 200
 
 
-def _outdated(*signs: Sequence[Any]) -> dict[int, int]:
+def _outdated_rows(*indicators: Sequence[Any]) -> dict[int, int]:
     """Return the place and the point of each row with a censored trial from an earlier release.
 
     Such a row has a maximum or, if no trial ended, lacks the lower end of an interval.
     """
     return {
         place: point
-        for place, (point, censored, most_ms, low_ms) in enumerate(zip(*signs, strict=True))
-        if censored and (most_ms is not None or low_ms is None)
+        for place, (point, censored, max_ms, low_ms) in enumerate(zip(*indicators, strict=True))
+        if censored and (max_ms is not None or low_ms is None)
     }
 
 
-def _with_closed_rates(points: Sequence[int], *signs: Sequence[Any]) -> dict[int, int]:
-    """Return the place and the point of each row whose rates allow for none of its censored trials.
+def _closed_rate_rows(points: Sequence[int], *indicators: Sequence[Any]) -> dict[int, int]:
+    """Return the place and the point of each row whose rates ignore its censored trials.
 
     Such a row may be from an earlier release.
     """
-    censored, trials, *ends = np.array(signs, dtype=np.float64)
-    least, most = bounds_behind(np.array(ends[::2]), np.array(ends[1::2]), trials)
-    is_closed = (censored > 0) & (least == most).all(axis=0)
+    censored, trials, *ends = np.array(indicators, dtype=np.float64)
+    lower, upper = bounds_behind(np.array(ends[::2]), np.array(ends[1::2]), trials)
+    is_closed = (censored > 0) & (lower == upper).all(axis=0)
     return {place: points[place] for place in np.flatnonzero(is_closed).tolist()}
 
 
 class CorrectedRows:
-    """Reads columns and rows as `Store` does, with the figures that this release would store."""
+    """Reads columns and rows as `Store` does, with the values that this release would store."""
 
     def __init__(self, store: Store, spec: Callable[[], Spec]) -> None:
         self._store = store
@@ -66,21 +66,21 @@ class CorrectedRows:
     def columns(self, names: Sequence[str]) -> list[Sequence[Any]]:
         if self._places.keys().isdisjoint(names):  # Only statistics can need a correction.
             return self._store.columns(names)
-        has_rates = not _OF_OPEN_RATES.isdisjoint(names)
-        signs = (*_SIGNS, *_RATE_SIGNS) if has_rates else _SIGNS
+        has_rates = not _OPEN_RATE_COLUMNS.isdisjoint(names)
+        indicators = (*_INDICATORS, *_RATE_INDICATORS) if has_rates else _INDICATORS
         means = [_MEAN_OF[name] for name in names if name in _MEAN_OF]
-        wanted = list(dict.fromkeys([*names, *means, *signs]))
+        wanted = list(dict.fromkeys([*names, *means, *indicators]))
         read = dict(zip(wanted, self._store.columns(wanted), strict=True))
         outdated = {}
         if any(read["censored"]):
-            outdated = _outdated(*(read[name] for name in _SIGNS))
+            outdated = _outdated_rows(*(read[name] for name in _INDICATORS))
             if has_rates:
-                outdated |= _with_closed_rates(*(read[name] for name in _RATE_SIGNS))
+                outdated |= _closed_rate_rows(*(read[name] for name in _RATE_INDICATORS))
         for name in self._places.keys() & names:
             cells = list(read[name])
             if name in _MEAN_OF:
                 pairs = zip(cells, read[_MEAN_OF[name]], strict=True)
-                cells = [mean if own is None else own for own, mean in pairs]
+                cells = [mean if restricted is None else restricted for restricted, mean in pairs]
             for place, row in self._computed(outdated).items():
                 cells[place] = _cell(name, row[self._places[name]])
             read[name] = cells
@@ -107,8 +107,8 @@ class CorrectedRows:
 
         outdated = {}
         if any(column("censored")):
-            outdated = _outdated(*map(column, _SIGNS))
-            outdated |= _with_closed_rates(*map(column, _RATE_SIGNS))
+            outdated = _outdated_rows(*map(column, _INDICATORS))
+            outdated |= _closed_rate_rows(*map(column, _RATE_INDICATORS))
         for place, row in self._computed(outdated).items():
             numbers[place] = row
             cells[place] = list(map(_cell, names, row))
@@ -137,4 +137,4 @@ class CorrectedRows:
 def _cell(name: str, number: float) -> float | None:
     if np.isnan(number):
         return None
-    return int(number) if name.endswith(".count") else float(number)
+    return int(number) if name in SAMPLE_SIZES else float(number)

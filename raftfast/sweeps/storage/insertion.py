@@ -40,7 +40,7 @@ def insert_points(
         for whole in wholes
     )
     db.executemany("INSERT OR REPLACE INTO distribution VALUES (?, ?, ?, ?, ?, ?)", rows)
-    return column_sums.of_rows(heads, stored)
+    return column_sums.row_sums(heads, stored)
 
 
 def insert_results(db: sqlite3.Connection, heads: Sequence[Sequence[Any]], stored: Floats) -> None:

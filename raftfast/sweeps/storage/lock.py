@@ -69,7 +69,8 @@ class Lock:
         file = self._file
         self._file = None
         if sys.platform == "win32":
-            # Windows deletes no open file, so this fails if another sweep has opened it since.
+            # Windows cannot delete an open file, so this fails if another sweep has opened it
+            # since.
             os.close(file)
             with suppress(OSError):
                 os.unlink(self._path)

@@ -14,7 +14,7 @@ from ..results import SweepResult
 from ..specs.corrections import corrections_since
 from ..specs.spec import Spec
 from .meta_table import StoredCode
-from .opening import is_layered_otherwise, open_locked
+from .opening import differs_only_in_layers, open_locked
 from .shard_copy import copy_shard
 from .store import Store
 
@@ -61,8 +61,8 @@ def merge(
         for source, other in zip(sources, specs, strict=True):
             places = (f"in {sources[0].path}", f"in {source.path}")
             changes = spec.differences(other, places)
-            if changes and not is_layered_otherwise(spec, other):
-                problem = f"belongs to another sweep than {sources[0].path} "
+            if changes and not differs_only_in_layers(spec, other):
+                problem = f"belongs to a different sweep than {sources[0].path} "
                 problem += f"({'; '.join(changes)})"
                 if len(changes) == 1 and changes[0].startswith(f"{TIME_UNIT}:"):
                     problem += "; to match raftfast 0.5, repeat the new shard with time_unit=own"
@@ -70,7 +70,7 @@ def merge(
             source.meta.check_code(records, "in the files before it")
             records |= source.meta.code()
         _warn_of_corrections(spec, sources)
-        records = {renamed.get(reference, reference): x for reference, x in records.items()}
+        records = {renamed.get(reference, reference): code for reference, code in records.items()}
         with open_locked(spec, out, f"in {sources[0].path}") as (store, _, _):
             store.meta.check_code(records, f"in {sources[0].path}")
             store.meta.add_code(records)
@@ -79,7 +79,7 @@ def merge(
 
 
 def _earlier_references(sources: Sequence[Store]) -> dict[str, str]:
-    """Return the reference that some files have from an earlier release, by the current one."""
+    """Map current strategy references to the references that an earlier release stored."""
     records = {name: code for source in sources for name, code in source.meta.code().items()}
     if not records:
         return {}
@@ -92,14 +92,14 @@ def _earlier_references(sources: Sequence[Store]) -> dict[str, str]:
 
 
 def _warn_of_corrections(spec: Spec, sources: Sequence[Store]) -> None:
-    """Warn if some files were written before a correction that concerns them, and some after."""
+    """Warn if some files were written before a correction that affects them, and some after."""
     paths = {source.meta.definition()["version"]: source.path for source in sources}
     if len(paths) == 1:
         return
     corrections = {version: corrections_since(spec, version) for version in paths}
     fewest = min(corrections.values(), key=len)
-    for version, rules in corrections.items():
-        if missed := [rule for rule in rules if rule not in fewest]:
+    for version, names in corrections.items():
+        if missed := [name for name in names if name not in fewest]:
             problem = f"raftfast {version} wrote it before the correction of {missed[0]}"
             remedy = "its points may not be comparable with the others, so run that shard again"
             warnings.warn(f"{paths[version]}: {problem}; {remedy}", Notice, stacklevel=4)

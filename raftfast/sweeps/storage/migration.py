@@ -53,7 +53,7 @@ def _add_metrics(db: sqlite3.Connection) -> None:
     head = old.index(rows.COUNTS[-1]) + 1
     new = rows.header(old[1 : head - len(rows.COUNTS)])
     # An added metric has no values, so its count is 0.
-    added: dict[str, Any] = {name: 0 if name.endswith(".count") else None for name in new}
+    added: dict[str, Any] = {name: 0 if name in rows.SAMPLE_SIZES else None for name in new}
     db.execute("CREATE TEMP TABLE earlier AS SELECT * FROM result")
     db.execute("DROP TABLE result")
     db.execute(result_table(new))
@@ -69,7 +69,7 @@ def _add_metrics(db: sqlite3.Connection) -> None:
 
 
 def _from_format_2(db: sqlite3.Connection) -> None:
-    """Convert to format 3, which has other encodings of histograms, samples and checksums."""
+    """Convert to format 3, which has different encodings for histograms, samples and checksums."""
     names = header_of(db)
     head = names.index(COUNTS[-1]) + 1
     _update(db, "result", ("checksum",), lambda row: (_row_checksum(row, names, head),))

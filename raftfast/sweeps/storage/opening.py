@@ -17,7 +17,7 @@ from ...version import VERSION
 from ..specs.identity import differences, has_site_loss_with_places
 from ..specs.spec import Spec
 from ..specs.time_unit import with_common_unit
-from .database import MEMORY, refuse_special
+from .database import MEMORY, reject_special
 from .lock import Lock
 from .store import Store
 
@@ -42,7 +42,7 @@ def open_locked(
     if path is None:
         yield *open_for(spec, None), None
         return
-    refuse_special(path)
+    reject_special(path)
     # Take the lock first, or two sweeps that start together could both create the file.
     lock = Lock(path)
     try:
@@ -74,17 +74,17 @@ def open_for(
     store = Store.create(path or MEMORY, meta, rows.header(spec.keys), spec.size)
     with store.file.closed_on_error():
         if store.meta.definition()["fingerprint"] != meta["fingerprint"]:
-            spec = _as_begun(store, spec, place)
+            spec = _original_spec(store, spec, place)
             spec_json = json.dumps(spec.to_dict(), allow_nan=False)
         if not (spec.parts.base.keys_win and spec.parts.base.site_is_place):
-            _warn_of_earlier_rules(spec, store.path)
+            _warn_of_earlier_behaviour(spec, store.path)
         # The same sweep may now ask for a different number of trials.
         store.meta.set_spec(spec_json)
     return store, spec
 
 
-def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
-    """Return the sweep with the presets and the rules that it had when it began.
+def _original_spec(store: Store, spec: Spec, place: str) -> Spec:
+    """Return the sweep with the presets and the behaviour that it had when it began.
 
     Raises InputError if anything else differs from the stored sweep.
     """
@@ -92,7 +92,7 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
     spec = spec.with_rules_of(begun)
     begun_spec = spec.with_presets_of(begun)
     if changes := begun.differences(begun_spec, (f"in {store.path}", place)):
-        if is_layered_otherwise(begun, begun_spec):
+        if differs_only_in_layers(begun, begun_spec):
             return Spec(replace(spec.parts, base=begun.parts.base, known=begun.parts.known))
         problem = f"belongs to another sweep ({'; '.join(changes)})"
         option = " with -o" if place == "now" else ""  # `merge` has no such option.
@@ -105,7 +105,7 @@ def _as_begun(store: Store, spec: Spec, place: str) -> Spec:
     return begun_spec
 
 
-def is_layered_otherwise(first: Spec, second: Spec) -> bool:
+def differs_only_in_layers(first: Spec, second: Spec) -> bool:
     """Return whether an earlier release stored the same points with its keys in other layers."""
     if first.parts.base.keys_win and second.parts.base.keys_win:
         return False
@@ -114,12 +114,12 @@ def is_layered_otherwise(first: Spec, second: Spec) -> bool:
     return False
 
 
-def _warn_of_earlier_rules(spec: Spec, path: str) -> None:
-    today = with_common_unit(replace(spec.parts, base=replace(spec.parts.base, keys_win=True)))
+def _warn_of_earlier_behaviour(spec: Spec, path: str) -> None:
+    current = with_common_unit(replace(spec.parts, base=replace(spec.parts.base, keys_win=True)))
     flaws = []
-    if today.base.time_unit_ms != spec.parts.base.time_unit_ms:
+    if current.base.time_unit_ms != spec.parts.base.time_unit_ms:
         flaws.append("the fault grows with the timeout of each point")
-    if Spec(today).do_keys_override_strategy():
+    if Spec(current).do_keys_override_strategy():
         flaws.append("the strategy overrides explicit keys")
     if not spec.parts.base.site_is_place and has_site_loss_with_places(spec.parts):
         flaws.append("site-loss ignores network.places")

@@ -39,7 +39,7 @@ DERIVED = (*RANGES, *PART_KEYS)
 NAME = "name"
 
 _ADDED = [f"{name}{end}" for name in FIGURES for end in ("", ".low", ".high")]
-_FEW = 50
+_SHORTCUT_POINTS_MIN = 50
 _KEPT_MAX = 32  # The maximum number of cached columns.
 _ALWAYS_READ = ("point", "trials", "censored", "violations", "election_ms.max")
 
@@ -56,7 +56,7 @@ class PointTable:
         """The number of stored columns before the statistics."""
         self.added = _ADDED if store.meta.stalls() else []
         """The names of the columns that stalls add."""
-        self._figures: tuple[object, dict[int, list[float]]] = None, {}
+        self._stall_metrics: tuple[object, dict[int, list[float]]] = None, {}
         self._places = {name: place for place, name in enumerate(self.header)}
         self._estimates: dict[str, tuple[object, dict[int, Estimate]]] = {}
         self._revision: object = None
@@ -75,15 +75,15 @@ class PointTable:
         return [NAME] if any(name for name, _ in self.spec.parts.points) else []
 
     def without_figures(self) -> int:
-        """Return the number of rows that lack the figures of the sweep's stalls."""
+        """Return the number of rows that lack the sweep's stall metrics."""
         return self.columns(FIGURES[:1])[0].count(None) if self.added else 0
 
-    def outdated_figures(self) -> set[int]:
+    def outdated_stall_points(self) -> set[int]:
         """Return the points whose stalls an earlier release simulated with the keys of a fault."""
         if not self.added or not any(map(has_lasting_fault, self.spec.kinds)):
             return set()
         meta = self._store.meta
-        return meta.figures().keys() - meta.faultless_figures().keys()
+        return meta.stall_metrics().keys() - meta.faultless_stall_metrics().keys()
 
     def is_computed(self, name: str) -> bool:
         """Return whether a column is computed from the stored histograms when it is named."""
@@ -126,44 +126,46 @@ class PointTable:
         return self._arrays[name]
 
     def meet(
-        self, conditions: Sequence[Condition], names: Sequence[str] = (), also: Sequence[str] = ()
+        self, filters: Sequence[Condition], names: Sequence[str] = (), also: Sequence[str] = ()
     ) -> tuple[NDArray[np.bool_], list[Sequence[Any]]]:
-        """Return a mask of points meeting all conditions, plus the "point" and named columns."""
-        compared = [condition.column for condition in conditions]
+        """Return a mask of points passing all filters, plus the "point" and named columns."""
+        compared = [row_filter.column for row_filter in filters]
         columns = self.columns(["point", *names, *compared], also)
         meets = np.ones(len(columns[0]), dtype=bool)
-        for condition, values in zip(conditions, columns[1 + len(names) :], strict=True):
-            meets &= np.array(self.holds(condition, columns[0], values), dtype=bool)
+        for row_filter, values in zip(filters, columns[1 + len(names) :], strict=True):
+            meets &= np.array(self.holds(row_filter, columns[0], values), dtype=bool)
         return meets, columns[: 1 + len(names)]
 
     def holds(
-        self, condition: Condition, points: Sequence[int], values: Sequence[Any]
+        self, row_filter: Condition, points: Sequence[int], values: Sequence[Any]
     ) -> list[bool]:
-        """Return whether each point meets a condition. A lower bound can prove "greater than"."""
-        if Metric.of(condition.column).can_be_open:
-            return self._rate_holds(condition, points, values)
-        if condition.sign not in (">", ">="):
-            return condition.holds(values)
-        bounds = self.bounds(condition.column, points, values)
-        is_exceeded = Metric.of(condition.column).is_time and condition.operand > 0
-        meets = condition.holds(list(map(bounds.get, points, values)))
+        """Return whether each point passes a filter. A lower bound can prove "greater than"."""
+        if Metric.of(row_filter.column).can_be_open:
+            return self._rate_holds(row_filter, points, values)
+        if row_filter.sign not in (">", ">="):
+            return row_filter.holds(values)
+        bounds = self.bounds(row_filter.column, points, values)
+        is_exceeded = Metric.of(row_filter.column).is_time and row_filter.operand > 0
+        meets = row_filter.holds(list(map(bounds.get, points, values)))
         if not is_exceeded:
             return meets
-        # A censored time is longer than its bound, so a bound that equals the limit is enough.
+        # A censored time is longer than its bound, so a bound that equals the operand is enough.
         return [
-            met or bounds.get(point) == condition.operand
+            met or bounds.get(point) == row_filter.operand
             for point, met in zip(points, meets, strict=True)
         ]
 
     def _rate_holds(
-        self, condition: Condition, points: Sequence[int], values: Sequence[Any]
+        self, row_filter: Condition, points: Sequence[int], values: Sequence[Any]
     ) -> list[bool]:
-        """Return whether each point meets a condition, however its censored trials end."""
-        if not condition.is_order:
-            return condition.holds(values)
+        """Return whether each point passes a filter, however its censored trials end."""
+        if not row_filter.is_order:
+            return row_filter.holds(values)
         places = np.searchsorted(self.columns(["point"])[0], points)
-        least, most = (bound[places].tolist() for bound in self.rate_bounds(condition.column))
-        meets: list[bool] = np.logical_and(condition.holds(least), condition.holds(most)).tolist()
+        lower, upper = (bound[places].tolist() for bound in self.rate_bounds(row_filter.column))
+        meets: list[bool] = np.logical_and(
+            row_filter.holds(lower), row_filter.holds(upper)
+        ).tolist()
         return meets
 
     def rate_bounds(self, name: str) -> tuple[Floats, Floats]:
@@ -171,10 +173,10 @@ class PointTable:
         with self._store.file.reading():
             names = [name, f"{name}.low", f"{name}.high", "trials"]
             value, low, high, trials = np.array(self.columns(names), dtype=np.float64)
-        least, most = bounds_behind(low, high, trials)
+        lower, upper = bounds_behind(low, high, trials)
         if Metric.of(name).winner is not None:  # The interval is wider if wins are rare.
-            least = np.where(np.isnan(value), least, value)
-        return least, most
+            lower = np.where(np.isnan(value), lower, value)
+        return lower, upper
 
     def bounds(self, name: str, points: Sequence[int], values: Sequence[Any]) -> dict[int, float]:
         """Return the lower bound for each of these points whose value censoring leaves unknown."""
@@ -187,7 +189,7 @@ class PointTable:
         unknown = [point for point, value in pairs if value is None and point in censored]
         estimates = self._estimated(metric, unknown)
         bounds = {point: estimates[point].at_least for point in unknown}
-        return {point: least for point, least in bounds.items() if least is not None}
+        return {point: lower for point, lower in bounds.items() if lower is not None}
 
     def blocks(self, points: Sequence[int] | None = None) -> Iterator[RowBlock]:
         """Yield the complete rows of the given points (by default all), verifying the checksums."""
@@ -222,15 +224,18 @@ class PointTable:
             labels = [tables[point - first][0] if point >= first else None for point in points]
             return [label or None for label in labels]
         if self.is_computed(name):
-            end = Metric.of(name).end
-            estimates = self._estimated(Metric.of(name.removesuffix(f".{end}")), points)
-            return [getattr(estimates[point], end or "value") for point in points]
+            metric = Metric.of(name)
+            estimates = self._estimated(metric.without_end, points)
+            return [getattr(estimates[point], metric.end or "value") for point in points]
         if name in self.added:
-            if (revision := self._store.file.revision()) != self._figures[0]:
-                self._figures = revision, self._store.meta.figures()
-            _, figures = self._figures
+            if (revision := self._store.file.revision()) != self._stall_metrics[0]:
+                self._stall_metrics = revision, self._store.meta.stall_metrics()
+            _, values_by_point = self._stall_metrics
             place = _ADDED.index(name)
-            return [figures[point][place] if point in figures else None for point in points]
+            return [
+                values_by_point[point][place] if point in values_by_point else None
+                for point in points
+            ]
         key, part = PART_KEYS.get(name, (name, ""))
 
         @cache
@@ -245,20 +250,20 @@ class PointTable:
         revision = self._store.file.revision()
         if self._estimates.get(metric.name, (None,))[0] != revision:
             self._estimates[metric.name] = revision, {}
-        known = self._estimates[metric.name][1]
-        missing = [point for point in points if point not in known]
-        if metric.over_ms is not None and len(missing) > _FEW:
-            # Most points have no trial near the deadline, which their rows show a hundred times
-            # faster.
+        estimates = self._estimates[metric.name][1]
+        missing = [point for point in points if point not in estimates]
+        if metric.over_ms is not None and len(missing) > _SHORTCUT_POINTS_MIN:
+            # Most points have no trial near the deadline. The stored maximum shows that a hundred
+            # times faster than the histograms do.
             names = ["point", "trials", "censored", f"{metric.column}.max"]
-            none = cache(partial(share, 0))
-            for point, trials, censored, most_ms in zip(*self.columns(names), strict=True):
-                if not censored and most_ms is not None and most_ms <= metric.over_ms:
-                    known[point] = none(trials)
-        for whole in self._store.wholes([point for point in missing if point not in known]):
+            zero_rate = cache(partial(share, 0))
+            for point, trials, censored, max_ms in zip(*self.columns(names), strict=True):
+                if not censored and max_ms is not None and max_ms <= metric.over_ms:
+                    estimates[point] = zero_rate(trials)
+        for whole in self._store.wholes([point for point in missing if point not in estimates]):
             stop = self.spec.table("stop", whole.point)
-            known[whole.point] = estimate(metric, whole.histograms(), stop)
-        return known
+            estimates[whole.point] = estimate(metric, whole.histograms(), stop)
+        return estimates
 
 
 def _decoded(cell: str) -> Any:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
+from functools import partial
 from operator import itemgetter
 from typing import NamedTuple
 
@@ -18,14 +19,14 @@ _PROCESS_MIN_POINTS = 3000
 
 
 class _Task(NamedTuple):
-    """Some points of a shard, divided by whether the merged file lacks them or has them, too."""
+    """Some points of a shard, divided by whether the merged file already has them."""
 
     new: Sequence[int]
     shared: Sequence[int]
 
 
 class _Reader:
-    """Verifies points in the process where it is called, with its own connection to the shard."""
+    """Verifies points in the calling process, with a separate connection to the shard."""
 
     def __init__(self, path: str) -> None:
         self._path = path
@@ -58,7 +59,7 @@ def copy_shard(source: Store, store: Store, advance: Callable[[int], None]) -> N
         for points in source.finished_points(_TASK_POINTS):
             _copy_rows(source, store, points)
             advance(len(points))
-    _copy_figures(source, store)
+    _copy_stall_metrics(source, store)
     with store.file.writing():
         failures = source.failures().items()
         store.fail((point, error) for point, error in failures if not store.has_rows([point]))
@@ -74,35 +75,38 @@ def _copy_batches(source: Store, store: Store, advance: Callable[[int], None]) -
 
     jobs = None if source.count_finished() >= _PROCESS_MIN_POINTS else 1
     has_samples = source.has_samples()
+
+    def complete(points: Sequence[int]) -> None:
+        store.drop_unfinished(points)
+        if has_samples:
+            _copy_samples(source, store, points)
+
     with (
         closing(_Reader(source.path)) as reader,
         closing(each_result(reader, tasks(), jobs, in_order=True)) as results,
     ):
         for task, batch in results:
             if batch is not None:
-                with store.adding(batch):
-                    store.drop_unfinished(task.new)
-                    if has_samples:
-                        _copy_samples(source, store, task.new)
+                store.add(batch, before_commit=partial(complete, task.new))
             if task.shared:
                 _copy_rows(source, store, task.shared)
             advance(len(task.new) + len(task.shared))
 
 
 def _copy_rows(source: Store, store: Store, points: Sequence[int]) -> None:
-    """Copy points one by one, which allows for other columns and for points that `store` has."""
-    theirs = source.header()
-    trials = theirs.index("trials")
-    digest = theirs.index("digest")
+    """Copy points one by one, which allows for different columns and for existing points."""
+    source_header = source.header()
+    trials = source_header.index("trials")
+    digest = source_header.index("digest")
     # The keys of a [[point]] may be in a different order.
-    head = itemgetter(*map(theirs.index, store.header()[: digest + 1]))
-    own_heads = (row for block in store.blocks(points) for row in block.heads)
-    existing = {row[0]: (row[trials], row[digest]) for row in own_heads}
+    head = itemgetter(*map(source_header.index, store.header()[: digest + 1]))
+    stored_heads = (row for block in store.blocks(points) for row in block.heads)
+    existing = {row[0]: (row[trials], row[digest]) for row in stored_heads}
     wanted: list[Finished] = []
     for block in source.blocks(points):
         for row, statistics in zip(block.heads, block.statistics, strict=True):
-            count, had = existing.get(row[0], (0, ""))
-            if row[trials] == count and row[digest] != had:
+            count, stored_digest = existing.get(row[0], (0, ""))
+            if row[trials] == count and row[digest] != stored_digest:
                 problem = f"{source.path}: the results of point {row[0]} differ from those in "
                 problem += f"{store.path}; were both written by the same version of raftfast?"
                 raise RunError(problem)
@@ -118,9 +122,14 @@ def _copy_samples(source: Store, store: Store, points: Sequence[int]) -> None:
         store.keep_samples((point, *kept) for kept in source.samples(point))
 
 
-def _copy_figures(source: Store, store: Store) -> None:
+def _copy_stall_metrics(source: Store, store: Store) -> None:
     if (stalls := source.meta.stalls()) is not None:
         store.meta.set_stalls(stalls)
-        faultless = {**store.meta.faultless_figures(), **source.meta.faultless_figures()}
-        store.meta.keep_figures({**source.meta.stall_problems(), **source.meta.figures()})
-        store.meta.keep_figures(faultless, are_faultless=True)
+        faultless = {
+            **store.meta.faultless_stall_metrics(),
+            **source.meta.faultless_stall_metrics(),
+        }
+        store.meta.keep_stall_metrics(
+            {**source.meta.stall_problems(), **source.meta.stall_metrics()}
+        )
+        store.meta.keep_stall_metrics(faultless, are_faultless=True)

@@ -37,7 +37,7 @@ _CHECKSUM = "checksum INTEGER NOT NULL"
 
 # Declare the column types, because SQLite stores whole-number floats compactly only in a typed
 # column.
-_TYPES = {name: " INTEGER" if name.endswith(".count") else " REAL" for name in rows.statistics()}
+_TYPES = {name: " INTEGER" if name in rows.SAMPLE_SIZES else " REAL" for name in rows.statistics()}
 
 _TABLES = f"""
 CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL, {_CHECKSUM});

@@ -1,4 +1,4 @@
-"""An answer begins with the main time, and the answer of a sweep is short."""
+"""A summary begins with the primary metric, and a sweep's recommendation is short."""
 
 import re
 from typing import get_args
@@ -21,7 +21,7 @@ def lasting(kind):
     return raftfast.Scenario.of(None, kind=kind, event=[CRASH], stop={"on": "duration"}, trials=100)
 
 
-def answer(result):
+def summary(result):
     return " ".join(str(result).split("\n\n")[1].split())
 
 
@@ -31,21 +31,21 @@ def test_trials_of_a_fixed_duration_lead_with_the_unavailable_time(kind):
     short = lasting(kind)
     long = short.replace(first_ms=[50, 100], election_ms=[300, 600])
     pair = raftfast.compare(short, long, names=["short", "long"])
-    assert re.match(r"With long instead of short, there is [^,]* unavailable time", answer(pair))
-    assert "unavailable_ms.mean" in repr(pair) and "elections are" not in answer(pair)
+    assert re.match(r"With long instead of short, there is [^,]* unavailable time", summary(pair))
+    assert "unavailable_ms.mean" in repr(pair) and "elections are" not in summary(pair)
     three = raftfast.compare(short, long, long.replace(nodes=3), names=["short", "long", "small"])
-    assert answer(three).startswith("short has the shortest unavailable time")
+    assert summary(three).startswith("short has the shortest unavailable time")
     with raftfast.sweep(long, vary={"election.low": [150, 300]}, executor="threads") as points:
         assert "unavailable_ms.mean" in repr(raftfast.compare(points, by="election.low"))
     run = raftfast.run(long)
-    assert answer(run).startswith("The cluster is available")
-    assert ("first election" in answer(run)) == (kind != "steady")
+    assert summary(run).startswith("The cluster is available")
+    assert ("first election" in summary(run)) == (kind != "steady")
     assert "without a leader" in run.plot().get_xlabel()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("rule", get_args(KEYS["stop.on"].kind))
-def test_every_stop_rule_compares_its_main_time_first(rule):
+def test_every_stop_rule_compares_its_primary_metric_first(rule):
     near = lasting("leader-crash").replace(stop={"on": rule}, latency=1)
     mean = f"{near.stop.main_time}.mean"
     assert mean in repr(raftfast.compare(near, near.replace(latency=20)))
@@ -53,10 +53,10 @@ def test_every_stop_rule_compares_its_main_time_first(rule):
         assert mean in repr(raftfast.compare(points, by="latency"))
 
 
-def test_the_main_time_comes_first_even_if_only_another_time_differs():
+def test_the_primary_metric_comes_first_even_if_only_another_time_differs():
     usual = lasting("cold-start")
     metrics = ["election_ms.mean", "unavailable_ms.mean"]
-    text = answer(raftfast.compare(usual, usual.replace(first_ms=[130, 280]), metrics=metrics))
+    text = summary(raftfast.compare(usual, usual.replace(first_ms=[130, 280]), metrics=metrics))
     assert text.index("unavailable time") < text.index("first election is")
 
 
@@ -68,15 +68,17 @@ def test_a_measurement_alone_stands_for_its_mean(words):
 
 
 @pytest.mark.slow
-def test_the_best_settings_are_a_table_and_the_title_says_what_is_shown(tmp_path):
+def test_the_best_configurations_are_a_table_and_the_title_says_what_is_shown(tmp_path):
     axes = "-Lelection-timeout=500,1000,2000,4000", "-Llatency=1,50,150,300"
     text = command("sweep", "etcd", *axes, "-oetcd.db", "--report=a.html", cwd=tmp_path).stdout
     lines = text.splitlines()
     assert len(lines) <= 40 and "network" not in text
-    answer = "Use election-timeout = 1000, the fastest stable configuration."
-    assert lines[2].startswith(answer) and "p99 election time in ms, by latency_ms:" in lines
+    recommendation = "Use election-timeout = 1000, the fastest stable configuration."
+    assert (
+        lines[2].startswith(recommendation) and "p99 election time in ms, by latency_ms:" in lines
+    )
     page = (tmp_path / "a.html").read_text(encoding="utf-8")
-    assert f"<h1>{answer}</h1>" in page
+    assert f"<h1>{recommendation}</h1>" in page
     command("sweep", "etcd.db", "--metrics=messages", "--report=a.html", cwd=tmp_path)
     assert "messages, mean" in (tmp_path / "a.html").read_text(encoding="utf-8")
 

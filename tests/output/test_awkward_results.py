@@ -22,7 +22,7 @@ NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?")
 NO_RESULT = re.compile(
     r"(?:\./|etcd-)\S+|9[59] % (?:interval|finish)|\d+ of \d+|\d+ (?:trials?|s)\b"
 )
-"""Matches the names, the levels and the sizes in an answer."""
+"""Matches the names, the levels and the sizes in a summary."""
 TIMES = (
     lambda draw: draw.choice([100, 200]),
     lambda draw: draw.gauss(draw.choice([200, 5000]), 10),
@@ -61,8 +61,8 @@ def checked_text(result):
     cells = " ".join(cell for one in tables for row in one.rows for cell in row)
     shown = [*map(float, NUMBER.findall(cells))]
     text = table.text(report(result))
-    for answer in (item for item in items if isinstance(item, Strong)):
-        for figure in NUMBER.findall(NO_RESULT.sub("", answer)):
+    for summary in (item for item in items if isinstance(item, Strong)):
+        for figure in NUMBER.findall(NO_RESULT.sub("", summary)):
             rounding = 0.56 * 10 ** -len(figure.partition(".")[2])
             assert any(abs(x - float(figure)) <= rounding for x in shown), (figure, text)
     for one in tables:
@@ -169,7 +169,7 @@ def test_curves_of_different_orders_of_magnitude_get_a_logarithmic_axis():
         )
 
 
-def test_an_answer_does_not_hide_the_opposite_result():
+def test_a_summary_does_not_hide_the_opposite_result():
     usual = [1000.0 + place for place in range(400)]
     with_tail = [9000 if place % 10 == 0 else 0.8 * ms for place, ms in enumerate(usual)]
     text = checked_text(raftfast.compare(usual, with_tail, names=["a", "b"]))
@@ -285,7 +285,7 @@ def test_a_missing_interval_is_given_its_true_cause():
     assert "needs more trials" in str(raftfast.compare("etcd", "consul", n=50, metrics="p99"))
 
 
-def test_failing_to_elect_is_not_shown_as_fewer_changes_of_leader():
+def test_failing_to_elect_is_not_shown_as_fewer_leader_changes():
     sides = [raftfast.Scenario.of("paper", limit_ms=300, loss=loss) for loss in (0, 0.5)]
     text = str(raftfast.compare(*sides, n=200))
     assert "censored" in text and "leader_changes" not in text
@@ -362,7 +362,7 @@ def test_an_undecided_verdict_beside_a_clear_interval_is_explained():
         assert (note in table.text(report(verdict))) == is_borderline
 
 
-def test_an_answer_is_about_availability_even_if_no_side_has_an_outage():
+def test_a_summary_is_about_availability_even_if_no_side_has_an_outage():
     text = checked_text(raftfast.compare("etcd", "logcabin", "nuraft", under="bridge", n=20))
     assert "no clear winner for availability" in text and "(%) 100.00 100.00" in text
 
@@ -380,7 +380,7 @@ def test_no_downtime_is_shown_as_zero_and_not_as_unknown():
     assert " - " not in text and " kafka 0.0 " in text
 
 
-def test_a_value_that_is_beaten_elsewhere_is_not_called_the_best(tmp_path):
+def test_a_value_that_is_worse_elsewhere_is_not_called_the_best(tmp_path):
     sweep = "sweep ratis -L nodes=3,4,5 -L loss=0,0.2,0.6 -n 300 -j1 -o a.db"
     command(*sweep.split(), cwd=tmp_path)
     text = command("top", "a.db", "--importance", "--by", "p50", cwd=tmp_path).stdout

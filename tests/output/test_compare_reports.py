@@ -16,7 +16,7 @@ from raftfast.output.reports.benchmarks import BenchmarksReport
 from raftfast.output.reports.comparison import ComparisonReport
 from raftfast.output.reports.elections import FilesReport
 from raftfast.output.reports.fit import FitReport
-from raftfast.output.reports.prices import price_section
+from raftfast.output.reports.prices import trade_off_section
 from raftfast.readers.method import Method
 from raftfast.runs.long_run.expectation import Expectation
 from raftfast.statistics.quantiles import Sample
@@ -123,15 +123,15 @@ def test_groups_of_points_are_counted_by_their_verdicts():
         ((None, None), "fastest failover first: a and b."),
     ],
 )
-def test_prices_are_listed_from_the_fastest_failover(beaten_by, finding):
+def test_trade_offs_are_listed_from_the_fastest_failover(beaten_by, finding):
     ends = {"failover_ms_ci95_high": 311, "needless_per_month_ci95_high": 4.5}
-    prices = (
+    trade_offs = (
         Price("c", Expectation(9e4, 9e4, 0, 9e9, leaderless=1), "a"),
         Price("b", Expectation(305, 700, 4, 8000, leaderless=0.02, **ends), beaten_by[1]),
         Price("a", Expectation(300, 600, 4.2, 9000, **ends), beaten_by[0]),
     )
     expected = f"""{finding} ... crashes 3.0 times a month ... a | 300 ms | 600 ms | 4.2 a month |
-        9 s/month | ... b | 305 ms | ... c | never | | | | beaten / ... accurate to 4 %; rates above
-        0.1 a month, to 13 % ... With b, 2 % of crashes"""
-    compared = replace(points(row()).compared, prices=prices, crashes_per_month=3)
-    assert_says([price_section(compared, str)], expected, ["With a,", "With c,"])
+        9 s/month | ... b | 305 ms | ... c | never | | | | dominated / ... accurate to 4 %; rates
+        above 0.1 a month, to 13 % ... With b, 2 % of crashes"""
+    compared = replace(points(row()).compared, prices=trade_offs, crashes_per_month=3)
+    assert_says([trade_off_section(compared, str)], expected, ["With a,", "With c,"])

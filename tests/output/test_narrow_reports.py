@@ -89,8 +89,8 @@ def test_rows_stay_apart_and_numbers_whole_at_any_width(rough_rates, monkeypatch
         for one in (item for item in items if isinstance(item, Table)):
             keys = [tuple(row[k] for k in one.keys) for row in one.rows]
             assert len(set(keys)) == len(keys) or "threshold" in one.header, text
-            for row, own in zip(one.rows, keys, strict=True):
-                assert has_line_with(text, own), (own, text)
+            for row, row_keys in zip(one.rows, keys, strict=True):
+                assert has_line_with(text, row_keys), (row_keys, text)
                 needed = " ".join(cell for k, cell in enumerate(row) if k not in one.spare)
                 assert set(NUMBER.findall(needed)) <= set(NUMBER.findall(text)), (row, text)
         if width:

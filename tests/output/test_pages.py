@@ -154,7 +154,7 @@ def test_an_html_report_of_many_points_lists_the_best_points(
     first, effects, points, *_ = text.split("<h2>")
     assert "<h1>The p99 election time ranges from " in first and "<svg" in first
     assert effects.startswith("Effects of the keys")
-    assert "The 2 of 6 single points with the smallest election_ms.p99" in points
+    assert "The 2 fastest of 6 individual points, by election_ms.p99" in points
     assert points.count("<tr>") == 3
 
 

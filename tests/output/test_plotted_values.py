@@ -67,16 +67,18 @@ def test_a_check_is_drawn_relative_to_its_baseline():
     assert lines(axes)[1:5] == [[[12.5, 0], [37.5, 0]], [[20, 0]], [[5, 0]], [[-4, 1], [1, 1]]]
 
 
-def test_the_frontier_connects_the_unbeaten_and_omits_the_far_slower():
-    figures = {"b": (900, 0, None), "far": (9000, 1, "a"), "c": (950, 8, "b"), "a": (300, 5, None)}
-    prices = [Price(x, Expectation(ms, 0, rate, 0), by) for x, (ms, rate, by) in figures.items()]
-    (axes,) = trade_off.draw_frontier(prices, "", "").axes
+def test_the_frontier_connects_non_dominated_scenarios_and_omits_far_slower_ones():
+    results = {"b": (900, 0, None), "far": (9000, 1, "a"), "c": (950, 8, "b"), "a": (300, 5, None)}
+    trade_offs = [
+        Price(x, Expectation(ms, 0, rate, 0), by) for x, (ms, rate, by) in results.items()
+    ]
+    (axes,) = trade_off.draw_frontier(trade_offs, "", "").axes
     assert lines(axes) == [[[5, 0.3], [0.01, 0.9]], [[5, 0.3]], [[0.01, 0.9]], [[8, 0.95]]]
     assert [line.get_fillstyle() for line in axes.lines[1:]] == ["full", "full", "none"]
     assert {x.get_text(): x.xy for x in axes.texts}["c"] == (8, 0.95)
 
 
-def test_the_best_point_of_each_group_is_beside_its_settings():
+def test_the_best_point_of_each_group_is_beside_its_configuration():
     by, ends = "rate.censored", {"rate.censored.low": 0.1, "rate.censored.high": 0.5}
     rows = [{"n": 5, "t": t, by: t / 100, **ends} for t in (20, 30)]
     groups = [Group({"n": 3}), Group({"n": 5}, [0, 1], rows)]
@@ -90,9 +92,9 @@ def test_the_best_point_of_each_group_is_beside_its_settings():
 
 def test_the_largest_value_can_be_the_best():
     value, low, high = np.array([(1, 0, 3), (5, 4, 6), [np.nan] * 3, (9, 6, 10)]).T
-    for largest, best, rivals in ((True, 3, [1, 3]), (False, 0, [0])):
+    for largest, best, tied in ((True, 3, [1, 3]), (False, 0, [0])):
         column = PlottedColumn(value, low, high, np.arange(4), (), "x", largest, None)
-        assert (column.best, np.flatnonzero(column.may_be_best).tolist()) == (best, rivals)
+        assert (column.best, np.flatnonzero(column.may_be_best).tolist()) == (best, tied)
 
 
 def test_the_tail_of_a_run_counts_censored_trials_as_slower():

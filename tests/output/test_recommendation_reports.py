@@ -1,4 +1,4 @@
-"""Every output of a sweep gives the same answer, with its caveats."""
+"""Every output of a sweep gives the same recommendation, with its caveats."""
 
 import csv
 import json
@@ -59,14 +59,14 @@ def stalls(folder):
         return printed(folder, f"{SWEEP} {TIMEOUTS} {FAULTS} {options}")
 
 
-def test_every_output_has_the_same_answer(folder, stalls):
+def test_every_output_has_the_same_recommendation(folder, stalls):
     with raftfast.SweepResult.open(folder / "stalls.db") as result:
         worst_ms = result["unavailable_ms.mean"][4]
         in_python = [str(result), result._repr_html_(), str(result.recommend())]
     from_top = [printed(folder, f"top stalls.db --format {form}") for form in ("table", "md")]
     for text in (stalls.partition("\n")[2], *from_top, *in_python):
-        plain = words(re.sub(r"<.*?>|\*\*", "", text))
-        assert plain.startswith(
+        unstyled = words(re.sub(r"<.*?>|\*\*", "", text))
+        assert unstyled.startswith(
             f"{USE} The mean time without a leader is {worst_ms / 1000:.2f} s under leader-crash, "
             "the worst case. With your stalls, expect 0 needless elections a month. The cluster "
             "tolerates leader stalls of up to 1."
@@ -81,13 +81,13 @@ def test_the_html_report_states_the_stalls_and_ends_with_the_scenario(folder, st
     assert page.strip().startswith(f"<h1>{USE}</h1>")
     assert "30 stalls a month of 200 ms to 1.8 s" in page
     assert page.count("<details>") == page.count("</details>") == 1
-    assert "Single points" not in page
+    assert "Individual points" not in page
     title, scenario = page.rpartition("<summary>")[2].split("</summary>")
     assert title.startswith("Recommended scenario") and "election-timeout = 2000" in scenario
 
 
 @pytest.mark.slow
-def test_the_plot_of_a_limit_shows_the_setting_and_its_price(folder, stalls):
+def test_the_plot_of_a_constraint_shows_the_configuration_and_its_trade_off(folder, stalls):
     with raftfast.SweepResult.open(folder / "stalls.db") as result:
         figure = report(result).figure()
         worst_ms = result["unavailable_ms.mean"][4]
@@ -96,14 +96,14 @@ def test_the_plot_of_a_limit_shows_the_setting_and_its_price(folder, stalls):
     assert "under leader-crash, the worst case" in words(figure.texts[-1].get_text())
     bold = [label.get_text() for label in times.get_yticklabels() if label.get_weight() == "bold"]
     assert (bold, times.texts[0].get_text()) == (["2000"], f"{worst_ms:.0f}")
-    assert needless.get_title("left") == "limit: 1\nwinner: 0"
+    assert needless.get_title("left") == "limit: 1\nrecommended: 0"
     assert_fits(figure)
 
 
 @pytest.mark.slow
-def test_a_heat_map_outlines_the_setting_in_all_conditions_and_never_a_condition(folder, faults):
-    def outlined(answer):
-        patches = report(answer).figure().axes[0].patches
+def test_a_heat_map_outlines_the_configuration_in_all_conditions(folder, faults):
+    def outlined(recommendation):
+        patches = report(recommendation).figure().axes[0].patches
         return sorted(patch.get_xy() for patch in patches if isinstance(patch, Rectangle))
 
     with raftfast.SweepResult.open(folder / "faults.db") as result:
@@ -122,13 +122,13 @@ def test_every_output_rejects_a_configuration_that_keeps_no_leader(folder, dista
         in_python = [str(result), result._repr_html_(), str(result.recommend())]
     from_top = [printed(folder, f"top distant.db --format {form}") for form in ("table", "md")]
     for text in (distant, *from_top, *in_python):
-        plain = words(re.sub(r"<.*?>|\*\*|\\", "", text))
-        assert "Use election-timeout = 1000, the fastest stable configuration. The p99" in plain
+        unstyled = words(re.sub(r"<.*?>|\*\*|\\", "", text))
+        assert "Use election-timeout = 1000, the fastest stable configuration. The p99" in unstyled
         assert (
             "election-timeout = 500 is faster at latency_ms = 1, but it cannot keep a leader at "
             "latency_ms = 300. Try election-timeout between 500 and 1000."
-        ) in plain
-        assert "single points" not in plain.lower()
+        ) in unstyled
+        assert "individual points" not in unstyled.lower()
 
 
 @pytest.mark.slow
@@ -146,7 +146,9 @@ def test_the_plot_and_the_suggested_command_agree(folder, distant):
 
 def test_points_follow_a_recommendation_only_if_their_columns_are_named(folder, distant):
     text = words(printed(folder, "top distant.db -c messages"))
-    assert "single points" in text and "ignores whether a configuration keeps its leader" in text
+    assert (
+        "individual points" in text and "ignores whether a configuration keeps its leader" in text
+    )
     assert "(2 of 4 configurations)" in printed(folder, "top distant.db -n 2")
 
 
@@ -213,7 +215,7 @@ def test_latency_spikes_are_said_to_be_uncovered_only_if_they_can_matter(folder)
 
 def printed_table(text):
     """Return the mark, the two times and the regret of each row that a regret can refer to."""
-    rows = re.findall(r"^([>~ ]).* ([\d.]+) +([\d.]+) +(\d+) %$", text, re.M)
+    rows = re.findall(r"^([>~ ]).* ([\d.]+) +([\d.]+) +(\d+ %|[\d.]+ times)$", text, re.M)
     rows += re.findall(r"^(\*) +([\d.]+) +([\d.]+)()$", text, re.M)
     return [(mark, [float(ms) for ms in times], loss) for mark, *times, loss in rows]
 
@@ -235,12 +237,16 @@ def test_every_printed_regret_agrees_with_its_table(tmp_path, axes, count):
     for mark, times, loss in rows:
         if mark != "*":
             slowdown = max(ms / best_ms for ms, best_ms in zip(times, best, strict=True))
-            assert 100 + int(loss) == pytest.approx(100 * slowdown, abs=1, rel=0.005)
-        if mark == ">" and int(loss):
-            assert f"at most {loss} % slower" in words(text)
+            amount, unit = loss.split()
+            if unit == "times":
+                assert slowdown > 1.99 and float(amount) == pytest.approx(slowdown, rel=0.03)
+            else:
+                assert 100 + int(amount) == pytest.approx(100 * slowdown, abs=1, rel=0.005)
+        if mark == ">" and loss != "0 %":
+            assert f"at most {loss} slower" in words(text)
 
 
-def test_a_floor_is_mentioned_only_if_it_has_changed_a_regret(folder, faults):
+def test_the_minimum_time_is_mentioned_only_if_it_has_changed_a_regret(folder, faults):
     note = "times count as at least 50.0 ms, a tenth of the shortest election timeout"
     line = f"{SWEEP} -L election-timeout=500,2000 -n 100 -L scenario=leader-crash,"
     assert note in words(printed(folder, f"{line}rolling-upgrade -L heartbeat-interval=50,100"))
@@ -248,18 +254,20 @@ def test_a_floor_is_mentioned_only_if_it_has_changed_a_regret(folder, faults):
 
 
 def test_a_limit_on_needless_elections_replaces_the_default(folder, stalls):
-    answer = printed(folder, "top stalls.db --where 'needless_per_month<25'")
-    assert "with less than 25 needless elections a month." in words(answer)
-    assert USE not in answer
+    recommendation = printed(folder, "top stalls.db --where 'needless_per_month<25'")
+    assert "with less than 25 needless elections a month." in words(recommendation)
+    assert USE not in recommendation
 
 
-def test_if_no_setting_qualifies_the_closest_is_named(folder, faults):
-    answer = words(printed(folder, "top faults.db --where 'mean<100ms'"))
-    assert answer.startswith(
+def test_if_no_configuration_qualifies_the_closest_is_named(folder, faults):
+    recommendation = words(printed(folder, "top faults.db --where 'mean<100ms'"))
+    assert recommendation.startswith(
         "No configuration has mean<100ms under every fault. The closest is "
         "election-timeout = 500, but its mean time without a leader is "
     )
-    assert "No configuration qualifies under leader-crash, or in 1 other condition." in answer
+    assert (
+        "No configuration qualifies under leader-crash, or in 1 other condition." in recommendation
+    )
 
 
 @pytest.mark.follows("in `raftfast top`.")
@@ -283,20 +291,20 @@ def test_the_printed_command_settles_a_tie(folder, file):
     assert "may be as good" not in words(text)
 
 
-def test_a_limit_that_the_interval_crosses_is_a_doubt(folder, faults):
+def test_a_constraint_that_the_interval_crosses_gets_a_caveat(folder, faults):
     with raftfast.SweepResult.open(folder / "faults.db") as result:
         mean_ms, high_ms = (result[f"unavailable_ms.mean{end}"][0] for end in ("", ".high"))
 
         def text(limit_ms):
             return words(str(result.recommend(where=f"mean<{limit_ms}")))
 
-        assert "may meet the limit only by chance" in text((mean_ms + high_ms) / 2)
+        assert "may meet the constraint only by chance" in text((mean_ms + high_ms) / 2)
         assert "faults.db', trials=2000)" in text((mean_ms + high_ms) / 2)
-        assert "may miss the limit only by chance" in text(mean_ms - 1)
+        assert "may miss the constraint only by chance" in text(mean_ms - 1)
         assert "chance" not in text(high_ms + 1)
 
 
-def test_more_trials_are_not_advised_for_the_figures_of_stalls(folder, stalls):
+def test_more_trials_are_not_advised_for_stall_metrics(folder, stalls):
     with raftfast.SweepResult.open(folder / "stalls.db") as result:
         limit = result["needless_per_month.high"][2] - 1e-3
         text = words(str(result.recommend(where=f"needless_per_month<{limit}")))
@@ -304,7 +312,7 @@ def test_more_trials_are_not_advised_for_the_figures_of_stalls(folder, stalls):
     assert "trials=" not in text
 
 
-def test_with_over_the_rows_are_settings_in_all_formats(folder, faults):
+def test_with_over_the_rows_are_configurations_in_all_formats(folder, faults):
     top = "top faults.db --over scenario -n 2"
     rows = json.loads(printed(folder, f"{top} --format json"))
     assert [(row["election-timeout"], row["recommended"]) for row in rows] == [
@@ -315,7 +323,7 @@ def test_with_over_the_rows_are_settings_in_all_formats(folder, faults):
     assert (header, len(lines)) == (list(rows[0]), 2)
     for form in ("table", "md"):
         text = printed(folder, f"{top} --format {form}")
-        assert "(2 of 3 configurations)" in text and "single points" not in text
+        assert "(2 of 3 configurations)" in text and "individual points" not in text
 
 
 @pytest.mark.parametrize("option", ["--per scenario", "--worst", "--frontier messages", "-c p50"])

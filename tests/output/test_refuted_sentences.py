@@ -39,7 +39,7 @@ def test_a_range_of_one_tick_gets_the_warning_about_equal_timeouts(high_ms, is_f
 @pytest.mark.parametrize("timeout_ms", [1000, 50_000, 200_000])
 def test_a_limit_that_is_short_beside_the_timeouts_is_named(words, timeout_ms):
     text = said(*words, "paper", f"-pelection=[{timeout_ms},{2 * timeout_ms}]", "-n300")
-    assert ("is short beside election timeouts" in text) == (timeout_ms > 1000)
+    assert ("is short compared with election timeouts" in text) == (timeout_ms > 1000)
     assert "identical results" not in text
 
 

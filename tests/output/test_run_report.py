@@ -31,10 +31,10 @@ def test_a_steady_run_reports_the_time_between_incidents():
         for x in ("leader_changes", "needless_campaigns", "lost_leases", "leaseless_ms")
     )
     _, usual, most = map(time, np.sort(result.samples["longest_outage_ms"]))
-    expected = f"""has {changes / 3:.2f} changes of leader ... median of {usual} and a maximum of
+    expected = f"""has {changes / 3:.2f} leader changes ... median of {usual} and a maximum of
         {most}. ... its lease {lost:.0f} times in 3 trials,
         ... for {time(away / lost)} on average. This excludes crashes. ...
-        changes of leader | {changes / 3:.2f} | ... pre-votes | {needless / 3:.2f} |"""
+        leader changes | {changes / 3:.2f} | ... pre-votes | {needless / 3:.2f} |"""
     assert_says(RunReport(result), expected, ["worst trial", "--preset", "No server stalls"])
     result = result.extended(30)
     every_s = 200 / result["lost_leases.mean"]

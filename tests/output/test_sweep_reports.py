@@ -4,7 +4,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 from raftfast import Scenario
-from raftfast.output.reports import best_points
+from raftfast.output.reports import point_tables
 from raftfast.output.reports.importance import ImportanceReport
 from raftfast.ranking.report import LeaderboardReport
 from raftfast.ranking.result import Fitted, Leaderboard, Standing
@@ -37,7 +37,7 @@ def test_effects_on_a_rate_are_in_percentage_points():
         ... ~ marks ... omits 7 points"""
     assert_says(ImportanceReport(replace(found, limited=0)), expected)
     assert_says(ImportanceReport(found), "In 2 points,", ["depends on"])
-    assert_says(ImportanceReport(replace(found, effects=effects[:1])), "No key has an")
+    assert_says(ImportanceReport(replace(found, effects=effects[:1])), "No key has a clear")
 
 
 def test_effects_on_a_time_are_ratios():
@@ -47,7 +47,7 @@ def test_effects_on_a_time_are_ratios():
     found = Importance(P99, effects, [], 0, 0, [BY_B])
     expected = """a has the largest effect on election_ms.p99.
         ... a | 3.0 times | 2.0 to 5.0 | 1 | 2 / b | +3.0 % | 1.0 to 6.0 % | 3 | 4
-        ... a factor of 2.5 when b is 4, but +25.0 % when it is 3"""
+        ... a factor of 2.5 when b is 4, but a factor of 1.25 when it is 3"""
     assert_says(ImportanceReport(found), expected, ["~"])
     row = ImportanceReport(found).csv()[1][0]
     assert row[:-1] == ["a", 80, 60, 90, "1", "2", "", 3, 2, 5, 7]
@@ -65,8 +65,8 @@ def test_the_notes_on_the_best_points_count_what_is_left_out():
     found = best_for_each(groups, edges={"t": "largest"}, without_election=6, trials_needed=900)
     expected = """The point with the smallest election_ms.p99 for each n ... / 5 | 7 | - | 3 | > 400
         ... at least 900 trials ... with n = 0; ... n = 4; and 2 more. ... the largest t that was
-        tried ... it is a lower bound ... omits 6 points"""
-    assert_says(best_points.sections(found), expected, ["mildest", "n = 5"])
+        tried ... is a lower bound ... omits 6 points"""
+    assert_says(point_tables.sections(found), expected, ["mildest", "n = 5"])
 
 
 def test_only_reliable_ranges_are_advised():
@@ -78,10 +78,10 @@ def test_only_reliable_ranges_are_advised():
     expected = """For x<1, the table shows the best range of t for each n. In 2 rows, no range is
         reliable. ... 1 | none | | / 2 | 20 to 30 | 42 | 100 % / ... 5 | none"""
     assert_says(
-        best_points.regions(best_for_each(groups, regions=["t"], has_limits=True)), expected
+        point_tables.regions(best_for_each(groups, regions=["t"], has_limits=True)), expected
     )
     found = best_for_each(groups[:1], regions=["t"], has_limits=True)
-    assert_says(best_points.regions(found), "No range of t reliably gives x<1.")
+    assert_says(point_tables.regions(found), "No range of t reliably gives x<1.")
 
 
 def standing(name, place, *means_ms, problem=None):
@@ -105,8 +105,8 @@ def test_the_winner_is_compared_with_the_usual_strategy():
     found = board(standing("a", 1, 100), standing("b", 2, 125), standing("uniform", 3, 250))
     expected = """crashes 5.0 times a month, with 15 stalls a month of 10 ms to 90 ms At 2.0
         needless elections a month, a is the best: the mean failover is 100 ms, 60 % less than with
-        uniform. a was not verified under cut links or in a plain run.
-        | mean | +/- | tail | p99 | factor | timeouts | setting / 1 a | 100 | 3 % | 200 | 300 |
+        uniform. a was not verified under cut links or in a full simulation.
+        | mean | +/- | tail | p99 | factor | timeouts | parameters / 1 a | 100 | 3 % | 200 | 300 |
         1.5 | 225 to 450 | k=4* / ... 450 | k=4 / ... add -P x.k=LOW..HIGH"""
     assert_says(found, expected, ["same place", "interpolated", "assumption"])
     found = board(standing("a", 1, 100), standing("b", 1, 101), standing("c", 3, 125))

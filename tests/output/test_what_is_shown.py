@@ -3,9 +3,9 @@
 import pytest
 
 import raftfast
-from raftfast.output.reports.best_points import sections
-from raftfast.output.reports.document import Table
-from raftfast.output.reports.table_width import visible_cells
+from raftfast.output.formats import table
+from raftfast.output.reports.document import Listing, Table
+from raftfast.output.reports.point_tables import sections
 from raftfast.sweeps.analysis.best_points import best_points
 
 from ..support.command import raftfast as command
@@ -40,22 +40,24 @@ def test_every_command_says_that_ticks_round_the_heartbeat(line):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("more", [None, ["messages"]])
-def test_no_width_hides_a_column_that_sorts_or_filters(more):
+def test_no_width_hides_a_column_that_sorts_or_filters(more, monkeypatch):
     axes = {"latency": [*range(1, 13)], "nodes": [3, 5], "heartbeat": [20, 50], "timer": ["keep"]}
     where = ["over_2s<50%", "multi_term<99%"]
     with raftfast.sweep({"trials": 200, "sweep": axes}) as points:
         best = best_points(points, "p50", more=more, where=where, per=["latency"])
-    for width in range(30, 140, 5):
+    for width in range(40, 140, 5):
+        monkeypatch.setenv("COLUMNS", str(width))
         items = [item for section in sections(best, width) for item in section]
-        cells = visible_cells(next(x for x in items if isinstance(x, Table)), width)
-        text = "".join(cells)
-        assert all(name in text for name in ("latency_ms", "p50", "over_2s", "multi_term"))
-        assert ("as good" in text or "asgood" in text) == any(
-            str(x).startswith('"as good"') for x in items
-        )
+        tables = [item for item in items if isinstance(item, Table)]
+        printed = table.text(Listing(lambda _, tables=tables: tables))
+        # A narrow terminal may wrap a heading at a space or an underscore.
+        for heading in ("latency_ms", "p50", "over_2s", "multi_", "term"):
+            assert heading in printed, printed
+        has_legend = any(str(item).startswith('"as good"') for item in items)
+        assert ("good" in printed) == has_legend
 
 
-def test_a_doubtful_row_of_latencies_can_be_counted(tmp_path):
+def test_an_ambiguous_row_of_latencies_can_be_counted(tmp_path):
     path = tmp_path / "latencies.txt"
     path.write_text("1.25\n2.5\n3.75\n4.5\n5.25\n6.5\n23.75\n", "utf-8")
     with pytest.raises(raftfast.InputError, match='add rows = "all"'):

@@ -19,10 +19,10 @@ def text(report: Report) -> str:
 
 def _lines(item: OnPage) -> Iterator[str]:
     if isinstance(item, Table):
-        rule = ["--:"] * len(item.header)
+        separator = ["--:"] * len(item.header)
         for column in item.left:
-            rule[column] = "---"
-        for row in (item.header, rule, *item.rows):
+            separator[column] = "---"
+        for row in (item.header, separator, *item.rows):
             yield f"| {' | '.join(map(_inline, row))} |"
     elif isinstance(item, Lines):
         # Unlike fenced code, indented code can be nested inside another fence.

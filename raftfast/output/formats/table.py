@@ -44,13 +44,13 @@ def text(report: Report) -> str:
     document = report.document(width)
     sections = [
         "".join(f"{line}\n" for item in section for line in _lines(item, width))
-        for section in (document.about, *_with_few_hints(document, width))
+        for section in (document.about, *_sections_with_fitting_hints(document, width))
     ]
     return "\n".join(filter(None, sections))
 
 
-def _with_few_hints(document: Document, width: int) -> list[list[Item]]:
-    """Return the sections with the hints for which there is room. Python gets no hints."""
+def _sections_with_fitting_hints(document: Document, width: int) -> list[list[Item]]:
+    """Return the sections with the hints for which there is room. The Python API shows none."""
     room = document.hint_lines if is_command() else 0
     sections: list[list[Item]] = []
     for section in document.sections:
@@ -60,14 +60,16 @@ def _with_few_hints(document: Document, width: int) -> list[list[Item]]:
             if lines == 0 or lines <= room:
                 sections[-1].append(item)
                 room -= lines
-    hint = _hint_on_columns(document, width)
+    hint = _dropped_columns_hint(document, width)
     if hint and len(_lines(hint, width)) <= room:
-        with_tables = [own for own in sections if any(isinstance(item, Table) for item in own)]
+        with_tables = [
+            section for section in sections if any(isinstance(item, Table) for item in section)
+        ]
         with_tables[-1].append(hint)
     return sections
 
 
-def _hint_on_columns(document: Document, width: int) -> Hint | None:
+def _dropped_columns_hint(document: Document, width: int) -> Hint | None:
     """Return one hint on the dropped columns of all tables."""
     names: dict[str, None] = {}
     for section in document.sections:
@@ -97,9 +99,9 @@ def _lines(item: Item, width: int) -> list[str]:
     return _paragraph(item, type(item), width)
 
 
-def _paragraph(words: str, kind: type[str], width: int) -> list[str]:
-    words = words.replace(" %", "\N{NO-BREAK SPACE}%")
-    lines = textwrap.wrap(words, min(width, _PROSE_MAX), break_on_hyphens=False)
+def _paragraph(paragraph: str, kind: type[str], width: int) -> list[str]:
+    paragraph = paragraph.replace(" %", "\N{NO-BREAK SPACE}%")
+    lines = textwrap.wrap(paragraph, min(width, _PROSE_MAX), break_on_hyphens=False)
     return [_styled(line.replace("\N{NO-BREAK SPACE}%", " %"), kind) for line in lines]
 
 
@@ -118,11 +120,11 @@ def _table(table: Table, width: int) -> list[str]:
     for part in layout.parts:
         if lines:
             lines.append("")
-        lines += _part_of_table(table, layout, part, width)
+        lines += _part_lines(table, layout, part, width)
     return lines
 
 
-def _part_of_table(table: Table, layout: TableLayout, part: list[int], width: int) -> list[str]:
+def _part_lines(table: Table, layout: TableLayout, part: list[int], width: int) -> list[str]:
     headings = zip(*(layout.headings[column] for column in part), strict=True)
     header = [line for line in headings if any(line)]
     columns = []
@@ -173,7 +175,7 @@ def _bars(chart: Chart) -> list[str]:
     samples = chart.samples
     block = "█" if _can_write("█") else "#"
     totals = [sum(counts) for counts in samples]
-    most = max(max(counts) / total for counts, total in zip(samples, totals, strict=True))
+    tallest = max(max(counts) / total for counts, total in zip(samples, totals, strict=True))
     places = decimals([chart.edges[:2]])
     ranges = []
     for low, high in pairwise(chart.edges):
@@ -190,13 +192,13 @@ def _bars(chart: Chart) -> list[str]:
     for i, bin_range in enumerate(ranges):
         line = f"  {bin_range:>{label}}"
         for counts, total in zip(samples, totals, strict=True):
-            length = math.ceil(round(counts[i] / total / most * space, 9))
-            line += f"  {block * length:<{space}} {_share(counts[i], total)}"
+            length = math.ceil(round(counts[i] / total / tallest * space, 9))
+            line += f"  {block * length:<{space}} {_percentage(counts[i], total)}"
         lines.append(line)
     return [in_line(line.rstrip()) for line in lines]
 
 
-def _share(count: int, total: int) -> str:
+def _percentage(count: int, total: int) -> str:
     """Format a percentage so that it shows as 0 only if the count is 0."""
     share = 100 * count / total
     return "<0.01 %" if 0 < share < 0.01 else f"{share:5.2f} %"

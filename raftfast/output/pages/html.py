@@ -45,15 +45,15 @@ def block(item: OnPage) -> str:
 def _row(table: Table, row: Sequence[str]) -> str:
     """Return a table row. A cell may wrap before its interval, and a heading may wrap at the dots
     of a name such as election_ms.p99."""
-    words = {column % len(row) for column in table.left}
+    text_columns = {column % len(row) for column in table.left}
     cells = []
     for column, cell in enumerate(row):
-        how = "" if column in words else ' style="text-align:right"'
+        attributes = "" if column in text_columns else ' style="text-align:right"'
         tag = "th" if row is table.header and cell.strip() else "td"
         text = inline(cell).replace(" (", " <wbr>(")
         if row is table.header:
             if column in table.spare:
-                how += f' data-spare="{list(table.spare).index(column)}"'
+                attributes += f' data-spare="{list(table.spare).index(column)}"'
             text = text.replace(".", ".<wbr>")
-        cells.append(f"<{tag}{how}>{text}</{tag}>\n")
+        cells.append(f"<{tag}{attributes}>{text}</{tag}>\n")
     return f"<tr>\n{''.join(cells)}</tr>\n"

@@ -4,7 +4,7 @@
 
 const UNITS = {
   ms: 0.001, s: 1, min: 60, h: 3600, days: 86400, "% of time": 26298,
-  "a month": 1, "a day": 30.4, "an hour": 730,
+  "a month": 1, "a day": 30.4, "an hour": 730, times: 100,
 };
 const AMOUNT =
   new RegExp(`(-?[\\d,]*\\.?\\d+(?:e[-+]\\d+)?)(?: (${Object.keys(UNITS).join("|")})\\b)?`);
@@ -93,22 +93,22 @@ const picture = document.getElementById("picture");
 if (picture) {
   const series = JSON.parse(document.getElementById("values").textContent);
   const box = picture.parentNode;
-  const [mark, words] = [picture.querySelector("i"), document.querySelector("output")];
+  const [mark, tooltip] = [picture.querySelector("i"), document.querySelector("output")];
   const steps = document.getElementById("steps");
   let chosen = null; // The index of a series, and the index of a point within it.
 
   function show([line, point]) {
     const [x, y, text, table] = series[line][point];
     const { clientWidth: width, clientHeight: height } = picture;
-    mark.hidden = words.hidden = false;
+    mark.hidden = tooltip.hidden = false;
     mark.style.left = `${100 * x}%`;
     mark.style.top = `${100 * y}%`;
-    words.textContent = text;
-    const left = Math.min(x * width + 12, width - words.offsetWidth);
-    words.style.left = `${Math.max(left, 0)}px`;
+    tooltip.textContent = text;
+    const left = Math.min(x * width + 12, width - tooltip.offsetWidth);
+    tooltip.style.left = `${Math.max(left, 0)}px`;
     const below = y * height + 12;
-    words.style.top =
-      `${below + words.offsetHeight < height ? below : below - 24 - words.offsetHeight}px`;
+    tooltip.style.top =
+      `${below + tooltip.offsetHeight < height ? below : below - 24 - tooltip.offsetHeight}px`;
     if (steps) fill(steps.querySelector("table"), table);
   }
 
@@ -126,7 +126,7 @@ if (picture) {
   /** Hide the tooltip or, if the reader is stepping through events, show the current event. */
   function leave() {
     if (steps && chosen) show(chosen);
-    else mark.hidden = words.hidden = true;
+    else mark.hidden = tooltip.hidden = true;
   }
 
   /** Return the nearest point in the given series, and its distance in pixels. */

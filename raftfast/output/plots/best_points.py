@@ -36,17 +36,17 @@ _ROWS_MAX = 40
 _LABEL_MAX = 36
 _VECTORS_MAX = 5000
 _LOG_RATIO = 20
-_CHARACTER_SHARE, _LINE_SHARE = 0.01, 0.06
-"""The width of a label's character and the height of its line, as shares of the axes."""
+_CHARACTER_WIDTH, _LINE_HEIGHT = 0.01, 0.06
+"""The width of a label's character and the height of its line, as fractions of the axes."""
 
 
 @style()
 def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
-    """Draw the best point of each group with its interval, and write its settings beside it.
+    """Draw the best point of each group with its interval, and write its configuration beside it.
 
     `title` and `facts` are passed to `new_figure`.
     """
-    facts += "".join(f"; only {condition}" for condition in ranking.where)
+    facts += "".join(f"; only {point_filter}" for point_filter in ranking.where)
     groups = ranking.groups
     if len(groups) > _ROWS_MAX:
         facts += f"; {_ROWS_MAX} of {len(groups):,} combinations, evenly spaced"
@@ -58,10 +58,10 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
         facts += "; with 95 % intervals"
     figure = new_figure(title, facts, 1.9 + 0.3 * max(4, len(groups)))
     axes = new_panels(figure)
-    values, *ends = (_numbers(best, name) for name in (ranking.by, *ranking.ends))
+    values, *interval = (_numbers(best, name) for name in (ranking.by, *ranking.ends))
     places = np.arange(len(groups), dtype=np.float64)
-    if ends:
-        low, high = (np.where(np.isnan(end), values, end) for end in ends)
+    if interval:
+        low, high = (np.where(np.isnan(end), values, end) for end in interval)
         axes.hlines(places, low, high, color=COLOURS[0])
     axes.scatter(values, places, 24, COLOURS[0], zorder=3)
     if is_logarithmic(values[np.isfinite(values)]):
@@ -70,20 +70,22 @@ def draw_best_per(ranking: BestPoints, title: str, facts: str) -> Figure:
         axes.set_xlim(left=0)
     axes.set_xlabel(metric_name(ranking.by))
     names = [_label(group.values, ranking.per) for group in groups]
-    settings = [_label(row, ranking.settings) if row else "no point qualifies" for row in best]
-    _label_rows(axes, names, settings)
+    configurations = [
+        _label(row, ranking.settings) if row else "no point qualifies" for row in best
+    ]
+    _label_rows(axes, names, configurations)
     per = Dimension.of(ranking.per, [[]] * len(ranking.per))
     axes.set_ylabel(shorten(per.label, _LABEL_MAX))
     if ranking.settings:
         axes.set_title(_names(ranking.settings), loc="right")
     known = np.flatnonzero(np.isfinite(values)).tolist()
-    texts = [_words(best[i], ranking, [ranking.by]) for i in known]
+    texts = [_tooltip(best[i], ranking, [ranking.by]) for i in known]
     explain(axes, values[known], places[known], texts)
     return figure
 
 
 def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, facts: str) -> Figure:
-    """Draw the range of the first sampled setting as a bar for each group."""
+    """Draw the range of the first sampled key as a bar for each group."""
     key = ranking.regions[0]
     ranges = [ranking.ranges_of(group.region) for group in groups]
     spans = {row: values[key] for row, values in enumerate(ranges) if values}
@@ -100,8 +102,8 @@ def _draw_regions(ranking: BestPoints, groups: Sequence[Group], title: str, fact
     _label_rows(axes, names, texts)
     axes.set_xlabel(with_unit(key))
     axes.set_ylabel(shorten(_names(ranking.per), _LABEL_MAX))
-    readouts = [f"{short_name(key)} = {texts[row]}" for row in spans]
-    explain(axes, (low + high) / 2, list(spans), readouts)
+    tooltips = [f"{short_name(key)} = {texts[row]}" for row in spans]
+    explain(axes, (low + high) / 2, list(spans), tooltips)
     return figure
 
 
@@ -125,19 +127,19 @@ def _region_label(region: Region | None, ranking: BestPoints) -> str:
 
 @style()
 def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: str) -> Figure:
-    """Draw all ranked points as a scatter plot, and connect the unbeaten points of each group.
+    """Draw all ranked points as a scatter plot, and connect the non-dominated points of each group.
 
     `title` and `facts` are passed to `new_figure`.
     """
     assert ranking.frontier is not None
     names = ranking.by, ranking.frontier
-    facts += "".join(f"; only {condition}" for condition in ranking.where)
+    facts += "".join(f"; only {point_filter}" for point_filter in ranking.where)
     chosen = np.isin(result["point"], [point for group in ranking.groups for point in group.points])
     for name in names:
         chosen &= ~means_nothing(result, name)
     x, y = (result[name][chosen] * _factor(name) for name in names)
     if x.size > len(ranking.rows):
-        facts += "; grey: beaten points nearby"
+        facts += "; grey: nearby dominated points"
     figure = new_figure(title, facts)
     axes = new_panels(figure)
     axes.scatter(x, y, 8, FAINT, alpha=0.4, linewidths=0, rasterized=x.size > _VECTORS_MAX)
@@ -152,7 +154,7 @@ def draw_frontier(result: SweepResult, ranking: BestPoints, title: str, facts: s
         label = _label(group.values, ranking.per)
         colour = COLOURS[i % len(COLOURS)]
         axes.plot(x, y, "o-", color=colour, linewidth=1, drawstyle="steps-post", label=label)
-        explain(axes, x, y, [_words(row, ranking, names) for row in group.rows])
+        explain(axes, x, y, [_tooltip(row, ranking, names) for row in group.rows])
         if len(groups) == 1:
             _label_points(axes, x, y, [_label(row, keys) for row in group.rows])
     if len(groups) == 1:
@@ -193,23 +195,23 @@ def _logarithmic_from(axes: Axes, least: float, *, has_zero: bool) -> None:
 
 def _label_points(axes: Axes, x: Floats, y: Floats, labels: Sequence[str]) -> None:
     """Label each point on a side where the label covers no neighbour, if there is such a side."""
-    shares = (axes.transData + axes.transAxes.inverted()).transform(np.column_stack([x, y]))
+    positions = (axes.transData + axes.transAxes.inverted()).transform(np.column_stack([x, y]))
     for i, label in enumerate(labels):
-        neighbours = np.delete(shares, i, axis=0) - shares[i]
-        length = _CHARACTER_SHARE * (len(label) + 2)
-        if place := _free_place(neighbours, length, room_below=shares[i, 1]):
+        neighbours = np.delete(positions, i, axis=0) - positions[i]
+        length = _CHARACTER_WIDTH * (len(label) + 2)
+        if place := _free_place(neighbours, length, room_below=positions[i, 1]):
             axes.annotate(label, (x[i], y[i]), textcoords="offset points", fontsize=8, **place)
 
 
 def _free_place(neighbours: Floats, length: float, room_below: float) -> dict[str, Any] | None:
-    """Return where a label covers no neighbour. All distances are shares of the axes."""
+    """Return where a label covers no neighbour. All distances are fractions of the axes."""
     across, up = neighbours.T
-    is_in_reach = (abs(across) < length) & (abs(up) < _LINE_SHARE)
+    is_in_reach = (abs(across) < length) & (abs(up) < _LINE_HEIGHT)
     if not (is_in_reach & (across >= 0)).any():
         return {"xytext": (4, 3), "ha": "left", "va": "bottom"}
     if not (is_in_reach & (across <= 0)).any():
         return {"xytext": (-4, -3), "ha": "right", "va": "top"}
-    is_alone_in_column = (abs(across) >= _CHARACTER_SHARE).all()
+    is_alone_in_column = (abs(across) >= _CHARACTER_WIDTH).all()
     if is_alone_in_column and room_below > 2 * length:
         return {"xytext": (0, -6), "ha": "center", "va": "top", "rotation": 90}
     return None
@@ -231,7 +233,7 @@ def _label(values: Mapping[str, Any], keys: Sequence[str]) -> str:
     return shorten(" / ".join(label_of(values[key]) for key in keys), _LABEL_MAX)
 
 
-def _words(row: PointRow, ranking: BestPoints, columns: Sequence[str]) -> str:
+def _tooltip(row: PointRow, ranking: BestPoints, columns: Sequence[str]) -> str:
     """Return the text that an HTML report shows when the reader hovers over a point."""
     keys = [
         f"{short_name(key)} = {label_of(row[key])}" for key in (*ranking.per, *ranking.settings)

@@ -51,7 +51,7 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
     if has_lines:
         facts += ", and dashed lines are steps"
     if any(trend.processor_changes for trend in trends):
-        facts += "; dotted lines are changes of the processor"
+        facts += "; dotted lines are processor changes"
     if any(trend.bounds for trend in trends):
         facts += "; triangles are lower bounds"
     if len(trends) < len(history.trends):
@@ -61,8 +61,8 @@ def draw_history(history: History, title: str, facts: str) -> Figure:
     for axes, trend in zip(panels, trends, strict=True):
         label, scale = _label_and_scale(trend)
         x = [point.version for point in trend.course]
-        figures = np.array([(point.value, *point.ends) for point in trend.course], float)
-        values, lows, highs = scale * figures.T
+        estimates = np.array([(point.value, *point.ends) for point in trend.course], float)
+        values, lows, highs = scale * estimates.T
         axes.fill_between(x, lows, highs, color=COLOURS[0], alpha=0.18, linewidth=0)
         axes.plot(x, values, color=COLOURS[0], marker="o" if len(x) < 60 else "", markersize=3)
         for point in trend.bounds:
@@ -162,7 +162,7 @@ def draw_benchmarks(rows: Sequence[tuple[str, Comparison]], title: str) -> Figur
     for y, ((_, row), (middle, low, high)) in enumerate(zip(shown, changes, strict=True)):
         draw_interval(axes, y, middle, (low, high), color=COLOURS[row.verdict == "higher"])
     axes.set_yticks(range(len(shown)), shorten_all([name for name, _ in shown], 44), size=9)
-    axes.set_xlabel("change of the time (%)")
+    axes.set_xlabel("change in time (%)")
     return figure
 
 
@@ -174,10 +174,10 @@ def draw_runs(benchmarks: Sequence[DrawnRuns], title: str) -> Figure:
     shown = timed[:_ROWS_MAX]
     facts = f"{len(shown)} of {len(benchmarks)} benchmarks, the largest changes first"
     facts += "; circles are old runs, crosses are new runs, and arrows are runs beyond the axis"
-    facts += "; a verdict needs the best new run beyond the bar"
+    facts += "; a change counts only if the best new run lies beyond the bar"
     figure = new_figure(title, facts, 1.9 + 0.3 * len(shown), made="Compared")
     axes = new_panels(figure)
-    # A busy machine can delay a run many times over, so only the deciding values set the scale.
+    # A busy machine can make a run many times slower, so only the deciding values set the scale.
     deciding = [_best_change(benchmark) for benchmark in shown]
     for benchmark in shown:
         deciding.extend(_changes(benchmark, benchmark.bounds_ms))

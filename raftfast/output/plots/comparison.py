@@ -17,6 +17,7 @@ from ...comparisons.result import Compared, PairwiseResult, by_metric
 from ...comparisons.sweep_points import averaged_rows
 from ...runs.result import Result
 from ...scenarios.named_strategies import named
+from ...statistics.metric import Metric
 from .cumulative import draw_curve, mark_limits, sample_of, set_axes
 from .many_sides import Row, draw_many_sides
 from .readouts import explain
@@ -53,18 +54,18 @@ def draw_differences(
     factor = 100.0 if is_rate(metric) else 1.0
     scaled = []
     for row in rows:
-        figures = (row.difference, *row.ci95) if row else ()
-        scaled.append([None if figure is None else factor * figure for figure in figures])
-    known = [0.0]
+        amounts = (row.difference, *row.ci95) if row else ()
+        scaled.append([None if amount is None else factor * amount for amount in amounts])
+    extent = [0.0]
     for difference in scaled:
-        known += [figure for figure in difference if figure is not None]
-    known += (factor * dot for _, dot in dots)
-    space = margin * (max(known) - min(known)) or 1.0
-    axes.set_xlim(min(known) - space, max(known) + space)
+        extent += [amount for amount in difference if amount is not None]
+    extent += (factor * dot for _, dot in dots)
+    space = margin * (max(extent) - min(extent)) or 1.0
+    axes.set_xlim(min(extent) - space, max(extent) + space)
     axes.set_ylim(len(rows) - 0.5, -0.5)
     axes.locator_params(axis="x", nbins=5)
     axes.axvline(0, color=FAINT, linewidth=1)
-    axes.set_title(metric_name(metric).replace("(%)", "(percentage points)"))
+    axes.set_title(metric_name(metric, rate_unit="percentage points"))
     if dots:
         y, x = np.array(dots).T
         axes.scatter(
@@ -75,7 +76,7 @@ def draw_differences(
             continue
         middle, low, high = difference
         if middle is not None:
-            value, *ends = ("?" if figure is None else number(figure) for figure in difference)
+            value, *ends = ("?" if amount is None else number(amount) for amount in difference)
             text = f"{name}\ndifference {value}\n95 % interval {' to '.join(ends)}"
             explain(axes, [middle], [i], [text])
         draw_interval(axes, i, middle, (low, high), **line_style(styles[i]))
@@ -156,7 +157,7 @@ def draw_in_rows(
             {metric: side.result.estimate(metric) for metric in metrics},
             is_reference=place == 0,
             remark="no leader" if side.censored == side.trials else "",
-            is_own=strategy is not None and strategy not in named(),
+            is_custom=strategy is not None and strategy not in named(),
             is_winner=place in winners,
         )
         results[row] = side.result
@@ -183,7 +184,8 @@ def draw_comparison(
     pairs = compared.pairs
     rows = by_metric(map(compared.shown_rows, pairs))
     metrics = [metric for metric in rows if metric not in AGAINST]
-    metrics.sort(key=lambda metric: metric.endswith(".p99.9"))  # Put the noisiest metric last.
+    # Put the noisiest metric last.
+    metrics.sort(key=lambda metric: Metric.of(metric).statistic == "p99.9")
     metrics = metrics[: min(_PANELS_MAX, _ROWS_MAX // len(pairs))]
     names = shorten_all([label(side.name) for side in compared.sides], _LINE_CHARACTERS)
 

@@ -96,7 +96,7 @@ def set_axes(
     counted = "trials" if results else "elections"
     scale = ", logarithmic" if axes.get_xscale() == "log" else ""
     axes.set_xlabel(f"time {what} (ms{scale})")
-    axes.set_ylabel(f"share of {counted} (%)")
+    axes.set_ylabel(f"fraction of {counted} (%)")
 
 
 def _end_ms(sample: Sample) -> float:
@@ -113,7 +113,7 @@ def _end_ms(sample: Sample) -> float:
 def draw_curve(
     axes: Axes, sample: Sample, shade: float = 0.25, unit: str = "ms", **style: Any
 ) -> None:
-    """Draw the share of trials that had ended by each time. Call `set_axes` first.
+    """Draw the fraction of trials that had ended by each time. Call `set_axes` first.
 
     `shade` is the opacity of the confidence band.
     """
@@ -123,54 +123,54 @@ def draw_curve(
     spaced = np.geomspace if axes.get_xscale() == "log" else np.linspace
     times = spaced(low, high, _POSITIONS)
     counts = np.searchsorted(sample.ascending, times, side="right")
-    share, least, most = (100 * part for part in wilson(counts, sample.size))
-    axes.fill_between(times, least, most, color=style["color"], alpha=shade, lw=0)
-    axes.plot(times, share, **style)
+    fraction, lower, upper = (100 * part for part in wilson(counts, sample.size))
+    axes.fill_between(times, lower, upper, color=style["color"], alpha=shade, lw=0)
+    axes.plot(times, fraction, **style)
     name = f"{style['label']}\n" if "label" in style else ""
     # Add a tooltip at each whole percentage, and a few more where the curve is flat.
-    shown = np.union1d(np.searchsorted(share, range(1, 100)), range(0, _POSITIONS, 25))
+    shown = np.union1d(np.searchsorted(fraction, range(1, 100)), range(0, _POSITIONS, 25))
     shown = shown[shown < _POSITIONS]
-    texts = [f"{name}{number(share[i])} % within {number(times[i], 4)} {unit}" for i in shown]
-    explain(axes, times[shown], share[shown], texts)
+    texts = [f"{name}{number(fraction[i])} % within {number(times[i], 4)} {unit}" for i in shown]
+    explain(axes, times[shown], fraction[shown], texts)
 
 
 def mark_limits(axes: Axes, samples: Sequence[Sample]) -> None:
     """Mark the time limit at which trials were censored, if it lies within the axes."""
-    cut = [sample for sample in samples if sample.seen < sample.size]
-    for limit in {sample.limit for sample in cut if sample.limit < axes.get_xlim()[1]}:
+    censored = [sample for sample in samples if sample.seen < sample.size]
+    for limit in {sample.limit for sample in censored if sample.limit < axes.get_xlim()[1]}:
         axes.axvline(limit, color=FAINT, linestyle=":")
         end = f"at {number(limit)} ms"
         if len(samples) > 1:
             write_beside(axes, limit, 100, "trials end", end)
         else:
-            missing = number(100 * (1 - cut[0].seen / cut[0].size))
+            missing = number(100 * (1 - censored[0].seen / censored[0].size))
             write_beside(axes, limit, 100, f"trials end {end}", f"{missing} % were still electing")
 
 
-def mark_quantile(axes: Axes, estimate: Estimate, share: float, words: str) -> None:
+def mark_quantile(axes: Axes, estimate: Estimate, fraction: float, label: str) -> None:
     """Mark and label a quantile and its interval. Nothing is drawn if the quantile is 0, or if
     there are too few trials for an interval."""
     value = estimate.value
-    ends = estimate.low, estimate.high
-    if value and None not in ends:
-        draw_interval(axes, 100 * share, value, ends, color=INK)
-        between = " to ".join(number(end) for end in ends if end is not None)
-        first = f"{words} {number(value)} ms"
-        write_beside(axes, value, 100 * share, first, f"with 95 % confidence, {between}")
+    interval = estimate.low, estimate.high
+    if value and None not in interval:
+        draw_interval(axes, 100 * fraction, value, interval, color=INK)
+        between = " to ".join(number(end) for end in interval if end is not None)
+        first = f"{label} {number(value)} ms"
+        write_beside(axes, value, 100 * fraction, first, f"with 95 % confidence, {between}")
 
 
 def write_beside(axes: Axes, x: float, y: float, first: str, second: str) -> None:
     """Write two lines of text below and to the right of a point, where they cannot cover the
     curve."""
-    paper = {"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 1}
-    how: dict[str, Any] = {"textcoords": "offset points", "va": "top", "bbox": paper}
+    background = {"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 1}
+    how: dict[str, Any] = {"textcoords": "offset points", "va": "top", "bbox": background}
     axes.annotate(first, (x, y), (8, -5), weight="bold", **how)
     axes.annotate(second, (x, y), (8, -19), color=FAINT, fontsize=9, **how)
 
 
 @style()
 def draw_run(result: Result, title: str, facts: str) -> Figure:
-    """Draw the distribution of the main time.
+    """Draw the distribution of the primary metric.
 
     `title` and `facts` are passed to `new_figure`.
     """
@@ -198,11 +198,11 @@ def draw_run(result: Result, title: str, facts: str) -> Figure:
 
 
 def _draw_tail(axes: Axes, result: Result, column: str) -> None:
-    """Draw the share of slower trials on a logarithmic axis, as far as the slowest one."""
-    ended, cut = result.histograms().both(column)
-    parts = [part.ordered() for part in (ended, cut) if part.size]
-    size = ended.size + cut.size + cut.missing or result.trials
-    if cut.missing:
+    """Draw the fraction of slower trials on a logarithmic axis, up to the slowest trial."""
+    ended, censored = result.histograms().both(column)
+    parts = [part.ordered() for part in (ended, censored) if part.size]
+    size = ended.size + censored.size + censored.missing or result.trials
+    if censored.missing:
         high = limit_ms(column, result.scenario.stop)
     else:
         high = max((part.at(part.size) for part in parts), default=0.0) or 1.0
@@ -213,15 +213,15 @@ def _draw_tail(axes: Axes, result: Result, column: str) -> None:
     else:
         times = np.linspace(0, high, _POSITIONS)
     slower = sum(
-        (part.size - part.below(times) for part in parts), np.full(times.size, cut.missing)
+        (part.size - part.below(times) for part in parts), np.full(times.size, censored.missing)
     )
-    share, least, most = (100 * part for part in wilson(slower, size))
+    fraction, lower, upper = (100 * part for part in wilson(slower, size))
     plain_log_axis(axes, is_vertical=True)
     axes.set_ylim(30 / size, 150)
-    axes.fill_between(times, least, most, color=line_style(0)["color"], alpha=0.25, lw=0)
-    axes.plot(times, np.where(slower, share, np.nan), **line_style(0))
+    axes.fill_between(times, lower, upper, color=line_style(0)["color"], alpha=0.25, lw=0)
+    axes.plot(times, np.where(slower, fraction, np.nan), **line_style(0))
     axes.set_xlabel("time (ms)")
     axes.set_ylabel("slower trials (%, logarithmic)")
     shown = np.flatnonzero(slower)[::10]
-    texts = [f"{number(share[i])} % take over {number(times[i], 4)} ms" for i in shown]
-    explain(axes, times[shown], share[shown], texts)
+    texts = [f"{number(fraction[i])} % take over {number(times[i], 4)} ms" for i in shown]
+    explain(axes, times[shown], fraction[shown], texts)

@@ -1,4 +1,4 @@
-"""What the plot of benchmark runs needs to know. Reports can import it without matplotlib."""
+"""The input for the plot of benchmark runs. Reports can import it without matplotlib."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class DrawnRuns(NamedTuple):
-    """A benchmark in a plot: the runs of its old side, if any, and then those of its new side."""
+    """A benchmark in a plot: its old runs, if any, followed by its new runs."""
 
     name: str
     verdict: str

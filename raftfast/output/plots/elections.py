@@ -41,7 +41,7 @@ def draw_measured(
 ) -> Figure:
     """Draw the distribution and the median of each side's times, or the effect of its stalls.
 
-    `title`, `facts` and `made` are passed to `new_figure`. `time` names the sides' own samples.
+    `title`, `facts` and `made` are passed to `new_figure`. `time` is the column of the samples.
     """
     figure = new_figure(
         title, f"{facts}; shaded: 95 % confidence", 4.5 + 0.12 * len(sides), made=made
@@ -54,8 +54,8 @@ def draw_measured(
         _draw_estimates(axes, list(sides), list(sides.values()), *_LOSSES)
         return figure
     unit, unit_ms = "ms", 1.0
-    is_code = all(side.method.tool for side in sides.values())
-    if is_code:
+    is_benchmark = all(side.method.tool for side in sides.values())
+    if is_benchmark:
         unit, unit_ms = unit_of_times(sides.values())
     if any(side.method.is_summary for side in sides.values()):  # These have no distribution.
         _draw_estimates(
@@ -71,7 +71,7 @@ def draw_measured(
             time = column
         samples = {name: _in_unit(side.sample_of(column), unit_ms) for name, side in sides.items()}
         set_axes(axes, list(samples.values()), column=time)
-        if is_code:
+        if is_benchmark:
             _label_runs(axes, unit)
         for i, (name, sample) in enumerate(samples.items()):
             shade = 0.5 / (1 + len(sides))
@@ -88,26 +88,28 @@ def draw_measured_in_rows(
     sides: Mapping[str, Elections], metrics: Sequence[str], title: str, facts: str
 ) -> Figure:
     """Draw a row for each side's times, the best first. The first of `sides` is the reference."""
-    is_code = all(side.method.tool for side in sides.values())
-    unit, unit_ms = unit_of_times(sides.values()) if is_code else ("ms", 1.0)
+    is_benchmark = all(side.method.tool for side in sides.values())
+    unit, unit_ms = unit_of_times(sides.values()) if is_benchmark else ("ms", 1.0)
     times: dict[Row, Elections] = {}
     for name, side in sides.items():
         estimates = {metric: scaled(side.estimate(metric), 1 / unit_ms) for metric in metrics}
         remark = ""
         if not side.sample.seen:
-            remark = "all failed" if is_code else "no leader"
+            remark = "all failed" if is_benchmark else "no leader"
         times[Row(name, estimates, is_reference=not times, remark=remark)] = side
 
     def draw_curves(axes: Axes, styles: Mapping[Row, Mapping[str, Any]]) -> None:
         samples = [_in_unit(times[row].sample, unit_ms) for row in styles]
         set_axes(axes, samples)
-        if is_code:
+        if is_benchmark:
             _label_runs(axes, unit)
         for sample, look in zip(samples, styles.values(), strict=True):
             draw_curve(axes, sample, 0.1, unit, **look)
 
     def name_of(metric: str) -> str:
-        return f"time, {Metric.of(metric).statistic} ({unit})" if is_code else metric_name(metric)
+        return (
+            f"time, {Metric.of(metric).statistic} ({unit})" if is_benchmark else metric_name(metric)
+        )
 
     has_curves = not any(side.method.is_summary for side in sides.values())
     rows = sorted(times, key=lambda row: row.cost(metrics[0]))
@@ -117,7 +119,7 @@ def draw_measured_in_rows(
 
 def _label_runs(axes: Axes, unit: str) -> None:
     scale = ", logarithmic" if axes.get_xscale() == "log" else ""
-    axes.set(xlabel=f"time ({unit}{scale})", ylabel="share of runs (%)")
+    axes.set(xlabel=f"time ({unit}{scale})", ylabel="fraction of runs (%)")
 
 
 def _in_unit(sample: Sample, unit_ms: float) -> Sample:
@@ -145,11 +147,11 @@ def _draw_stalls(axes: Axes, sides: Mapping[str, Elections]) -> None:
     for i, (name, side) in enumerate(sides.items()):
         bins = np.array(changes_by_length(side))
         low_ms, high_ms, sizes, changes = bins[bins[:, 2] > 0].T
-        share, least, most = (100 * part for part in wilson(changes, sizes))
+        fraction, lower, upper = (100 * part for part in wilson(changes, sizes))
         middle_ms = (low_ms + high_ms) / 2
         look = line_style(i)
-        axes.fill_between(middle_ms, least, most, color=look["color"], alpha=0.2)
-        axes.plot(middle_ms, share, marker="o", label=name, **look)
+        axes.fill_between(middle_ms, lower, upper, color=look["color"], alpha=0.2)
+        axes.plot(middle_ms, fraction, marker="o", label=name, **look)
     axes.set_ylim(-3, 103)
     axes.set_xlabel("length of the stall (ms)")
     axes.set_ylabel("stalls that cost the leadership (%)")
@@ -167,8 +169,8 @@ def _draw_estimates(
         if side.sample.size:
             estimate = side.estimate(metric)
             scale = 100 if metric == CHANGES else 1 / unit_ms
-            middle, least, most = scale * np.array(estimate, dtype=np.float64)
-            axes.barh(-i, most - least, 0.3, least, color=line_style(i)["color"], alpha=0.2)
+            middle, lower, upper = scale * np.array(estimate, dtype=np.float64)
+            axes.barh(-i, upper - lower, 0.3, lower, color=line_style(i)["color"], alpha=0.2)
             axes.plot(middle, -i, marker="o", **line_style(i))
     axes.set_yticks(-np.arange(len(names)), names)
     limits = (-3, 103) if metric == CHANGES else (0, 1.05 * axes.get_xlim()[1])

@@ -170,7 +170,7 @@ def draw_heat_maps(
 ) -> Figure:
     """Draw a column over two axes, with one panel for each combination of the other axes.
 
-    The caption names the keys that are fixed, because the panels have no room for them.
+    The caption names the fixed keys, because the panels have no room for them.
     """
     shape = [len(axis) for axis in varying]
     dimensions = [Dimension.of(axis.keys, axis.columns) for axis in varying]

@@ -56,7 +56,7 @@ class LegibleLayout(ConstrainedLayoutEngine):
             if legend:
                 fixed += legend.texts
             taken += (text.get_window_extent() for text in fixed if text.get_text())
-            # Bold texts are the findings, so they get their places first.
+            # Place bold texts first, because they state the findings.
             for text in sorted(axes.texts, key=lambda text: text.get_fontweight() != "bold"):
                 if isinstance(text, Annotation) and text.arrow_patch is None and text.get_text():
                     _place(text, taken, fig.bbox)
@@ -79,7 +79,7 @@ def _thinned(axis: Axis, gap: float) -> Iterator[Bbox]:
 
 
 def _place(text: Annotation, taken: list[Bbox], figure: BboxBase) -> None:
-    """Mirror a text at its point if that finds room, and otherwise hide it."""
+    """Leave a text in place if it fits. Otherwise mirror it around its point, or hide it."""
     for _ in range(2):
         text.get_window_extent()  # This computes the position.
         box = Text.get_window_extent(text)

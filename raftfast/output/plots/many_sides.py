@@ -27,12 +27,12 @@ from .style import (
 )
 
 MANY = 6
-"""From this number of sides on, curves and a legend can no longer be told apart."""
+"""The smallest number of sides whose curves are too many to tell apart."""
 _ROWS_MAX = 40
 _CURVES_MAX = 3
 """The number of best sides whose curves are drawn beside the reference's."""
-_OWN_MAX = 6
-"""The number of the user's own strategies that get a colour, however they rank."""
+_CUSTOM_MAX = 6
+"""The number of custom strategies that get a colour, whatever their rank."""
 _NAME_MAX = 34
 _ROW_IN = 0.21
 _CURVES_IN = 2.8
@@ -47,14 +47,14 @@ DrawCurves = Callable[[Axes, Mapping["Row", Mapping[str, object]]], None]
 class Row:
     """One side. A side that never had a leader has a `remark` instead of `estimates`.
 
-    `is_own` marks a strategy that the user wrote, and `is_winner` a side that the title names.
+    `is_custom` marks a strategy that the user wrote, and `is_winner` a side that the title names.
     """
 
     name: str
     estimates: Mapping[str, Estimate]
     is_reference: bool = False
     remark: str = ""
-    is_own: bool = False
+    is_custom: bool = False
     is_winner: bool = False
 
     def cost(self, metric: str) -> tuple[bool, float]:
@@ -82,13 +82,13 @@ def draw_many_sides(
 ) -> Figure:
     """Draw a panel for each metric, with the rows in their order. The first metric ranks them.
 
-    `heading` says what the names of the rows stand for.
+    `heading` labels the axis with the row names.
     """
     references = [row for row in rows if row.is_reference]
     others = [row for row in rows if not row.is_reference]
     others.sort(key=lambda row: row.cost(metrics[0]))
-    own = [row for row in others if row.is_own][:_OWN_MAX]
-    kept = list(dict.fromkeys([*references, *own, *others]))[:_ROWS_MAX]
+    custom = [row for row in others if row.is_custom][:_CUSTOM_MAX]
+    kept = list(dict.fromkeys([*references, *custom, *others]))[:_ROWS_MAX]
     shown = [row for row in rows if row in kept]
     if len(shown) < len(rows):
         facts = f"the best {len(shown) - 1} of {len(others):,} sides and the reference; {facts}"
@@ -98,7 +98,7 @@ def draw_many_sides(
     estimates = (estimate for row in shown for estimate in row.estimates.values())
     if any(estimate.value is not None and None in estimate.ends for estimate in estimates):
         facts += "; arrow: too few trials for that end of the interval"
-    coloured = dict.fromkeys([*references, *own, *others[:_CURVES_MAX]])
+    coloured = dict.fromkeys([*references, *custom, *others[:_CURVES_MAX]])
     curved = [row for row in coloured if not row.remark]
     styles = {row: line_style(place) for place, row in enumerate(curved)}
     names = dict(zip(shown, _labels([row.name for row in shown]), strict=True))
@@ -112,10 +112,10 @@ def draw_many_sides(
     else:
         grid = new_grid(figure, len(heights_in), len(metrics), height_ratios=heights_in)
         panels = [figure.add_subplot(grid[0, column]) for column in range(len(metrics))]
-    is_logarithmic = _is_logarithmic([_figures(shown, metric) for metric in metrics])
+    is_logarithmic = _is_logarithmic([_drawn_values(shown, metric) for metric in metrics])
     for axes, metric in zip(panels, metrics, strict=True):
         axes.set_title(name_of(metric))
-        _set_scale(axes, _figures(shown, metric), is_logarithmic)
+        _set_scale(axes, _drawn_values(shown, metric), is_logarithmic)
         _draw_panel(axes, shown, metric, styles)
     _label_rows(panels[0], names, heading)
     if draw_curves and curved:
@@ -151,11 +151,11 @@ def _estimates(rows: Sequence[Row], metric: str) -> list[Estimate | None]:
     return [None if row.remark else scaled(row.estimates[metric], factor) for row in rows]
 
 
-def _figures(rows: Sequence[Row], metric: str) -> list[float]:
+def _drawn_values(rows: Sequence[Row], metric: str) -> list[float]:
     """Return the values and the ends of the intervals that a panel draws."""
     estimates = [estimate for estimate in _estimates(rows, metric) if estimate is not None]
     drawn = [estimate for estimate in estimates if estimate.value is not None]
-    return [figure for estimate in drawn for figure in estimate if figure is not None]
+    return [value for estimate in drawn for value in estimate if value is not None]
 
 
 def _draw_panel(
@@ -166,8 +166,8 @@ def _draw_panel(
     axes.set_yticks(range(len(rows)), [""] * len(rows))
     axes.tick_params(axis="y", length=0)
     pairs = zip(rows, estimates, strict=True)
-    own = next((estimate for row, estimate in pairs if row.is_reference), None)
-    reference = None if own is None else own.value
+    reference_estimate = next((estimate for row, estimate in pairs if row.is_reference), None)
+    reference = None if reference_estimate is None else reference_estimate.value
     if reference is not None:
         axes.axvline(reference, color=FAINT, linewidth=1, linestyle="--")
     texts = []
@@ -177,8 +177,10 @@ def _draw_panel(
         if estimate is not None and estimate.value is not None:
             colour = styles[row]["color"] if row in styles else FAINT
             draw_interval(axes, place, estimate.value, estimate.ends, color=colour)
-            ends = " to ".join("?" if end is None else number(end, 4) for end in estimate.ends)
-            explain(axes, [estimate.value], [place], [f"{row.name}\n{text}\n95 % interval {ends}"])
+            interval = " to ".join("?" if end is None else number(end, 4) for end in estimate.ends)
+            explain(
+                axes, [estimate.value], [place], [f"{row.name}\n{text}\n95 % interval {interval}"]
+            )
     beside = axes.secondary_yaxis("right")
     beside.set_yticks(range(len(rows)), texts, size=9)
     beside.tick_params(length=0, pad=6)
@@ -186,7 +188,7 @@ def _draw_panel(
 
 
 def scaled(estimate: Estimate, factor: float) -> Estimate:
-    product = Estimate(*(None if figure is None else factor * figure for figure in estimate))
+    product = Estimate(*(None if value is None else factor * value for value in estimate))
     if estimate.at_least is not None:
         product.at_least = factor * estimate.at_least
     return product
@@ -194,13 +196,13 @@ def scaled(estimate: Estimate, factor: float) -> Estimate:
 
 def _is_logarithmic(panels: Sequence[Sequence[float]]) -> bool:
     """Return whether some panel needs a logarithmic scale, and all panels can have one."""
-    if not all(figures and min(figures) > 0 for figures in panels):
+    if not all(values and min(values) > 0 for values in panels):
         return False
-    return any(max(figures) > _LOG_RATIO * min(figures) for figures in panels)
+    return any(max(values) > _LOG_RATIO * min(values) for values in panels)
 
 
-def _set_scale(axes: Axes, figures: Sequence[float], is_logarithmic: bool) -> None:
-    low, high = min(figures, default=0.0), max(figures, default=0.0)
+def _set_scale(axes: Axes, values: Sequence[float], is_logarithmic: bool) -> None:
+    low, high = min(values, default=0.0), max(values, default=0.0)
     if is_logarithmic:
         plain_log_axis(axes)
         axes.set_xlim(low / 1.15, high * 1.15)

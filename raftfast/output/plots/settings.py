@@ -1,4 +1,4 @@
-"""The plot of a recommendation with limits: a row for each setting, and a panel for each limit."""
+"""The plot of a recommendation: a row for each configuration, and a panel for each constraint."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from ..._util.array_types import Floats
 from ..._util.wording import number
 from ...scenarios.short_keys import short_name
 from ...statistics.metric import Metric
-from ...sweeps.analysis.cells import is_time
+from ...sweeps.analysis.cells import NEEDLESS, is_time
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation
 from .readouts import explain
@@ -33,45 +33,47 @@ from .style import (
 _LIMIT_COLOUR = COLOURS[1]
 _SERIES = list(zip((COLOURS[0], *COLOURS[2:]), "osD^vP", strict=True))
 """The colour and the marker of each condition. With more conditions, only their range is drawn."""
-_PALE = 0.35
+_FADED = 0.35
 _LOG_RATIO = 10
 _LEGEND_CHARACTERS = 64
 _CHARACTER_IN = 0.085
 _CAPTION_PER_IN = 16
 _PANEL_IN = 2.0
 _LABEL_MAX = 20
-"""Longer labels of settings make the figure wider."""
+"""Longer configuration labels make the figure wider."""
 
 
 class Labels(NamedTuple):
-    """The words of the plot.
+    """The labels of the plot.
 
     Attributes:
-        choices: The keys of a setting.
-        settings: The label of each setting to draw, by its row in the recommendation.
+        choices: The keys of a configuration.
+        configurations: The label of each configuration to draw, by its row in the recommendation.
         conditions: The names of the keys in which the conditions differ.
         condition: A function that returns the label of a condition.
         quantity: A function that returns the name of a metric.
     """
 
     choices: Sequence[str]
-    settings: Mapping[int, str]
+    configurations: Mapping[int, str]
     conditions: str
     condition: Callable[[int], str]
     quantity: Callable[[str], str]
 
 
 @style()
-def draw_settings(answer: SweepRecommendation, labels: Labels, title: str, facts: str) -> Figure:
-    """Draw each setting's values in all conditions, and its worst value for each limit."""
-    rows = list(labels.settings)
-    limits = [] if has_given_axes() else answer.limits
+def draw_configurations(
+    recommendation: SweepRecommendation, labels: Labels, title: str, facts: str
+) -> Figure:
+    """Draw each configuration's values in all conditions, and its worst value per constraint."""
+    rows = list(labels.configurations)
+    limits = [] if has_given_axes() else recommendation.limits
     figure = new_figure(title, facts, 2.7 + 0.26 * max(4, len(rows)))
     if not has_given_axes():
-        longest = max(map(len, labels.settings.values()))
+        longest = max(map(len, labels.configurations.values()))
         label_in = _CHARACTER_IN * max(0, longest - _LABEL_MAX)
         figure.set_figwidth(WIDTH_IN + label_in + _PANEL_IN * (len(limits) - 1))
-        # Left to itself, matplotlib wraps the caption without any margin.
+        # Wrap the caption here, because matplotlib would leave no margin.
         caption = figure.texts[-1]
         characters = int(_CAPTION_PER_IN * figure.get_figwidth())
         caption.set_text(_wrapped(caption.get_text(), characters))
@@ -79,42 +81,42 @@ def draw_settings(answer: SweepRecommendation, labels: Labels, title: str, facts
     panels = new_panels(figure, 1, len(ratios), sharey=True, squeeze=False, width_ratios=ratios)[0]
     main, *others = panels
     main.set_ylim(len(rows) - 0.5, -0.5)
-    main.set_yticks(range(len(rows)), list(labels.settings.values()))
+    main.set_yticks(range(len(rows)), list(labels.configurations.values()))
     main.set_ylabel(_wrapped(" / ".join(map(short_name, labels.choices)), 16 + 3 * len(rows)))
-    _draw_metric(main, answer, labels)
+    _draw_metric(main, recommendation, labels)
     for axes, limit in zip(others, limits, strict=True):
-        _draw_limit(axes, answer, limit, labels)
+        _draw_constraint(axes, recommendation, limit, labels)
 
     for label, row in zip(main.get_yticklabels(), rows, strict=True):
-        label.set_color(INK if answer.decision.qualifies[row] else FAINT)
-        if row == answer.decision.order[0]:
+        label.set_color(INK if recommendation.decision.qualifies[row] else FAINT)
+        if row == recommendation.decision.order[0]:
             label.set_fontweight("bold")
     for axes in panels:
         axes.grid(False, axis="y")
         axes.tick_params(axis="y", length=0)
-        if answer.winner is not None:
-            y = rows.index(answer.winner)
+        if recommendation.winner is not None:
+            y = rows.index(recommendation.winner)
             axes.axhspan(y - 0.5, y + 0.5, color=COLOURS[4], alpha=0.2, lw=0, zorder=0)
     return figure
 
 
-def _draw_metric(axes: Axes, answer: SweepRecommendation, labels: Labels) -> None:
-    rows = list(labels.settings)
-    values = _factor(answer.by) * answer.estimates.value[rows]
+def _draw_metric(axes: Axes, recommendation: SweepRecommendation, labels: Labels) -> None:
+    rows = list(labels.configurations)
+    values = _factor(recommendation.by) * recommendation.estimates.value[rows]
     ys = np.arange(len(rows))
-    alphas = np.where(answer.decision.qualifies[rows], 1.0, _PALE)
-    ends = np.fmin.reduce(values, axis=1), np.fmax.reduce(values, axis=1)
-    axes.hlines(ys, *ends, color=FAINT, lw=0.8, alpha=_PALE)
+    alphas = np.where(recommendation.decision.qualifies[rows], 1.0, _FADED)
+    extremes = np.fmin.reduce(values, axis=1), np.fmax.reduce(values, axis=1)
+    axes.hlines(ys, *extremes, color=FAINT, lw=0.8, alpha=_FADED)
     count = values.shape[1]
     if count <= len(_SERIES):
         series = [(labels.condition(column), values[:, column]) for column in range(count)]
     else:
-        series = [("smallest", ends[0]), ("largest", ends[1])]
+        series = [("smallest", extremes[0]), ("largest", extremes[1])]
     handles = []
     for (name, xs), (colour, marker) in zip(series, _SERIES, strict=False):
         _scatter(axes, xs, ys, alphas, color=colour, marker=marker)
         handles += axes.plot([], [], marker, color=colour, markersize=5, label=name)
-        _explain(axes, xs, labels, f"{name}\n{_axis_label(labels, answer.by)}".strip())
+        _explain(axes, xs, labels, f"{name}\n{_axis_label(labels, recommendation.by)}".strip())
     if count > 1:
         heading = labels.conditions if len(series) == count else f"of {count:,} conditions"
         sizes = [len(name) + 4 for name, _ in series]
@@ -125,40 +127,46 @@ def _draw_metric(axes: Axes, answer: SweepRecommendation, labels: Labels) -> Non
         fonts: dict[str, Any] = {"fontsize": 8, "title_fontsize": 8}
         axes.legend(handles=handles, title=heading, ncols=columns, **fonts, **place, **spacing)
     _scale(axes, values)
-    axes.set_xlabel(_axis_label(labels, answer.by))
-    first = rows.index(answer.decision.order[0])
-    worst = values[first, answer.worst_condition(rows[first])]
+    axes.set_xlabel(_axis_label(labels, recommendation.by))
+    first = rows.index(recommendation.decision.order[0])
+    worst = values[first, recommendation.worst_condition(rows[first])]
     if np.isfinite(worst):
         look: dict[str, Any] = {"va": "center", "weight": "bold", "fontsize": 8, "in_layout": False}
-        offset = (-7, 0) if answer.largest else (7, 0)
-        look["ha"] = "right" if answer.largest else "left"
+        offset = (-7, 0) if recommendation.largest else (7, 0)
+        look["ha"] = "right" if recommendation.largest else "left"
         axes.annotate(number(worst), (worst, first), offset, textcoords="offset points", **look)
 
 
-def _draw_limit(axes: Axes, answer: SweepRecommendation, limit: Limit, labels: Labels) -> None:
-    rows = list(labels.settings)
+def _draw_constraint(
+    axes: Axes, recommendation: SweepRecommendation, limit: Limit, labels: Labels
+) -> None:
+    rows = list(labels.configurations)
     column = limit.rule.column
     worst = [limit.worst(row) for row in rows]
-    value, low, high = (_factor(column) * figures[rows, worst] for figures in limit.estimates)
+    value, low, high = (_factor(column) * estimates[rows, worst] for estimates in limit.estimates)
     ys = np.arange(len(rows))
     bounds = [limit.rule.operand] if limit.rule.is_order else sorted(limit.rule.operand)
     bounds = [_factor(column) * bound for bound in bounds]
     for bound in bounds:
         axes.axvline(bound, color=_LIMIT_COLOUR, lw=1.2)
-    alphas = np.where(answer.decision.qualifies[rows], 1.0, _PALE)
+    alphas = np.where(recommendation.decision.qualifies[rows], 1.0, _FADED)
     _scatter(axes, value, ys, alphas, color=INK)
     _scale(axes, np.append(value, bounds))
     axes.set_xlim(axes.get_xlim())  # A wide interval must not decide the scale.
     axes.hlines(ys, low, high, color=INK, lw=1, alpha=alphas.tolist())
     _explain(axes, value, labels, _axis_label(labels, column))
-    first = rows.index(answer.decision.order[0])
+    first = rows.index(recommendation.decision.order[0])
     unit = _unit(column)
     title = f"limit: {', '.join(map(number, bounds))}{unit}"
     if np.isfinite(value[first]):
-        noun = "closest" if answer.winner is None else "winner"
+        noun = "recommended"
+        if recommendation.winner is None:
+            noun = "closest"
+        elif recommendation.unchecked:
+            noun = "best"
         title += f"\n{noun}: {number(value[first], 2 if value[first] < 0.995 else 3)}{unit}"
     axes.set_title(title, color=_LIMIT_COLOUR, fontsize=9)
-    name = _axis_label(labels, column).removeprefix("number of ")
+    name = "needless elections a month" if column == NEEDLESS else _axis_label(labels, column)
     axes.set_xlabel(_wrapped(f"worst {name}" if _varies(limit, rows) else name, 22))
 
 
@@ -168,9 +176,9 @@ def _varies(limit: Limit, rows: Sequence[int]) -> bool:
 
 
 def _scatter(axes: Axes, xs: Floats, ys: Any, alphas: Floats, **look: Any) -> None:
-    for alpha in (_PALE, 1.0):
-        own = alphas == alpha
-        axes.scatter(xs[own], ys[own], 28, alpha=alpha, linewidths=0, zorder=3, **look)
+    for alpha in (_FADED, 1.0):
+        has_alpha = alphas == alpha
+        axes.scatter(xs[has_alpha], ys[has_alpha], 28, alpha=alpha, linewidths=0, zorder=3, **look)
 
 
 def _scale(axes: Axes, values: Floats) -> None:
@@ -191,8 +199,10 @@ def _scale(axes: Axes, values: Floats) -> None:
 
 def _explain(axes: Axes, xs: Floats, labels: Labels, what: str) -> None:
     known = np.flatnonzero(np.isfinite(xs)).tolist()
-    settings = list(labels.settings.values())
-    explain(axes, xs[known], known, [f"{settings[i]}\n{what}: {number(xs[i], 4)}" for i in known])
+    configurations = list(labels.configurations.values())
+    explain(
+        axes, xs[known], known, [f"{configurations[i]}\n{what}: {number(xs[i], 4)}" for i in known]
+    )
 
 
 def _wrapped(text: str, characters: int) -> str:

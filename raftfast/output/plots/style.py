@@ -138,8 +138,8 @@ def new_figure(
     title = shorten(title, 2 * TITLE_MAX)
     title = " ".join(shorten(word, _WORD_MAX) for word in title.split(" "))
     facts = " ".join(shorten(word, _WORD_MAX) for word in shorten(facts, _FACTS_MAX).split(" "))
-    if given := _given_axes.get():
-        return _figure_of(given, title)
+    if caller_axes := _given_axes.get():
+        return _caller_figure(caller_axes, title)
     title = title.replace(" %", "\N{NO-BREAK SPACE}%")
     title = title.replace(" = ", "\N{NO-BREAK SPACE}=\N{NO-BREAK SPACE}")
     figure = Figure(figsize=(WIDTH_IN, height_in), layout=LegibleLayout())
@@ -155,7 +155,7 @@ def new_figure(
     return figure
 
 
-def _figure_of(axes: Axes, title: str) -> Figure:
+def _caller_figure(axes: Axes, title: str) -> Figure:
     """Return the caller's figure. Other plots may share it, so the title belongs to the axes."""
     width_in = axes.get_window_extent().width / axes.figure.dpi
     axes.set_title(fill(title, max(20, int(_CHARACTERS_PER_IN * width_in))), loc="center")
@@ -164,12 +164,12 @@ def _figure_of(axes: Axes, title: str) -> Figure:
 
 def new_panels(figure: Figure, rows: int = 1, columns: int = 1, **options: Any) -> Any:
     """Return `figure.subplots`, or the caller's axes in the same form."""
-    given = _given_axes.get()
-    if given is None:
+    caller_axes = _given_axes.get()
+    if caller_axes is None:
         return figure.subplots(rows, columns, **options)
     if rows * columns > 1:
         raise InputError(_SEVERAL_PANELS, key="ax")
-    return given if options.get("squeeze", True) else np.array([[given]])
+    return caller_axes if options.get("squeeze", True) else np.array([[caller_axes]])
 
 
 def new_grid(figure: Figure, rows: int, columns: int, **options: Any) -> GridSpec:
@@ -221,15 +221,15 @@ def with_unit(key: str) -> str:
     return f"{name} (ms)" if is_time(name) else name
 
 
-def metric_name(metric: str) -> str:
+def metric_name(metric: str, rate_unit: str = "%") -> str:
     """Return the name of a metric with its unit, such as "election time, p99 (ms)"."""
     named = Metric.of(metric)
-    words = [named.statistic]
+    parts = [named.statistic]
     if named.column != RATE:
-        words.insert(0, named.column.replace("_ms", " time"))
-    name = ", ".join(filter(None, words)).replace("_", " ")
+        parts.insert(0, named.column.replace("_ms", " time"))
+    name = ", ".join(filter(None, parts)).replace("_", " ")
     if named.is_share:
-        return f"{name} (%)"
+        return f"{name} ({rate_unit})"
     return f"{name} (ms)" if named.column.endswith("_ms") else name
 
 

@@ -60,10 +60,10 @@ def draw_sweep(
     """
     layout = layout or Layout()
     column = replace(PlottedColumn.of(result, by, largest, where), marks=marks)
-    facts += "".join(f"; only {condition}" for condition in where)
+    facts += "".join(f"; only {point_filter}" for point_filter in where)
     intervals = "; with 95 % intervals" if result.interval_of(by) else ""
     if intervals and np.isnan(column.high[column.is_done & ~column.is_beyond]).any():
-        intervals += ", with arrows if trials are too few to know the end"
+        intervals += ", with arrows where too few trials leave an end unknown"
     if marks and marks.points:
         intervals += f"; orange: {marks.meaning}"
     first = result.spec.size - len(result.spec.parts.points)
@@ -77,7 +77,7 @@ def draw_sweep(
     if column.is_missing.any():
         facts += "; hatched: excluded, failed or not finished"
     if column.is_beyond.any():
-        facts += "; arrows or ?: too many trials reached their limit"
+        facts += "; arrows or ?: too many trials reached the time limit"
     only = Dimension.of(varying[0].keys, varying[0].columns) if len(varying) == 1 else None
     has_numbers = only is not None and only.numbers is not None
     if not scattered and len(varying) < 2 and not has_numbers:
@@ -92,7 +92,7 @@ def draw_sweep(
         if not math.isnan(value)
     ]
     if others:
-        facts += f"; beside the grid: {', '.join(others)}"
+        facts += f"; outside the grid: {', '.join(others)}"
     column = column.at(slice(size))
     if scattered:
         return draw_sampled(varying, column, title, facts, layout)
@@ -291,7 +291,7 @@ def _draw_map(
     index = np.ravel_multi_index([binned.index for binned in bins.values()], shape)
     median = _quantiles(index, math.prod(shape), column)[1]
     is_done = np.bincount(index[column.is_done], minlength=median.size) > 0
-    # A cell is no point, so it has no interval and no tooltip.
+    # A cell is not a point, so it has no interval and no tooltip.
     point = np.where(is_done, 0, FILTERED)
     cells = replace(
         column, value=median, low=median, high=median, point=point, ranked=(), marks=Marks()

@@ -65,7 +65,7 @@ class PlottedColumn(GridColumn):
         """
         column = GridColumn.read(result, name, largest=largest, where=where)
         factor = 100 if is_rate(name) else 1
-        value, low, high = (factor * figures for figures in (column.value, column.low, column.high))
+        value, low, high = (factor * values for values in (column.value, column.low, column.high))
         return cls(value, low, high, column.point, column.ranked, name, largest, result.spec)
 
     def at(self, places: Any) -> PlottedColumn:
@@ -159,9 +159,9 @@ class PlottedColumn(GridColumn):
     def texts(self, place: Any, digits: int, end_digits: int) -> list[str]:
         """Format a value and the ends of its interval with the given numbers of digits. Unknown
         numbers are shown as "?"."""
-        figures = self.value[place], self.low[place], self.high[place]
-        pairs = zip(figures, (digits, end_digits, end_digits), strict=True)
-        return ["?" if math.isnan(figure) else number(figure, kept) for figure, kept in pairs]
+        values = self.value[place], self.low[place], self.high[place]
+        pairs = zip(values, (digits, end_digits, end_digits), strict=True)
+        return ["?" if math.isnan(value) else number(value, kept) for value, kept in pairs]
 
     def explain(self, axes: Axes, x: Floats, y: Floats) -> None:
         """Attach a tooltip to each point, showing the point's keys and value."""

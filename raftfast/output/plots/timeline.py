@@ -49,7 +49,7 @@ _ROLES: dict[str, dict[str, Any]] = {
     "leader": {"facecolor": COLOURS[0]},
     "down": MISSING,
 }
-_TROUBLES: dict[str, dict[str, Any]] = {
+_DISRUPTIONS: dict[str, dict[str, Any]] = {
     "paused": {"facecolor": COLOURS[3], "alpha": 0.3},
     "writing": {"facecolor": COLOURS[5], "alpha": 0.3},
     "cut off": {"facecolor": COLOURS[1], "alpha": 0.15},
@@ -75,7 +75,7 @@ _FATES: dict[str, dict[str, Any]] = {
 }
 _TIMER = GRID
 _TIMER_LABEL = "time left until an election"
-_LEGEND = (*_ROLES, _TIMER_LABEL, *_MESSAGES, *_FATES, *_TROUBLES)
+_LEGEND = (*_ROLES, _TIMER_LABEL, *_MESSAGES, *_FATES, *_DISRUPTIONS)
 
 _ROLE_HEIGHT, _TIMER_HEIGHT, _TROUBLE_HEIGHT = 0.16, 0.32, 0.9
 """The heights of the bars, as fractions of the lane height."""
@@ -97,6 +97,7 @@ class _PlacedCaption(NamedTuple):
     x: float
     left: float
     lines: list[str]
+    has_heading: bool
 
 
 @style()
@@ -131,7 +132,7 @@ def draw_timeline(transcript: Transcript) -> Figure:
     _draw_times(axes, axis)
     _draw_captions(axes, captions, lines)
     _draw_timers(axes, shown.timers, axis)
-    _draw_stretches(axes, shown.troubles, _TROUBLES, _TROUBLE_HEIGHT, axis)
+    _draw_stretches(axes, shown.troubles, _DISRUPTIONS, _TROUBLE_HEIGHT, axis)
     _draw_stretches(axes, shown.roles, _ROLES, _ROLE_HEIGHT, axis)
     messages = [
         replace(message, fate=_LATE) if message.to_ms > shown.to_ms else message
@@ -142,9 +143,9 @@ def draw_timeline(transcript: Transcript) -> Figure:
     _explain_events(axes, transcript, axis)
     below.axis("off")
     handles, labels = axes.get_legend_handles_labels()
-    of_label = dict(zip(labels, handles, strict=True))
+    handles_by_label = dict(zip(labels, handles, strict=True))
     below.legend(
-        handles=[of_label[label] for label in _LEGEND if label in of_label],
+        handles=[handles_by_label[label] for label in _LEGEND if label in handles_by_label],
         loc="upper left",
         ncols=5,
         fontsize=8,
@@ -299,13 +300,13 @@ def _lay_out(captions: list[Caption], axis: TimeAxis) -> list[_PlacedCaption]:
         characters = int((right - left) * _AXES_IN / _CHARACTER_IN) - 1
         lines = [caption.heading] if caption.heading else []
         lines += textwrap.wrap(caption.text, characters)
-        laid_out.append(_PlacedCaption(x, left, lines))
+        laid_out.append(_PlacedCaption(x, left, lines, bool(caption.heading)))
     return laid_out
 
 
 def _draw_captions(axes: Axes, captions: Iterable[_PlacedCaption], most_lines: int) -> None:
     """Write the captions above the lanes, and mark their times."""
-    for x, left, lines in captions:
+    for x, left, lines, has_heading in captions:
         axes.axvline(x, color=GRID, linewidth=1, zorder=0)
         for i, line in enumerate(lines):
             axes.annotate(
@@ -316,7 +317,7 @@ def _draw_captions(axes: Axes, captions: Iterable[_PlacedCaption], most_lines: i
                 textcoords="offset points",
                 va="top",
                 fontsize=8,
-                weight="bold" if line.startswith("Term ") else "normal",
+                weight="bold" if has_heading and i == 0 else "normal",
             )
 
 
@@ -346,7 +347,7 @@ class TimeAxis:
         ends: tuple[float, float],
         wait_ms: float,
     ) -> None:
-        """`marks` are the important ones of the `instants`, and a gap of `wait_ms` ends a scene."""
+        """`marks` are the important `instants`. A gap longer than `wait_ms` ends a scene."""
         marks = {*marks, *ends}
         times = np.array(sorted({*instants, *marks}))
         times = times[(times >= ends[0]) & (times <= ends[1])]

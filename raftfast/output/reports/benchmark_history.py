@@ -26,9 +26,9 @@ from .benchmark_table import (
 from .document import Hint, Item
 
 _STEPS_WIDTH = 24
-"""A table of 80 columns would cut a longer list of steps."""
+"""The longest list of steps that fits into a table of 80 columns."""
 _SHOWN_MAX = 20
-_SHOWS_ALL = "--format md shows them, too."
+_SHOW_ALL_HINT = "--format md shows them, too."
 _PHRASES = {
     FAILED: "fails",
     MORE_FAILURES: "fails more often",
@@ -47,11 +47,11 @@ def trend_sections(
     statistics = list(dict.fromkeys(metric.statistic for metric in metrics if metric.is_time))
     rows = [_row(trend, versions, is_labelled=len(statistics) > 1) for trend in trends]
     names = short_names([row.name for row in rows])
-    is_cut = any(len(row.detail) > _STEPS_WIDTH for row in rows)
+    is_too_wide = any(len(row.detail) > _STEPS_WIDTH for row in rows)
     steps: list[Item] = []
-    if is_cut or any(version.commit for version in versions):
+    if is_too_wide or any(version.commit for version in versions):
         steps += _step_lines(trends, names, versions, _SHOWN_MAX if is_short else None)
-    if is_cut:
+    if is_too_wide:
         rows = [
             row._replace(detail=counted(len(trend.steps), "step"))
             if len(row.detail) > _STEPS_WIDTH
@@ -61,8 +61,11 @@ def trend_sections(
     rows = worst_first(rows)
     hidden = rows[_SHOWN_MAX:] if is_short else []
     table = benchmark_table(rows[: len(rows) - len(hidden)], ("first", "last"), "steps at")
-    rules = [*_rules(trends, statistics, versions), *_processor_notes(trends, names, versions)]
-    return [[table, *_hidden_rows(hidden)], steps, list(rules)]
+    notes = [
+        *_method_notes(trends, statistics, versions),
+        *_processor_notes(trends, names, versions),
+    ]
+    return [[table, *_hidden_rows(hidden)], steps, list(notes)]
 
 
 def _hidden_rows(rows: Sequence[BenchmarkRow]) -> list[Item]:
@@ -70,11 +73,14 @@ def _hidden_rows(rows: Sequence[BenchmarkRow]) -> list[Item]:
         return []
     verdicts = Counter(row.verdict for row in rows)
     counts = joined([f"{count:,} {verdict}" for verdict, count in verdicts.items()])
-    return [f"The table leaves out {counted(len(rows), 'row')}: {counts}.", Hint(_SHOWS_ALL)]
+    return [f"The table leaves out {counted(len(rows), 'row')}: {counts}.", Hint(_SHOW_ALL_HINT)]
 
 
 def _step_lines(
-    trends: Sequence[Trend], names: Sequence[str], versions: Sequence[Version], most: int | None
+    trends: Sequence[Trend],
+    names: Sequence[str],
+    versions: Sequence[Version],
+    max_steps: int | None,
 ) -> Iterator[Item]:
     """Yield a sentence for each version with a step, beginning with the worst lasting step."""
     steps = [
@@ -84,17 +90,17 @@ def _step_lines(
     ]
     steps.sort(key=lambda entry: (-entry[0], entry[2].version))
     changes: dict[int, list[str]] = defaultdict(list)
-    for _, name, (index, before, after) in steps[:most]:
+    for _, name, (index, before, after) in steps[:max_steps]:
         size = f"{signed(100 * (after / before - 1), 1)} %" if before else "up from 0"
         changes[index].append(f"{name} {size}")
-    for index, own in changes.items():
+    for index, descriptions in changes.items():
         place = versions[index].name
         if commit := versions[index].commit:
             place += f", the first run of {short_commit(commit)}"
-        yield f"Step at {place}: {'; '.join(own)}."
-    if most is not None and steps[most:]:
-        yield f"The list leaves out {counted(len(steps) - most, 'step')}."
-        yield Hint(_SHOWS_ALL)
+        yield f"Step at {place}: {'; '.join(descriptions)}."
+    if max_steps is not None and steps[max_steps:]:
+        yield f"The list leaves out {counted(len(steps) - max_steps, 'step')}."
+        yield Hint(_SHOW_ALL_HINT)
 
 
 def _lasting_rise(trend: Trend, step: HistoryStep) -> float:
@@ -112,9 +118,11 @@ def _processor_notes(
 ) -> Iterator[str]:
     changes = [change for trend in trends for change in trend.processor_changes]
     if changes:
-        places = listed(versions[index].name for index in sorted({x.version for x in changes}))
+        places = listed(
+            versions[index].name for index in sorted({change.version for change in changes})
+        )
         count = counted(len(changes), "change")
-        yield f"The steps leave out {count} that came with another processor, at {places}."
+        yield f"The steps leave out {count} that coincided with a processor change, at {places}."
     ranges = [
         f"{name} from {versions[earliest].name} to {versions[latest].name}"
         for trend, name in zip(trends, names, strict=True)
@@ -129,21 +137,22 @@ def _processor_notes(
         )
 
 
-def _rules(
+def _method_notes(
     trends: Sequence[Trend], statistics: Sequence[str], versions: Sequence[Version]
 ) -> Iterator[str]:
-    """Say what the table shows, and how large a step must be."""
+    """Yield notes on what the table shows, and on how large a step must be."""
     sides = [side for version in versions for side in version.measured.values()]
     if are_runs(sides) or any(version.is_rerun for version in versions):
-        rule = f"Each run counts with its {joined(statistics, 'or')}."
+        note = f"Each run is represented by its {joined(statistics, 'or')}."
         if not all(trend.limit for trend in trends):
-            rule += f" A change must exceed the variation between runs by {100 * TOLERANCE:g} %."
-        yield rule
+            note += f" A change must exceed the variation between runs by {100 * TOLERANCE:g} %."
+        yield note
     elif len(statistics) == 1:
         yield f"The table shows the {statistics[0]} of each version."
-    limits = dict.fromkeys(f"'{trend.label} {trend.limit}'" for trend in trends if trend.limit)
-    if limits:
-        yield f"A step must breach the limit {joined(list(limits), 'or')}, in either direction."
+    thresholds = dict.fromkeys(f"'{trend.label} {trend.limit}'" for trend in trends if trend.limit)
+    if thresholds:
+        alternatives = joined(list(thresholds), "or")
+        yield f"A step must breach the threshold {alternatives}, in either direction."
 
 
 def _step_name(version: Version) -> str:
@@ -151,8 +160,11 @@ def _step_name(version: Version) -> str:
 
 
 def shown_trends(trends: Sequence[Trend]) -> list[Trend]:
-    """Of the default metrics of a benchmark, keep the one with the worst verdict, and any metric
-    with further steps."""
+    """Return the trends to show.
+
+    Among a benchmark's default metrics, these are the metric with the worst verdict, and any metric
+    that adds a step.
+    """
     groups: dict[tuple[str, str], list[Trend]] = defaultdict(list)
     for trend in trends:
         groups[trend.name, "" if trend.is_default else trend.metric].append(trend)
@@ -162,17 +174,17 @@ def shown_trends(trends: Sequence[Trend]) -> list[Trend]:
         shown.append(best)
         seen = {step.version for step in best.steps}
         for trend in others:
-            own = {step.version for step in trend.steps}
-            if own - seen:
+            step_versions = {step.version for step in trend.steps}
+            if step_versions - seen:
                 shown.append(trend)
-                seen |= own
+                seen |= step_versions
     return shown
 
 
 def _preference(trend: Trend) -> tuple[bool, int, bool]:
-    has_news = trend.has_changed and Metric.of(trend.metric).is_time
-    rank = rank_of(trend.verdict) if has_news else 0
-    return not has_news, rank, not trend.steps
+    is_changed_time = trend.has_changed and Metric.of(trend.metric).is_time
+    rank = rank_of(trend.verdict) if is_changed_time else 0
+    return not is_changed_time, rank, not trend.steps
 
 
 def _row(trend: Trend, versions: Sequence[Version], *, is_labelled: bool) -> BenchmarkRow:
@@ -198,7 +210,7 @@ def trends_headline(trends: Sequence[Trend]) -> str:
     for trend in trends:
         names[trend.verdict][trend.title] = None
     compared = {trend.name for trend in trends if trend.verdict not in (NEW, REMOVED)}
-    parts = [f"{words} in {len(names[key])}" for key, words in _PHRASES.items() if names[key]]
+    parts = [f"{phrase} in {len(names[key])}" for key, phrase in _PHRASES.items() if names[key]]
     if parts:
         total = counted(len(compared), "benchmark")
         headline = f"Compared with the first version, the last version {joined(parts)} of {total}."
@@ -209,8 +221,8 @@ def trends_headline(trends: Sequence[Trend]) -> str:
         headline = "The last version shares no benchmark with an earlier version."
     changed = {trend.title for trend in trends if trend.has_changed}
     stepped = dict.fromkeys(trend.title for trend in trends if trend.steps)
-    if returned := [title for title in stepped if title not in changed | names[REMOVED].keys()]:
-        headline += f" In between, {few_names(returned)} changed for a while."
+    if reverted := [title for title in stepped if title not in changed | names[REMOVED].keys()]:
+        headline += f" In between, {few_names(reverted)} changed for a while."
     if names[REMOVED]:
         headline += f" The last version lacks {few_names(list(names[REMOVED]))}."
     return headline

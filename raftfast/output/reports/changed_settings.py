@@ -1,4 +1,4 @@
-"""Names the changes since a baseline by the system's own settings, as the user gave them."""
+"""Describes the changes since a baseline in terms of the real system's settings."""
 
 from __future__ import annotations
 
@@ -22,18 +22,22 @@ def changed_settings(
 ) -> tuple[dict[str, tuple[float, float]], list[KeyChange | str]]:
     """Return the old and new value of each changed setting, and the changes of other keys."""
     declared = scenario.declared_settings
-    behind = {key for name in scenario.settings for key in declared[name].sets}
-    values = {key: before.scenario[key] for key in behind & before.scenario.keys()}
+    derived_keys = {key for name in scenario.settings for key in declared[name].sets}
+    values = {key: before.scenario[key] for key in derived_keys & before.scenario.keys()}
     try:
-        then = in_force(merge_layers([Layer(None, PurePath(), {**values, SETTINGS: declared})]))
+        old_values = in_force(
+            merge_layers([Layer(None, PurePath(), {**values, SETTINGS: declared})])
+        )
     except InputError:  # The scenario sets the keys of some setting directly.
         return {}, list(changes)
     settings = {
-        name: (then[name], now)
-        for name, now in scenario.given_settings.items()
-        if now != then.get(name, now)
+        name: (old_values[name], value)
+        for name, value in scenario.given_settings.items()
+        if value != old_values.get(name, value)
     }
     if not settings:
         return {}, list(changes)
-    others = [change for change in changes if isinstance(change, str) or change.key not in behind]
+    others = [
+        change for change in changes if isinstance(change, str) or change.key not in derived_keys
+    ]
     return settings, others

@@ -16,11 +16,11 @@ from ...scenarios.caveats import short_limit
 from ...sweeps.export import as_text
 from . import metrics
 from .comparison_answer import DETAILED_MAX, ComparisonAnswer, Pairs, group_name
-from .comparison_notes import doubts_about, notes_on
+from .comparison_notes import comparison_caveats, comparison_notes
 from .document import CodeText, Document, Figure, Hint, Item, Report, Strong, Table, Topic, TwoLines
-from .prices import price_conditions, price_finding, price_notes, price_section
+from .prices import trade_off_assumptions, trade_off_finding, trade_off_notes, trade_off_section
 from .side_tables import SideTables
-from .words import describe, fault_lines, without_stop_rule
+from .words import describe, describe_strategy, fault_lines
 
 Section = Sequence[Item]
 _OTHER_COLUMNS = 38
@@ -30,7 +30,7 @@ _OTHER_COLUMNS = 38
 class ComparisonReport(Report):
     """The report of `raftfast compare` for scenarios and sweeps.
 
-    `source` has the path and the name of a sweep.
+    `source` holds the path and the name of a sweep.
     """
 
     def __init__(self, compared: Compared, source: str = "") -> None:
@@ -43,16 +43,16 @@ class ComparisonReport(Report):
             self.about = self._facts()
 
     def document(self, width: int | None = None) -> Document:
-        doubts = doubts_about(self.answer)
-        notes = [*doubts, *self._left_out(width), *notes_on(self.answer)]
+        caveats = comparison_caveats(self.answer)
+        notes = [*caveats, *self._omitted_groups_note(width), *comparison_notes(self.answer)]
         hints = [note for note in notes if isinstance(note, Hint)]
-        notes = [note for note in notes if note not in (*doubts, *hints)]
+        notes = [note for note in notes if note not in (*caveats, *hints)]
         if len(self.answer.groups) > 1:
             sections = self._groups(width)
         else:
-            answer: list[str] = [Strong(self.answer.headline())]
-            answer += (doubt for doubt in doubts if doubt not in hints)
-            sections = [answer, *self._tables(self.compared.pairs, width)]
+            headline: list[str] = [Strong(self.answer.headline())]
+            headline += (caveat for caveat in caveats if caveat not in hints)
+            sections = [headline, *self._tables(self.compared.pairs, width)]
         results = self.answer.results
         censored = (result for result in results.values() if result.censored)
         limits = dict.fromkeys(filter(None, (short_limit(result.scenario) for result in censored)))
@@ -61,12 +61,12 @@ class ComparisonReport(Report):
             if self.compared.stalls != "own":
                 sections[0] = ["In a newly started cluster, without those stalls:", *sections[0]]
             # Put this table first: choosing depends on both failover time and needless elections.
-            sections.insert(0, price_section(self.compared, self.answer.label))
+            sections.insert(0, trade_off_section(self.compared, self.answer.label))
         names = [name for name, result in results.items() if result.scenario.late_events]
         if names:
-            # A scenario that is spared its fault looks best, so this must come before the verdict.
+            # Put this warning before the verdict, as a scenario that escapes its fault looks best.
             text = f"With {joined(names)}, trials end before a fault begins, so they do not show"
-            sections.insert(0, [Strong(f"{text} what that fault costs.")])
+            sections.insert(0, [Strong(f"{text} that fault's effect.")])
         sections += [
             [Topic("Notes"), *notes, *hints],
             self.repeat(),
@@ -89,32 +89,35 @@ class ComparisonReport(Report):
         return list(rows[0]), [[as_text(value) for value in row.values()] for row in rows]
 
     def figure(self) -> Figure:
-        if prices := self.compared.prices:
+        if trade_offs := self.compared.prices:
             from ..plots.trade_off import draw_frontier
 
-            about = without_stop_rule("; ".join(self.about))
-            facts = "; ".join([about, price_conditions(self.compared)])
-            facts = ". ".join([facts, *price_notes(self.compared)])
+            about = self.about if self.compared.by else self._facts(shows_stop_rule=False)
+            facts = "; ".join([*about, trade_off_assumptions(self.compared)])
+            facts = ". ".join([facts, *trade_off_notes(self.compared)])
             return draw_frontier(
-                prices, price_finding(prices, self.answer.label), facts, self.answer.label
+                trade_offs,
+                trade_off_finding(trade_offs, self.answer.label),
+                facts,
+                self.answer.label,
             )
         if self.compared.by is None:
-            return self._figure_of_scenarios()
+            return self._scenarios_figure()
         from ..plots.comparison import draw_effects
 
         means = self.answer.averages
         facts = "; ".join([*self.about, self._pairing()])
         return draw_effects(
-            self.compared, means, self.answer.largest(means), facts, self.answer.label
+            self.compared, means, self.answer.largest_effect(means), facts, self.answer.label
         )
 
-    def _figure_of_scenarios(self) -> Figure:
+    def _scenarios_figure(self) -> Figure:
         from ..plots.comparison import draw_comparison, draw_in_rows
         from ..plots.many_sides import MANY
 
         compared = self.compared
         title = self.answer.headline()
-        # Among curves and differences, a side without a leader would set the scale for all.
+        # Switch to rows sooner if a side has no leader, as it would dominate the curves' scale.
         has_stuck = any(side.censored == side.trials for side in compared.sides)
         if len(compared.sides) < (3 if has_stuck else MANY):
             facts = "; ".join([*self.about, self._pairing()])
@@ -161,22 +164,22 @@ class ComparisonReport(Report):
 
     def _details(self, pair: PairwiseResult, width: int | None) -> Section:
         """Return the table of a pair. Names that are too long for its headings precede it."""
-        answer = self.answer
+        summary = self.answer
         rows = self.compared.shown_rows(pair)
         both = self.compared.reference, pair.name
-        labels = [answer.label(name) for name in both]
+        labels = [summary.label(name) for name in both]
         longest_metric = max((len(row.metric) for row in rows), default=0)
         if width is None or len("".join(labels)) + longest_metric <= width - _OTHER_COLUMNS:
             return [metrics.details(rows, labels, width)]
-        values = [answer.short_label(name) for name in both]
+        values = [summary.short_label(name) for name in both]
         if max(map(len, values)) > width // 4:
             title = f"{labels[1]} against the reference {labels[0]}:"
             return [title, metrics.details(rows, ["reference", "other"], width)]
         table = metrics.details(rows, values, width)
-        keys = TwoLines(" / ".join(answer.varied_keys))
+        keys = TwoLines(" / ".join(summary.varied_keys))
         return [table._replace(header=[keys, *table.header[1:]])]
 
-    def _left_out(self, width: int | None) -> list[str]:
+    def _omitted_groups_note(self, width: int | None) -> list[str]:
         """Return a note on the groups of points that are not shown."""
         count = len(self.answer.groups)
         if width and count > 1:
@@ -191,16 +194,16 @@ class ComparisonReport(Report):
         groups = self.answer.groups
         size = len({group_name(pair.group) for pair in averaged_pairs(self.compared)})
         averaged = f"These are averages over {counted(size, 'group')} of points."
-        found = self._rows_of_groups()
-        counts = _verdict_counts(found, len(groups))
-        if any(len({row.verdict for row in rows}) > 1 for rows in found.values()):
+        rows_by_name = self._group_rows()
+        counts = _verdict_counts(rows_by_name, len(groups))
+        if any(len({row.verdict for row in rows}) > 1 for rows in rows_by_name.values()):
             averaged += " The verdicts differ between the groups."
         averaged += self._partial_averages()
         if censored := len(groups) - size:
             averaged += (
                 f" In {counted(censored, 'other group')}, all trials reached the time limit."
             )
-        sections: list[Section] = [[Strong(self.answer.largest(means)), averaged]]
+        sections: list[Section] = [[Strong(self.answer.largest_effect(means)), averaged]]
         sections += self._tables(means, width)
         title = "Number of groups with each verdict, and the range of their ratios:"
         sections.append([Topic("Groups of points"), title, counts])
@@ -220,9 +223,9 @@ class ComparisonReport(Report):
             return ""
         return f" Groups that cannot measure {joined(partial, 'or')} are left out of that average."
 
-    def _rows_of_groups(self) -> dict[tuple[str, str], list[Comparison]]:
-        """Return the rows of all groups, by value and main metric."""
-        found: dict[tuple[str, str], list[Comparison]] = {}
+    def _group_rows(self) -> dict[tuple[str, str], list[Comparison]]:
+        """Return the rows of all groups, by value and headline metric."""
+        rows_by_name: dict[tuple[str, str], list[Comparison]] = {}
         main = {
             plain(row.metric)
             for mean in self.answer.averages
@@ -233,35 +236,39 @@ class ComparisonReport(Report):
             for row in averaged_rows([pair for pair in pairs if pair.name == mean.name]):
                 if plain(row.metric) in main:
                     names = self.answer.label(mean.name), CodeText(plain(row.metric))
-                    found.setdefault(names, []).append(row)
-        return found
+                    rows_by_name.setdefault(names, []).append(row)
+        return rows_by_name
 
-    def _facts(self) -> list[str]:
+    def _facts(self, *, shows_stop_rule: bool = True) -> list[str]:
         """Describe the compared scenarios, in one line if they are alike or variants of one
         scenario."""
         names = list(self.answer.results)
         scenarios = [result.scenario for result in self.answer.results.values()]
-        described = [describe(scenario) for scenario in scenarios]
+        described = [describe(scenario, shows_stop_rule=shows_stop_rule) for scenario in scenarios]
         first, *others = described
         if varied := self.compared.varied:
             common = (fact for fact in first if all(fact in other for other in others))
             lines = [f"{len(names)} variants of {' and '.join(varied)}: {', '.join(common)}"]
             if "strategy" in varied and not self.answer.is_ranking:
-                own = (scenario for scenario in scenarios if scenario.parameters)
-                lines += dict.fromkeys(describe(scenario)[-1] for scenario in own)
+                with_parameters = [scenario for scenario in scenarios if scenario.parameters]
+                lines += dict.fromkeys(map(describe_strategy, with_parameters))
             return lines
         if any(other != first for other in others):
             return [
-                f"{name}: {', '.join(what)}" for name, what in zip(names, described, strict=True)
+                f"{name}: {', '.join(facts)}" for name, facts in zip(names, described, strict=True)
             ]
         return [f"{joined(names)}: {', '.join(first)}"]
 
     def _pairing(self) -> str:
         """Describe the number of trials, and whether the trials are compared in pairs."""
         compared = self.compared
-        many = {side.trials for side in compared.sides}
-        count = f"{min(many):,}" if len(many) == 1 else f"{min(many):,} to {max(many):,}"
-        head = f"{count} {plural('trial', max(many))} each"
+        trial_counts = {side.trials for side in compared.sides}
+        count = (
+            f"{min(trial_counts):,}"
+            if len(trial_counts) == 1
+            else f"{min(trial_counts):,} to {max(trial_counts):,}"
+        )
+        head = f"{count} {plural('trial', max(trial_counts))} each"
         if compared.paired:
             seed = compared.sides[0].seed
             return f"{head}, paired by using the same random numbers (seed {seed})"
@@ -272,16 +279,16 @@ class ComparisonReport(Report):
         return f"{head}, unpaired"
 
 
-def _verdict_counts(found: Mapping[tuple[str, str], list[Comparison]], groups: int) -> Table:
+def _verdict_counts(rows_by_name: Mapping[tuple[str, str], list[Comparison]], groups: int) -> Table:
     """Return a table of how many groups have each verdict. The counts of a row sum to `groups`."""
     verdicts = ["lower", "higher", "same", "undecided"]
-    if any(len(own) < groups for own in found.values()):
+    if any(len(group_rows) < groups for group_rows in rows_by_name.values()):
         verdicts.append("left out")
     rows = []
-    for start, own in found.items():
-        count = Counter(row.verdict for row in own)
-        count["left out"] = groups - len(own)
-        rows.append((*start, *(f"{count[verdict]:,}" for verdict in verdicts), _ratios(own)))
+    for names, group_rows in rows_by_name.items():
+        count = Counter(row.verdict for row in group_rows)
+        count["left out"] = groups - len(group_rows)
+        rows.append((*names, *(f"{count[verdict]:,}" for verdict in verdicts), _ratios(group_rows)))
     return Table(["", "", *verdicts, "ratio"], rows, (0, 1), 1, keys=(0, 1))
 
 
@@ -290,5 +297,5 @@ def _ratios(rows: Sequence[Comparison]) -> str:
     ratios = sorted(row.ratio for row in rows if row.ratio is not None)
     if len(ratios) < len(rows):
         return ""
-    ends = [f"{end:.2f}" if end < 10 else f"{end:.0f}" for end in (ratios[0], ratios[-1])]
-    return " to ".join(dict.fromkeys(ends))
+    extremes = [f"{end:.2f}" if end < 10 else f"{end:.0f}" for end in (ratios[0], ratios[-1])]
+    return " to ".join(dict.fromkeys(extremes))

@@ -1,4 +1,4 @@
-"""The sentences with which a comparison begins."""
+"""The summary at the top of a comparison's report."""
 
 from __future__ import annotations
 
@@ -21,14 +21,19 @@ from . import metrics
 DETAILED_MAX = 4
 """The largest number of sides, apart from the reference, that get a table each."""
 
-_ANSWERED = ("unavailable_ms.mean", "leader_changes.mean", "lost_leases.mean", "rate.censored")
+_SUMMARY_METRICS = (
+    "unavailable_ms.mean",
+    "leader_changes.mean",
+    "lost_leases.mean",
+    "rate.censored",
+)
 _MUCH_SLOWER = 1.25
 
 Pairs = Sequence["PairwiseResult"]
 
 
 class ComparisonAnswer:
-    """What a comparison has found."""
+    """The main findings of a comparison, as sentences."""
 
     def __init__(self, compared: Compared) -> None:
         self.compared = compared
@@ -58,7 +63,7 @@ class ComparisonAnswer:
         return self.compared._label(name) if by is None else f"{short_name(by)}={name}"
 
     def key_values(self, name: str) -> Mapping[str, str]:
-        """Return the value of each varied key, or nothing if the side is no variant."""
+        """Return the value of each varied key, or nothing if the side is not a variant."""
         if self.compared.by is not None:
             return {short_name(self.compared.by): name}
         label = self.label(name)
@@ -73,10 +78,10 @@ class ComparisonAnswer:
         return " / ".join(self.key_values(name).values()) or self.label(name)
 
     def main_rows(self, pair: PairwiseResult) -> list[Comparison]:
-        """Return the rows that the answer is about. The table has the others."""
+        """Return the rows that the summary covers. The other rows appear only in the table."""
         shown = self.compared.shown_rows(pair)
         time = self.compared.main_time
-        wanted = {*_ANSWERED, *self.compared.asked}
+        wanted = {*_SUMMARY_METRICS, *self.compared.asked}
         wanted |= {"unavailable_ms.restricted_mean", f"{time}.restricted_mean", f"{time}.mean"}
         if not self._is_lasting:
             wanted.add(f"{time}.p99")
@@ -107,7 +112,7 @@ class ComparisonAnswer:
             rest = f" {rest[0].upper()}{rest[1:]}."
         return f"With {name} instead of {reference}, {first}.{rest}"
 
-    def largest(self, means: Pairs) -> str:
+    def largest_effect(self, means: Pairs) -> str:
         """Return a sentence with the verdicts on the value that has the largest effect."""
         pairs = self.compared.pairs
         verdicts = {(pair.name, row.verdict) for pair in pairs for row in self.main_rows(pair)[:1]}
@@ -135,7 +140,7 @@ class ComparisonAnswer:
         if all(side.censored == side.trials for side in self.compared.sides):
             return "On every side, all trials reached the time limit."
         if any(len(names) == len(self.compared.sides) for names in self.identical):
-            return self.sameness(self.identical[0])
+            return self.identical_sentence(self.identical[0])
         if len(pairs) == 1 or not any(map(self.main_rows, pairs)):
             return self._finding(pairs[0])
         stuck = [
@@ -144,10 +149,10 @@ class ComparisonAnswer:
         best = self.sides(pairs, only_main=True).best_sentence()
         if not stuck:
             return best
-        return f"{best} That leaves out {joined(stuck)}, where all trials reached the time limit."
+        return f"{best} This excludes {joined(stuck)}, where all trials reached the time limit."
 
-    def tail_doubt(self) -> list[str]:
-        """Return a warning if the side with the best mean of several is much slower at p99."""
+    def tail_caveat(self) -> list[str]:
+        """Return a warning if, among three or more sides, the best mean has a much slower p99."""
         if len(self.results) < 3:
             return []
         sides = self.sides(self.compared.pairs, only_main=True)
@@ -159,20 +164,20 @@ class ComparisonAnswer:
         marks = sides.marks[tail]
         if marks[place] or metrics.BEST not in marks:
             return []
-        rival = marks.index(metrics.BEST)
-        own_ms, rival_ms = sides.values[tail][place], sides.values[tail][rival]
-        if own_ms is None or rival_ms is None or own_ms < _MUCH_SLOWER * rival_ms:
+        fastest = marks.index(metrics.BEST)
+        winner_ms, fastest_ms = sides.values[tail][place], sides.values[tail][fastest]
+        if winner_ms is None or fastest_ms is None or winner_ms < _MUCH_SLOWER * fastest_ms:
             return []
         return [
-            f"However, {winner} takes {time(own_ms)} at p99, against {time(rival_ms)} with "
-            f"{sides.names[rival]}."
+            f"However, {winner} takes {time(winner_ms)} at p99, against {time(fastest_ms)} with "
+            f"{sides.names[fastest]}."
         ]
 
-    def sameness(self, names: Sequence[str]) -> str:
+    def identical_sentence(self, names: Sequence[str]) -> str:
         is_small = too_few_for_same(self.compared.trials, self.compared.band)
-        doubt = ", but more trials may show a rare difference" if is_small else ""
+        caveat = ", but more trials may show a rare difference" if is_small else ""
         sides = joined([self.label(name) for name in names])
-        return f"{sides} give identical results, trial for trial{doubt}."
+        return f"{sides} give identical results, trial for trial{caveat}."
 
     @cached_property
     def identical(self) -> list[list[str]]:

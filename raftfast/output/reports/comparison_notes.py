@@ -19,29 +19,31 @@ from .comparison_answer import DETAILED_MAX, ComparisonAnswer, Pairs
 from .document import Hint
 from .words import few_trials
 
-_SAME = 1.05
+_EQUAL_RATIO = 1.05
 """Typical timeouts count as equal up to this ratio."""
 
 
-def doubts_about(answer: ComparisonAnswer) -> list[str]:
-    """Return the warnings that can change the answer, and therefore follow it at once."""
-    results = {answer.label(name): result for name, result in answer.results.items()}
-    return [*answer.tail_doubt(), *warnings_about(results)]
+def comparison_caveats(summary: ComparisonAnswer) -> list[str]:
+    """Return the caveats that can change the conclusion. They appear directly below the summary."""
+    results = {summary.label(name): result for name, result in summary.results.items()}
+    return [*summary.tail_caveat(), *timeout_warnings(results)]
 
 
-def notes_on(answer: ComparisonAnswer) -> list[str]:
-    compared = answer.compared
+def comparison_notes(summary: ComparisonAnswer) -> list[str]:
+    compared = summary.compared
     seen = {row.metric for pair in compared.pairs for row in compared.shown_rows(pair)}
     notes = [
-        answer.sameness(names) for names in answer.identical if len(names) < len(compared.sides)
+        summary.identical_sentence(names)
+        for names in summary.identical
+        if len(names) < len(compared.sides)
     ]
-    scenarios = [result.scenario for result in answer.results.values()]
+    scenarios = [result.scenario for result in summary.results.values()]
     notes += dict.fromkeys(filter(None, (scenario.strategy_note for scenario in scenarios)))
     caveats = {
-        answer.label(name): result.scenario.caveats for name, result in answer.results.items()
+        summary.label(name): result.scenario.caveats for name, result in summary.results.items()
     }
-    for text in dict.fromkeys(text for own in caveats.values() for text in own):
-        names = [name for name, own in caveats.items() if text in own]
+    for text in dict.fromkeys(text for texts in caveats.values() for text in texts):
+        names = [name for name, texts in caveats.items() if text in texts]
         notes.append(text if len(names) == len(caveats) else f"{joined(names)}: {text}")
     strategies = {scenario.strategy for scenario in scenarios}
     if len(strategies) > 1 and len({scenario.network for scenario in scenarios}) > 1:
@@ -50,14 +52,14 @@ def notes_on(answer: ComparisonAnswer) -> list[str]:
     pre_votes = {scenario.protocol.pre_vote for scenario in scenarios}
     if "needless_campaigns.mean" in seen and len(pre_votes) != 1:
         notes.append("Needless campaigns include any pre-votes, which depose no leader.")
-    shows_elections = any(metric.startswith("election_ms") for metric in seen)
+    shows_elections = any(Metric.of(metric).column == "election_ms" for metric in seen)
     if compared.main_time == "unavailable_ms" and shows_elections:
         notes.append("In a trial of a fixed duration, election_ms covers only the first election.")
     limits_ms = {scenario.stop.horizon_ms for scenario in scenarios}
     if len(limits_ms) > 1 and any(side.censored for side in compared.sides):
         notes.append(
-            "The scenarios have different limits (stop.limit_ms). Each mean is compared with the "
-            "reference up to the shorter limit of the two."
+            "The scenarios have different time limits (stop.limit_ms). Each mean is compared with "
+            "the reference up to the shorter of the two limits."
         )
     if compared.skipped:
         notes.append(
@@ -65,38 +67,39 @@ def notes_on(answer: ComparisonAnswer) -> list[str]:
             f"{compared.reference}, or without another point to compare it with."
         )
     notes += few_trials(compared.trials)
-    notes += filter(None, [_legend(answer), _undecided_advice(answer)])
-    notes += _hints(answer)
+    notes += filter(None, [_legend(summary), _undecided_advice(summary)])
+    notes += _hints(summary)
     return notes
 
 
-def _first_rows(answer: ComparisonAnswer, pairs: Pairs) -> list[Comparison]:
+def _first_rows(summary: ComparisonAnswer, pairs: Pairs) -> list[Comparison]:
     """Return the rows whose verdicts the table of many sides shows."""
-    count = None if answer.compared.asked else 1
-    return [row for pair in pairs for row in answer.compared.shown_rows(pair)[:count]]
+    count = None if summary.compared.asked else 1
+    return [row for pair in pairs for row in summary.compared.shown_rows(pair)[:count]]
 
 
-def _legend(answer: ComparisonAnswer) -> str:
-    compared = answer.compared
+def _legend(summary: ComparisonAnswer) -> str:
+    compared = summary.compared
     parts = []
-    pairs = answer.averages if len(answer.groups) > 1 else compared.pairs
+    pairs = summary.averages if len(summary.groups) > 1 else compared.pairs
     shown = [row for pair in pairs for row in compared.shown_rows(pair)]
-    judged = shown if len(pairs) <= DETAILED_MAX else _first_rows(answer, pairs)
+    judged = shown if len(pairs) <= DETAILED_MAX else _first_rows(summary, pairs)
     if any(row.verdict == "same" for row in judged):
         parts.append(f'"Same" means within {100 * compared.band:g} %.')
-    if len(answer.groups) > 1 or metrics.need_correction_note(judged):
+    if len(summary.groups) > 1 or metrics.need_correction_note(judged):
         parts.append(metrics.CORRECTED)
-    if any(row.words.endswith("of cases") for row in judged):
-        parts.append("In a share of cases, a tie counts as half.")
+    decided = [row for row in judged if row.verdict in ("lower", "higher")]
+    if any(Metric.of(row.metric).statistic == "faster" for row in decided):
+        parts.append("In a percentage of cases, each tie counts as half a case.")
     if compared.only_shown:
         parts.append("Only the main metrics were compared.")
     return " ".join(parts)
 
 
-def _hints(answer: ComparisonAnswer) -> list[str]:
-    compared = answer.compared
+def _hints(summary: ComparisonAnswer) -> list[str]:
+    compared = summary.compared
     hints = []
-    pairs = answer.averages if len(answer.groups) > 1 else compared.pairs
+    pairs = summary.averages if len(summary.groups) > 1 else compared.pairs
     has_more = any(len(compared.shown_rows(pair)) < len(pair.rows) for pair in pairs)
     if compared.only_shown or has_more:
         hints.append("To see more metrics, add --metrics all.")
@@ -105,10 +108,10 @@ def _hints(answer: ComparisonAnswer) -> list[str]:
     return [Hint(hint) for hint in hints]
 
 
-def _undecided_advice(answer: ComparisonAnswer) -> str:
+def _undecided_advice(summary: ComparisonAnswer) -> str:
     """Return one line of advice if any verdict is undecided."""
-    compared = answer.compared
-    pairs = answer.averages if len(answer.groups) > 1 else compared.pairs
+    compared = summary.compared
+    pairs = summary.averages if len(summary.groups) > 1 else compared.pairs
     shown = (row for pair in pairs for row in compared.shown_rows(pair))
     rows = [row for row in shown if row.verdict == "undecided"]
     if all(Metric.of(row.metric).statistic == "max" for row in rows):
@@ -117,7 +120,7 @@ def _undecided_advice(answer: ComparisonAnswer) -> str:
         return 'A value with ">" is a lower bound; to see the value, raise stop.limit_ms.'
     more = [row.more_trials for row in rows if row.more_trials is not None]
     if len(more) == len(rows):
-        return f"About {rounded(max(more)):,} more trials would settle what is undecided."
+        return f"About {rounded(max(more)):,} more trials would settle the undecided metrics."
     how = "raise -n"
     if not compared.is_settled and (compared.until or compared.trials < MAX_TRIALS):
         how = "raise --max-trials" if compared.until else "use --until decided"
@@ -126,7 +129,7 @@ def _undecided_advice(answer: ComparisonAnswer) -> str:
     return Hint(f"To add trials, {how}.")
 
 
-def warnings_about(results: Mapping[str, Result]) -> list[str]:
+def timeout_warnings(results: Mapping[str, Result]) -> list[str]:
     """Return sentences on timeouts that are too short, or that differ between strategies."""
     scenarios = {name: result.scenario for name, result in results.items()}
     if not any(scenario.strategy for scenario in scenarios.values()):
@@ -146,10 +149,11 @@ def warnings_about(results: Mapping[str, Result]) -> list[str]:
             )
         elif sample.shortest_ms < lease_ms:
             texts.append(
-                f"{start}, but voters refuse them for {time(lease_ms)} after the last heartbeat. "
-                "This lease follows timeouts.election_ms and timeouts.scale, not the strategy."
+                f"{start}, but voters deny their requests for {time(lease_ms)} after the last "
+                "heartbeat. This lease follows timeouts.election_ms and timeouts.scale, not the "
+                "strategy."
             )
-    # The first campaign also shows the delay of a strategy that lets timeouts pass.
+    # The first campaign also shows the delay of a strategy that skips timeouts.
     detections = {name: result.samples["detect_ms"] for name, result in results.items()}
     what = "timeout"
     typical = {name: sample.median_ms for name, sample in samples.items()}
@@ -159,7 +163,7 @@ def warnings_about(results: Mapping[str, Result]) -> list[str]:
         typical = {name: float(np.nanmedian(times)) for name, times in detections.items()}
     first, *_, last = sorted(typical, key=typical.__getitem__)
     strategies_differ = scenarios[first].strategy != scenarios[last].strategy
-    if strategies_differ and typical[last] > _SAME * typical[first]:
+    if strategies_differ and typical[last] > _EQUAL_RATIO * typical[first]:
         texts.append(
             f"The median {what} is {time(typical[first])} with {first} and {time(typical[last])} "
             f"with {last}. Campaigning sooner can cause more needless elections."

@@ -16,7 +16,7 @@ Figure: TypeAlias = "figure.Figure"
 
 
 class Strong(str):
-    """The sentence or the cell that matters most."""
+    """An emphasised sentence or cell."""
 
 
 class Breach(Strong):
@@ -26,12 +26,12 @@ class Breach(Strong):
 class Hint(str):
     """A sentence that suggests another option or command, and says nothing about the result.
 
-    Only a command's table format prints hints, and only the first that fit into `hint_lines`.
+    Hints appear only in a command's table format, and only as many as fit into `hint_lines`.
     """
 
 
 class Aside(str):
-    """Secondary text, such as the key to the marks in a table."""
+    """Secondary text, such as the legend for the marks in a table."""
 
 
 class Topic(str):

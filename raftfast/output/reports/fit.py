@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from ...comparisons.misfit import Explanation
     from ...statistics.differences import Difference
 
-_QUANTILE = (
+_CSV_HEADER = (
     "quantile",
     "measured",
     "measured_low",
@@ -37,22 +37,22 @@ _QUANTILE = (
 )
 
 
-def _words(fit: Fit) -> list[str]:
+def _verdict_clauses(fit: Fit) -> list[str]:
     """Return the verdict on the best scenario, as clauses."""
     _, result, best = fit.fits[0]
     goal = "write" if fit.column == "committed_ms" else "leader"
-    words = list(findings(best, result.scenario.stop.limit_ms, goal))
+    clauses = list(findings(best, result.scenario.stop.limit_ms, goal))
     if fit.explanation is not None:
-        words.append(_explained(fit.explanation))
+        clauses.append(_explanation_text(fit.explanation))
     elif fit.write_ms:
-        words.append(
+        clauses.append(
             f"the likely cause is the measurement, which tries to write only every "
             f"{fit.write_ms:g} ms and includes the client's own time; to compare the elections "
             "alone, use -p stop.on=leader"
         )
     elif fit.was_searched:
-        words.append("these times do not show why")
-    return words
+        clauses.append("these times do not show why")
+    return clauses
 
 
 def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
@@ -60,31 +60,31 @@ def _sections(fit: Fit, width: int | None) -> list[Sequence[Item]]:
     (name, result, best), *others = fit.fits
     medians = numbers([fitted.comparison.median.simulated for fitted in fit.fits], 0, 10)
     ranking = [
-        [name, median, f"{compared.statistic:.3f}", _p(compared)]
+        [name, median, f"{compared.statistic:.3f}", _p_value(compared)]
         for (name, _, compared), median in zip(fit.fits, medians, strict=True)
     ]
-    words = _words(fit)
+    clauses = _verdict_clauses(fit)
     if others:
-        # Elections without a leader come before everything else.
+        # Keep the clause on elections without a leader first, because it matters most.
         place = 1 if best.measured_without_leader else 0
-        words.insert(place, f"the best fit is {name}")
-    answer = ". ".join(text[:1].upper() + text[1:] for text in words)
+        clauses.insert(place, f"the best fit is {name}")
+    summary = ". ".join(text[:1].upper() + text[1:] for text in clauses)
     first: list[Sequence[Item]] = [
         [Table(["scenario", "median (ms)", "distance", "p"], ranking)] if others else [],
         [
             f"{fit.path} against {name}: {', '.join(describe(result.scenario))}; "
             f"{result.trials:,} trials, seed {result.seed}"
         ],
-        [Strong(f"{answer}.")],
+        [Strong(f"{summary}.")],
     ]
     header = [CodeText(fit.column), "measured", "simulated", "difference", "95 % interval"]
     distance = (
         f"The Kolmogorov-Smirnov distance between {best.measured:,} measured and "
-        f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p(best)})."
+        f"{best.simulated:,} simulated times is {best.statistic:.4f} (p-value {_p_value(best)})."
     )
     if not width:
         first.reverse()  # An HTML report must begin with its headline.
-    rows = [_quantile(row) for row in _estimable(best)]
+    rows = [_quantile_row(row) for row in _estimable(best)]
     return [*first, [Table(header, rows)], [distance]]
 
 
@@ -102,7 +102,7 @@ def _to_dict(fit: Fit) -> dict[str, Any]:
         "seed": result.seed,
         "digest": result.digest,
         **asdict(best),
-        "words": _words(fit),
+        "words": _verdict_clauses(fit),
         "column": fit.column,
         "explanation": fit.explanation and asdict(fit.explanation),
         "ranking": [
@@ -146,13 +146,13 @@ class FitReport(Report):
 
     def csv(self) -> tuple[Sequence[str], list[list[Any]]]:
         if len(self.fits) == 1:
-            return _QUANTILE, _rows(self.fits[0])
-        return ("file", *_QUANTILE), [[fit.path, *row] for fit in self.fits for row in _rows(fit)]
+            return _CSV_HEADER, _rows(self.fits[0])
+        return ("file", *_CSV_HEADER), [[fit.path, *row] for fit in self.fits for row in _rows(fit)]
 
     def figure(self) -> Figure:
         from ..plots.elections import draw_measured
 
-        # Files that describe different experiments each have their own simulations.
+        # Files that describe different experiments are simulated separately.
         is_shared = all(fit.overrides == self.fits[0].overrides for fit in self.fits)
         sides = {}
         for fit in self.fits:
@@ -182,7 +182,7 @@ class ChangesReport(FitReport):
             finding = Strong(
                 f"The fault cost the leadership in {measured:.0f} % of the rows of "
                 f"{path}, and in {simulated:.0f} % of the trials of {name}. The "
-                f"shares {verb} clearly."
+                f"fractions {verb} clearly."
             )
             sections.append([finding])
         return Document([*sections, self.repeat()])
@@ -198,11 +198,11 @@ class ChangesReport(FitReport):
         return ("measured_file", "scenario", "measured", "simulated", "p"), rows
 
 
-def _p(compared: MeasuredComparison) -> str:
+def _p_value(compared: MeasuredComparison) -> str:
     return "below .0001" if compared.p < 1e-4 else f"{compared.p:.2g}"
 
 
-def _quantile(row: MeasuredQuantile) -> list[str]:
+def _quantile_row(row: MeasuredQuantile) -> list[str]:
     places = decimals([row.difference_ci95])
     values = numbers([row.measured, row.simulated, row.difference], places, 10)
     return [CodeText(row.name), *values, between(row.difference_ci95, places)]
@@ -243,18 +243,18 @@ def findings(fit: MeasuredComparison, limit_ms: float, goal: str = "leader") -> 
         ]
         text = "the measured times differ from the simulation"
         if clear:
-            text += f": {joined([_moved(row) for row in clear])}"
+            text += f": {joined([_shift_text(row) for row in clear])}"
         yield text
 
 
-def _moved(row: MeasuredQuantile) -> str:
+def _shift_text(row: MeasuredQuantile) -> str:
     name = "the median" if row.name == "p50" else row.name
     by_ms = row.difference or 0.0
     way = "later" if by_ms > 0 else "earlier"
     return f"{name} is {number(abs(by_ms))} ms {way}"
 
 
-def _explained(change: Explanation) -> str:
+def _explanation_text(change: Explanation) -> str:
     way = "later" if change.value > 0 else "earlier"
     condition = {
         "size": f"it has {change.value:g} servers",

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ..._util.toml import inline
@@ -81,20 +80,20 @@ def has_intervals(ranking: Importance) -> bool:
     return any(effect.ci95 != (None, None) for effect in ranking.effects)
 
 
-def _top(ranking: Importance) -> Effect | None:
-    """Return the largest effect that is clearly more than chance."""
-    known = [effect for effect in ranking.effects if effect.difference is not None]
+def _clearest_effect(ranking: Importance) -> Effect | None:
+    """Return the largest effect that is clearly not due to chance."""
+    measured = [effect for effect in ranking.effects if effect.difference is not None]
     if has_intervals(ranking):
-        known = [effect for effect in known if effect.ci95[0] is not None]
-    top = next((effect for effect in known if not _may_be_chance(effect)), None)
+        measured = [effect for effect in measured if effect.ci95[0] is not None]
+    top = next((effect for effect in measured if not _may_be_chance(effect)), None)
     return top if top and top.difference else None
 
 
 def largest_effect(ranking: Importance) -> str:
     """Return a sentence that names the most important key."""
-    top = _top(ranking)
+    top = _clearest_effect(ranking)
     if top is None:
-        return f"No key has an effect on {ranking.by} that is clearly more than chance."
+        return f"No key has a clear effect on {ranking.by}."
     first = next(effect for effect in ranking.effects if effect.difference is not None)
     how = "has the largest effect" if top is first else "has a clear effect"
     name = _names(top.best)
@@ -105,30 +104,32 @@ def largest_effect(ranking: Importance) -> str:
 def sentences(ranking: Importance) -> list[str]:
     """Return sentences on the most important key, the negligible keys, the strongest interaction,
     and the points that were left out."""
-    known = [effect for effect in ranking.effects if effect.difference is not None]
+    measured = [effect for effect in ranking.effects if effect.difference is not None]
     notes = [largest_effect(ranking)]
-    top = _top(ranking)
-    little = [_names(effect.best) for effect in known if effect.negligible and effect is not top]
-    if top and little:
-        notes.append(f"For {ranking.by}, you can ignore {joined(little)}.")
+    top = _clearest_effect(ranking)
+    negligible = [
+        _names(effect.best) for effect in measured if effect.negligible and effect is not top
+    ]
+    if top and negligible:
+        notes.append(f"For {ranking.by}, you can ignore {joined(negligible)}.")
     interactions = ranking.relative_interactions if _is_relative(ranking) else ranking.interactions
     if interactions and not ranking.limited:  # The time limit itself looks like an interaction.
         notes.append(_interaction(ranking, interactions[0]))
-    if any(map(_may_be_chance, known)):
+    if any(map(_may_be_chance, measured)):
         notes.append(
             f"{_UNSURE} marks averages that may be due to chance, or hide opposite effects."
         )
     notes += [
         f"{_names(effect.best)} {effect.problem}." for effect in ranking.effects if effect.problem
     ]
-    if known and not has_intervals(ranking):
-        why = "some trials reached their limit" if ranking.limited else "there are too few trials"
+    if measured and not has_intervals(ranking):
+        why = "trials reached the time limit" if ranking.limited else "there are too few trials"
         notes.append(f"Intervals are missing because {why}, so the order may be due to chance.")
     if ranking.limited:
         notes.append(
             f"In {counted(ranking.limited, 'point')}, {ranking.by} is unknown, because trials "
-            "reached their limit (stop.limit_ms). Their times count as that limit, so the true "
-            "effects may be larger, and other values may be the best or the worst."
+            "reached the time limit (stop.limit_ms). Their times are capped at that limit, so the "
+            "true effects may be larger, and other values may be the best or the worst."
         )
     if ranking.single:
         notes.append(f"This analysis omits {counted(ranking.single, 'point')} outside the grid.")
@@ -143,7 +144,7 @@ def _may_be_chance(effect: Effect) -> bool:
     return effect.relative.ci95[0] == 1 if effect.relative else effect.ci95[0] == 0
 
 
-def _order(effect: Effect) -> list[str]:
+def _best_and_worst(effect: Effect) -> list[str]:
     """Return the best and the worst value of a key, if the sweep shows one order throughout."""
     if effect.best_varies:
         return ["varies", ""]
@@ -154,7 +155,8 @@ def _order(effect: Effect) -> list[str]:
 
 
 def _factor(ratio: float) -> str:
-    return f"a factor of {ratio:.1f}" if ratio >= _DOUBLE else _ratio(ratio)
+    places = 1 if ratio >= _DOUBLE else 2
+    return f"a factor of {ratio:.{places}f}"
 
 
 def _ratio(ratio: float) -> str:
@@ -168,7 +170,7 @@ def _relative_rows(ranking: Importance) -> list[list[str]]:
         cells = ["?", "", "", ""]
         relative = effect.relative
         if relative is not None:
-            cells = [_ratio(relative.ratio), _ratio_interval(relative), *_order(effect)]
+            cells = [_ratio(relative.ratio), _ratio_interval(relative), *_best_and_worst(effect)]
         rows.append([_marked_name(effect), *cells])
     return rows
 
@@ -184,8 +186,13 @@ def _ratio_interval(relative: Ratio) -> str:
 
 def _interaction(ranking: Importance, interaction: Interaction) -> str:
     """Return a sentence on how the effect of one key depends on another key."""
-    size = _factor if _is_relative(ranking) else partial(_number, ranking.by)
-    least, most = size(interaction.least), size(interaction.most)
+    sizes = interaction.least, interaction.most
+    if not _is_relative(ranking):
+        least, most = (_number(ranking.by, size) for size in sizes)
+    elif max(sizes) >= _DOUBLE:
+        least, most = map(_factor, sizes)  # Give both sizes the same unit.
+    else:
+        least, most = map(_ratio, sizes)
     what = _names(interaction.best)
     other = _names(interaction.at_most)
     return (
@@ -201,14 +208,14 @@ def _rows(ranking: Importance) -> list[list[str]]:
     for effect in ranking.effects:
         intervals.append([None if end is None else factor * end for end in effect.ci95])
     places = decimals(intervals, least=0)
-    unit_of_all = "in ms" if Metric.of(ranking.by).is_time else ""
-    rows = [[unit_of_all, "average", "95 % interval", "best", "worst"]]
-    for effect, ends in zip(ranking.effects, intervals, strict=True):
+    unit_heading = "in ms" if Metric.of(ranking.by).is_time else ""
+    rows = [[unit_heading, "average", "95 % interval", "best", "worst"]]
+    for effect, bounds in zip(ranking.effects, intervals, strict=True):
         average = "?"
         if effect.difference is not None:
             average = f"{factor * effect.difference:.{places}f}{unit}"
-        interval = "" if effect.ci95 == (None, None) else between(ends, places, unit)
-        rows.append([_marked_name(effect), average, interval, *_order(effect)])
+        interval = "" if effect.ci95 == (None, None) else between(bounds, places, unit)
+        rows.append([_marked_name(effect), average, interval, *_best_and_worst(effect)])
     return rows
 
 

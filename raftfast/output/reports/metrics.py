@@ -12,6 +12,7 @@ from ...comparisons.metrics import AGAINST, is_rate, names as metric_names, plai
 from ...comparisons.result import PairwiseResult, by_metric
 from ...comparisons.verdicts import excludes_zero, percent
 from ...comparisons.winner import costs_of
+from ...runs.long_run.expectation import FAILOVERS
 from ...statistics.differences import ALPHA
 from ...statistics.metric import RATE, Metric
 from .document import CodeText, Strong, Table
@@ -38,7 +39,7 @@ _CLAUSES = {
     "messages.mean": (_THERE_ARE, "{} messages"),
     "messages.restricted_mean": (_THERE_ARE, "{} messages"),
     "lost_leases.mean": (_THERE_ARE, "{} lost leases"),
-    "leader_changes.mean": (_THERE_ARE, "{} changes of leader"),
+    "leader_changes.mean": (_THERE_ARE, "{} leader changes"),
     "campaigns.mean": (_THERE_ARE, "{} campaigns"),
     "needless_campaigns.mean": (_THERE_ARE, "{} needless campaigns or pre-votes"),
     "rate.censored": ("trials reach the time limit", "{}"),
@@ -50,11 +51,13 @@ _NAMES = {
     "committed_ms": "commit time",
     "unavailable_ms": "unavailable time",
     "lost_leases": "lost leases",
-    "leader_changes": "changes of leader",
+    "leader_changes": "leader changes",
     "needless_campaigns": "needless campaigns or pre-votes",
     "split_first_term": "first terms without a leader",
     "censored": "censored trials",
 }
+_NAMED_TIMES = ("election_ms", "committed_ms", "unavailable_ms")
+"""The times among the `_NAMES`. Unlike a count, a time is always listed with its statistic."""
 
 
 def value(metric: str, number: float | None, least: float | None = None) -> str:
@@ -80,9 +83,11 @@ def difference(row: Comparison) -> str:
     if row.ci95 == (0.0, 0.0):
         return "0"
     factor = 100.0 if is_rate(row.metric) else 1.0
-    ends = [None if end is None else factor * end for end in row.ci95]
-    cells = numbers(ends, decimals([ends], digits=2, least=0), _CELL)
-    return " to ".join("?" if end == "-" else end for end in cells)
+    interval = [None if end is None else factor * end for end in row.ci95]
+    cells = numbers(interval, decimals([interval], digits=2, least=0), _CELL)
+    return " to ".join(
+        "?" if end is None else cell for end, cell in zip(interval, cells, strict=True)
+    )
 
 
 def p_value(row: Comparison) -> str:
@@ -102,15 +107,46 @@ def need_correction_note(rows: Iterable[Comparison]) -> bool:
 
 
 def verdict_cell(row: Comparison, width: int | None) -> str:
-    """Return the verdict in words. A terminal gets only the short form of an open verdict."""
+    """Return the verdict as a phrase. A terminal shows only clear differences in full."""
     if row.verdict in ("lower", "higher"):
         return Strong(row.words)
     if not width:
         return row.words
     is_unconfirmed = row.verdict == "undecided" and excludes_zero(row.ci95)
-    if is_unconfirmed or "too few trials" in row.words:
+    if is_unconfirmed or _has_too_few_trials(row):
         return "needs more trials"
     return row.verdict
+
+
+def _has_too_few_trials(row: Comparison) -> bool:
+    """Return whether a row is undecided because its interval needs more trials to be closed."""
+    if row.verdict != "undecided" or None not in row.ci95:
+        return False
+    statistic = Metric.of(row.metric).statistic
+    if statistic == "max":
+        return False  # A maximum never has an interval.
+    if statistic == "hazard_ratio" and row.p == 1:
+        return False  # No trial ended before the time limit.
+    is_censored = row.reference_at_least is not None or row.value_at_least is not None
+    return not is_censored
+
+
+def short_metric_name(name: str) -> str:
+    """Return a metric's name without "rate." or "election_ms.", such as "p99"."""
+    metric = Metric.of(name)
+    if metric.column not in (RATE, "election_ms") or not metric.statistic:
+        return name
+    return f"{metric.statistic}.{metric.end}" if metric.end else metric.statistic
+
+
+def rate_name(name: str) -> str:
+    """Return a metric's name without "rate.", such as "censored"."""
+    return short_metric_name(name) if Metric.of(name).column == RATE else name
+
+
+def is_failover(name: str) -> bool:
+    """Return whether a metric is one of the failover times that long runs measure."""
+    return Metric.of(name).column in FAILOVERS
 
 
 def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None) -> Table:
@@ -121,7 +157,9 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
     has_p = width is None or width >= _WIDE
     cells = []
     for row in rows:
-        name = f"{row.metric.removeprefix('rate.')} (%)" if is_rate(row.metric) else row.metric
+        name = row.metric
+        if is_rate(name):
+            name = f"{rate_name(name)} (%)"
         both = [
             value(row.metric, row.reference, row.reference_at_least),
             value(row.metric, row.value, row.value_at_least),
@@ -136,7 +174,7 @@ def details(rows: Iterable[Comparison], names: Sequence[str], width: int | None)
 
 
 def verdicts(rows: Sequence[Comparison], band: float, main_time: str = "election_ms") -> list[str]:
-    """Return the clauses on the main time, whatever its verdict is, and then the other clauses."""
+    """Return the clauses on the primary metric, whatever its verdict, and then the others."""
     first = [row for row in rows if Metric.of(row.metric).column == main_time]
     verdicts_differ = len({row.verdict for row in rows}) > 1
     if verdicts_differ and all(row.verdict in ("same", "undecided") for row in first):
@@ -182,8 +220,9 @@ def _clause(metric: str, main_time: str) -> tuple[str, ...]:
 
 
 def listed(metrics: Iterable[str], conjunction: str = "and", *, in_prose: bool = False) -> str:
-    """List metrics by their plain names, as in "election time (mean, p99) and messages"."""
+    """List metrics by their readable names, as in "election time (mean, p99) and messages"."""
     statistics: dict[str, list[str]] = {}
+    times = {_NAMES[column] for column in _NAMED_TIMES}
     for metric in metrics:
         named = Metric.of(metric)
         column = named.column
@@ -196,13 +235,13 @@ def listed(metrics: Iterable[str], conjunction: str = "and", *, in_prose: bool =
         elif column == RATE:
             statistics[_NAMES.get(statistic, statistic)] = []
         else:
-            words = statistic.replace("_", " ")
-            statistics.setdefault(_NAMES.get(column, column), []).append(words)
+            label = statistic.replace("_", " ")
+            statistics.setdefault(_NAMES.get(column, column), []).append(label)
     names = []
     for name, chosen in statistics.items():
-        if not any(chosen) or (chosen == ["mean"] and not name.endswith("time")):
+        if not any(chosen) or (chosen == ["mean"] and name not in times):
             names.append(name)
-        elif in_prose and name.endswith(" time") and len(chosen) == 1:
+        elif in_prose and name in times and len(chosen) == 1:
             names.append(f"the {chosen[0]} {name}")
         else:
             names.append(f"{name} ({', '.join(chosen)})")
@@ -250,13 +289,14 @@ class SideTable:
         self.order = list(range(len(self.names)))
         for metric in self.metrics:
             column = rows[metric]
-            known = next(row for row in column if row is not None)
-            values = [known.reference, *(row.value if row else None for row in column)]
+            first_row = next(row for row in column if row is not None)
+            values = [first_row.reference, *(row.value if row else None for row in column)]
             costs = costs_of(pairs, metric)
             direct_ties = ties[metric] if ties else None
             marks = _marks(costs, _may_be_best(column, costs, direct_ties))
             if Metric.of(metric).winner is not None or Metric.of(metric).statistic == "max":
-                marks = [""] * len(marks)  # No server is the right one, and a maximum is chance.
+                # Mark nothing, because no winner is preferable and a maximum is mostly noise.
+                marks = [""] * len(marks)
             if is_ranking and not self.columns:
                 self.order.sort(key=costs.__getitem__)
             is_unclear = MAYBE in marks
@@ -270,7 +310,7 @@ class SideTable:
                     self.leading = list(compress(self.names, marks))
             elif BEST in marks:
                 self.best.setdefault(self.names[marks.index(BEST)], []).append(metric)
-            bounds = [known.reference_at_least]
+            bounds = [first_row.reference_at_least]
             bounds += [row.value_at_least if row else None for row in column]
             shown_marks = _shown_marks(marks, costs, is_first=not self.columns)
             cells = zip(shown_marks, values, bounds, strict=True)
@@ -308,10 +348,10 @@ def _superlatives(metrics: Sequence[str]) -> str:
     phrases = []
     for column, group in by_column.items():
         if column == "rate.availability":
-            most = "highest"
+            superlative = "highest"
         else:
-            most = "shortest" if Metric.of(group[0]).is_time else "fewest"
-        phrases.append(f"the {most} {listed(group)}")
+            superlative = "shortest" if Metric.of(group[0]).is_time else "fewest"
+        phrases.append(f"the {superlative} {listed(group)}")
     return joined(phrases)
 
 
@@ -330,24 +370,24 @@ def _marks(costs: Sequence[float], ties: Sequence[bool]) -> list[str]:
 def _may_be_best(
     rows: Sequence[Comparison | None], costs: Sequence[float], ties: Sequence[bool] | None
 ) -> list[bool]:
-    """Return which sides may be as good as the best. `ties` has the direct tests, if there are any.
+    """Return which sides may be as good as the best. `ties` holds the direct tests, if any.
 
-    A side is never beaten if the table shows no difference between it and the best side.
+    A side always ties if the table shows no difference between it and the best side.
     """
     best = costs.index(min(costs))
     sides = range(len(costs))
     # Side 0 is the reference, and the table compares every other side only with the reference.
     is_compared = [0 in (side, best) for side in sides]
-    is_open = [True]
+    is_inconclusive = [True]
     for row in rows:
-        is_open.append(row.verdict in ("same", "undecided") if row else not ties)
+        is_inconclusive.append(row.verdict in ("same", "undecided") if row else not ties)
     if not ties:
         ties = [side == best or not is_compared[side] for side in sides]
-    beaten = [side for side in sides if is_compared[side] and not ties[side]]
-    doubted = [costs[side] for side in beaten if is_open[max(side, best)]]
-    if doubted and any(row and Metric.of(row.metric).quantile for row in rows):
+    worse = [side for side in sides if is_compared[side] and not ties[side]]
+    uncertain = [costs[side] for side in worse if is_inconclusive[max(side, best)]]
+    if uncertain and any(row and Metric.of(row.metric).quantile for row in rows):
         # A thin tail limits the p-value however large the gap is, so no side can be singled out.
         return [True] * len(costs)
     tied = set(compress(costs, ties))
-    highest_doubted = max(doubted, default=-math.inf)
-    return [cost in tied or cost <= highest_doubted for cost in costs]
+    highest_uncertain = max(uncertain, default=-math.inf)
+    return [cost in tied or cost <= highest_uncertain for cost in costs]

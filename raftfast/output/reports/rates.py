@@ -14,16 +14,27 @@ DAYS = {"hour": 1 / 24, "day": 1.0, "week": 7.0, "month": MONTH_DAYS, "year": 36
 RARE = 0.005
 """A rate is written as "hardly any" if it is below this many events per month (or per year, for
 yearly rates)."""
-_SHARE_SHOWN = 0.01
-"""Time without a leader is written as a percentage once it reaches this share of the total."""
+_PERCENTAGE_FROM = 0.01
+"""Time without a leader is written as a percentage once it reaches this fraction of the total."""
 
 
 def often(per_month: float, noun: str = "") -> str:
     """Format a rate with the unit that gives a convenient number, such as "3 a day"."""
+    return _rate(per_month, noun, _convenient_unit(per_month), "hardly any")
+
+
+def often_after(per_month: float, previous_per_month: float) -> str:
+    """Format the second rate of a sentence, without its unit if the first rate has shown it."""
+    unit = _convenient_unit(per_month)
+    is_unit_shown = previous_per_month >= RARE and unit == _convenient_unit(previous_per_month)
+    return _rate(per_month, "", unit, "hardly any", shows_unit=not is_unit_shown)
+
+
+def _convenient_unit(per_month: float) -> str:
     for unit in ("hour", "day"):
         if per_month * DAYS[unit] >= 2 * MONTH_DAYS:
-            return _rate(per_month, noun, unit, "hardly any")
-    return _rate(per_month, noun, "month", "hardly any")
+            return unit
+    return "month"
 
 
 def yearly(per_month: float, noun: str = "") -> str:
@@ -31,11 +42,11 @@ def yearly(per_month: float, noun: str = "") -> str:
     return _rate(per_month, noun, "year", "hardly ever")
 
 
-def _rate(per_month: float, noun: str, unit: str, rare: str) -> str:
+def _rate(per_month: float, noun: str, unit: str, rare: str, *, shows_unit: bool = True) -> str:
     count = per_month * DAYS[unit] / MONTH_DAYS
     if count < RARE:
         return f"hardly any {plural(noun)}" if noun else rare
-    if abs(count - 1) < 0.005:
+    if _rounds_to_one(count):
         count = 1
     if count < 0.995:
         places = 2
@@ -43,35 +54,46 @@ def _rate(per_month: float, noun: str, unit: str, rare: str) -> str:
         places = 1
     else:
         places = 0
-    what = f" {plural(noun, count)}" if noun else ""
-    article = "an" if unit == "hour" else "a"
-    return f"{count:,.{places}f}{what} {article} {unit}"
+    text = f"{count:,.{places}f}"
+    if noun:
+        text += f" {plural(noun, count)}"
+    if shows_unit:
+        article = "an" if unit == "hour" else "a"
+        text += f" {article} {unit}"
+    return text
+
+
+def _rounds_to_one(count: float) -> bool:
+    return abs(count - 1) < 0.005
 
 
 def without_leader(ms_per_month: float) -> str:
     share = ms_per_month / (DAYS["month"] * DAY_MS)
-    return f"{time(ms_per_month)}/month" if share < _SHARE_SHOWN else f"{100 * share:.0f} % of time"
+    return (
+        f"{time(ms_per_month)}/month"
+        if share < _PERCENTAGE_FROM
+        else f"{100 * share:.0f} % of time"
+    )
 
 
 def stalls_text(per_day: float, lengths: Any) -> str:
     """Describe stalls, as in "30 stalls a month of 200 ms to 2 s"."""
-    many = often(per_day * DAYS["month"], "stall")
+    rate = often(per_day * DAYS["month"], "stall")
     match lengths:
         case {"lognormal": [float() | int() as median_ms, sigma], **others} if not others:
-            return f"{many} (lognormal, median {time(median_ms)}, sigma {sigma:g})"
+            return f"{rate} (lognormal, median {time(median_ms)}, sigma {sigma:g})"
         case Mapping():
-            return f"{many} ({inline(dict(lengths))} ms)"
+            return f"{rate} ({inline(dict(lengths))} ms)"
         case (low_ms, high_ms) if low_ms != high_ms:
-            return f"{many} of {time(low_ms)} to {time(high_ms)}"
+            return f"{rate} of {time(low_ms)} to {time(high_ms)}"
     length_ms = lengths[0] if isinstance(lengths, tuple | list) else lengths
-    return f"{many} of {time(length_ms)}"
+    return f"{rate} of {time(length_ms)}"
 
 
 def crashes_text(per_month: float) -> str:
     """Describe crashes, as in "the leader crashes once a month"."""
     if per_month == 0:
         return "the leader hardly ever crashes"
-    times = often(per_month, "time")
-    if times == "1 time a month":
-        times = "once a month"
-    return f"the leader crashes {times}"
+    if _rounds_to_one(per_month):
+        return "the leader crashes once a month"
+    return f"the leader crashes {often(per_month, 'time')}"

@@ -10,9 +10,18 @@ from ..._util.arguments import is_command
 from ..._util.wording import counted, joined, plural
 from ...runs.long_run.stall_tolerance import SHORTEST_MS
 from ...sweeps.analysis.cells import NEEDLESS, is_from_stalls, is_time
+from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation, Unchecked
 from .rejections import rejection
-from .setting_names import SettingNames, figure, limit_words, limited_figure, percent, quantity
+from .setting_names import (
+    SettingNames,
+    constrained_value_text,
+    constraint_text,
+    format_value,
+    quantity,
+    slowdown_text,
+    subject_and_verb,
+)
 
 _VISIBLE_REGRET = 0.005
 """A smaller regret is printed as 0 %."""
@@ -21,30 +30,30 @@ _VISIBLE_REGRET = 0.005
 class RecommendationText:
     """The sentences on one recommendation."""
 
-    def __init__(self, answer: SweepRecommendation) -> None:
-        self.answer = answer
-        self.decision = answer.decision
-        self.names = SettingNames(answer)
-        self.first = int(answer.decision.order[0])
-        self.is_time = is_time(answer.by)
+    def __init__(self, recommendation: SweepRecommendation) -> None:
+        self.recommendation = recommendation
+        self.decision = recommendation.decision
+        self.names = SettingNames(recommendation)
+        self.first = int(recommendation.decision.order[0])
+        self.is_time = is_time(recommendation.by)
 
     def sentences(self) -> list[str]:
         """Return the recommendation. The first sentence names the configuration, if any."""
-        if not self.answer.has_choice:
-            return self._range()
-        if self.answer.winner is None:
-            return [self._no_winner(), self._closest(), *self._hopeless_conditions()]
+        if not self.recommendation.has_choice:
+            return self._single_configuration()
+        if self.recommendation.winner is None:
+            return [self._no_winner(), self._closest(), *self._infeasible_conditions()]
         trade_off = [*self._regret(), *self._needless_elections(), *self._tolerance()]
         return [self.headline(), self.worst_case(), *trade_off]
 
     def title(self) -> str:
         """Return the first sentence, with the winner's worst case or the closest configuration."""
-        return " ".join(self.sentences()[: 2 if self.answer.has_choice else 1])
+        return " ".join(self.sentences()[: 2 if self.recommendation.has_choice else 1])
 
     @property
     def subject(self) -> str:
-        """The words by which other sentences refer to the winner."""
-        if self.answer.unchecked:
+        """The phrase by which other sentences refer to the winner."""
+        if self.recommendation.unchecked:
             return f"the {self._best} configuration"
         return "the recommended configuration"
 
@@ -55,66 +64,71 @@ class RecommendationText:
     @property
     def wanted(self) -> str:
         """The results that a configuration must have in order to qualify."""
-        limits = [limit_words(limit) for limit in self.answer.limits]
+        limits = [constraint_text(limit) for limit in self.recommendation.limits]
         wanted = joined(limits or ["a result"])
         if not self.names.conditions:
             return wanted
-        is_same_for_all = all(is_from_stalls(limit.rule.column) for limit in self.answer.limits)
+        is_same_for_all = all(
+            is_from_stalls(limit.rule.column) for limit in self.recommendation.limits
+        )
         if self.names.are_faults and limits and is_same_for_all:
             return wanted
         everywhere = "under every fault" if self.names.are_faults else "in every condition"
-        if self.answer.left_out:
-            everywhere += " that counts"
+        if self.recommendation.left_out:
+            everywhere += " that has results"
         return f"{wanted} {everywhere}"
 
     def _value(self, row: int, column: int) -> str:
-        value = figure(self.answer.estimates.value[row, column], self.answer.by)
-        return f"at least {value}" if self.answer.is_bound[row, column] else value
+        value = format_value(
+            self.recommendation.estimates.value[row, column], self.recommendation.by
+        )
+        return f"at least {value}" if self.recommendation.is_bound[row, column] else value
 
-    def _range(self) -> list[str]:
+    def _single_configuration(self) -> list[str]:
         """Describe the results of a single configuration."""
-        answer = self.answer
-        values = answer.estimates.value[0]
-        what = quantity(answer.by)
+        recommendation = self.recommendation
+        values = recommendation.estimates.value[0]
+        what = quantity(recommendation.by)
+        opening = subject_and_verb(recommendation.by)
         if values.size == 1:
-            sentences = [f"The {what} is {self._value(0, 0)}."]
+            sentences = [f"{opening} {self._value(0, 0)}."]
         else:
-            ends = int(values.argmin()), int(values.argmax())
-            low, high = (f"{self._value(0, end)}{self.names.within(end)}" for end in ends)
+            extremes = int(values.argmin()), int(values.argmax())
+            low, high = (f"{self._value(0, end)}{self.names.within(end)}" for end in extremes)
             sentences = [f"The {what} ranges from {low} to {high}."]
-            if ends[0] == ends[1]:
-                sentences = [f"The {what} is {self._value(0, 0)} in every condition."]
-        for limit in answer.limits:
-            met = int(limit.is_met.sum())
-            where = f"{met:,} of {counted(values.size, 'condition')}"
-            sentences.append(f"The cluster has {limit_words(limit)} in {where}.")
+            if extremes[0] == extremes[1]:
+                sentences = [f"{opening} {self._value(0, 0)} in every condition."]
+        for limit in recommendation.limits:
+            sentences.append(_constraint_sentence(limit))
         return sentences
 
     @property
     def is_compromise(self) -> bool:
-        """Whether another configuration beats the winner in some condition."""
+        """Whether another configuration is better than the winner in some condition."""
         least_regret = _VISIBLE_REGRET if self.is_time else 0.0
-        return self.answer.regret(self.first) > least_regret
+        return self.recommendation.regret(self.first) > least_regret
 
     def headline(self) -> str:
-        answer = self.answer
-        setting = self.names.setting(self.first)
-        noun = "configuration" if answer.stable is None else "stable configuration"
+        recommendation = self.recommendation
+        configuration = self.names.configuration(self.first)
+        noun = "configuration" if recommendation.stable is None else "stable configuration"
         kind = f"{self._best} {noun}"
         if self.is_compromise:
             kind = f"best compromise among the {plural(noun)}"
-        if answer.limits:
+        if recommendation.limits:
             kind += f" with {self.wanted}"
-        if answer.unchecked:
-            why = _why_unchecked(answer.unchecked)
-            return f"The {kind} is {setting}, but its stability was not checked, because {why}."
-        return f"Use {setting}, the {kind}."
+        if recommendation.unchecked:
+            why = _why_unchecked(recommendation.unchecked)
+            return (
+                f"The {kind} is {configuration}, but its stability was not checked, because {why}."
+            )
+        return f"Use {configuration}, the {kind}."
 
     def worst_case(self) -> str:
-        answer = self.answer
-        worst = answer.worst_condition(self.first)
-        result = f"The {quantity(answer.by)} is {self._value(self.first, worst)}"
-        if np.ptp(answer.estimates.value[self.first]) > 0:
+        recommendation = self.recommendation
+        worst = recommendation.worst_condition(self.first)
+        result = f"{subject_and_verb(recommendation.by)} {self._value(self.first, worst)}"
+        if np.ptp(recommendation.estimates.value[self.first]) > 0:
             return f"{result}{self.names.within(worst)}, the worst case."
         return f"{result}."
 
@@ -122,60 +136,75 @@ class RecommendationText:
         if not (self.is_time and self.is_compromise):
             return []
         column = int(self.decision.regrets[self.first].argmax())
-        alternative = self.names.brief(int(self.decision.leaders[column]))
-        loss = percent(self.answer.regret(self.first))
+        alternative = self.names.configuration(int(self.decision.leaders[column]))
+        loss = slowdown_text(self.recommendation.regret(self.first))
         return [
             f"In each condition, it is at most {loss} slower than the best configuration that "
-            f"qualifies. The gap is largest{self.names.within(column)}, where {alternative} is "
-            "best."
+            f"qualifies. The gap is largest{self.names.within(column)}, where the best choice "
+            f"is {alternative}."
         ]
 
     def _needless_elections(self) -> list[str]:
-        for limit in self.answer.limits:
+        for limit in self.recommendation.limits:
             if limit.rule.column == NEEDLESS:
                 rates = limit.estimates.value[self.first]
-                count = limited_figure(rates.max(), limit)
+                count = constrained_value_text(rates.max(), limit)
                 elections = plural("needless election", float(count))
                 up_to = "up to " if rates.min() < rates.max() else ""
                 return [f"With your stalls, expect {up_to}{count} {elections} a month."]
         return []
 
     def _tolerance(self) -> list[str]:
-        tolerance = self.answer.tolerance
+        tolerance = self.recommendation.tolerance
         if tolerance is None:
             return []
         if math.isinf(tolerance.stall_ms):
             return ["No simulated stall deposed the leader."]
         if tolerance.stall_ms < SHORTEST_MS:
             return ["The cluster tolerates no leader stalls."]
-        sentences = [f"The cluster tolerates leader stalls of up to {_length(tolerance.stall_ms)}."]
-        if self.answer.stalls is None:
+        sentences = [
+            f"The cluster tolerates leader stalls of up to {_stall_length(tolerance.stall_ms)}."
+        ]
+        if self.recommendation.stalls is None:
             how = "--stalls and --stall-ms" if is_command() else "the argument stalls"
             sentences.append(f"If yours last longer, describe them to the sweep with {how}.")
         return sentences
 
     def _no_winner(self) -> str:
-        answer = self.answer
-        if not answer.is_safe.any():
+        recommendation = self.recommendation
+        if not recommendation.is_safe.any():
             return "No configuration is safe."
-        if not answer.limits:
+        if not recommendation.limits:
             return "No configuration qualifies."
         if self.decision.passes.all(axis=1).any():
             return f"No stable configuration has {self.wanted}."
         return f"No configuration has {self.wanted}."
 
     def _closest(self) -> str:
-        setting = self.names.setting(self.first)
-        return f"The closest is {setting}, but {rejection(self.names, self.first)}."
+        configuration = self.names.configuration(self.first)
+        return f"The closest is {configuration}, but {rejection(self.names, self.first)}."
 
-    def _hopeless_conditions(self) -> list[str]:
-        hopeless = np.flatnonzero(~self.decision.passes.any(axis=0))
-        if not self.names.conditions or not hopeless.size:
+    def _infeasible_conditions(self) -> list[str]:
+        infeasible = np.flatnonzero(~self.decision.passes.any(axis=0))
+        if not self.names.conditions or not infeasible.size:
             return []
         others = ""
-        if hopeless.size > 1:
-            others = f", or in {counted(hopeless.size - 1, 'other condition')}"
-        return [f"No configuration qualifies{self.names.within(int(hopeless[0]))}{others}."]
+        if infeasible.size > 1:
+            others = f", or in {counted(infeasible.size - 1, 'other condition')}"
+        return [f"No configuration qualifies{self.names.within(int(infeasible[0]))}{others}."]
+
+
+def _constraint_sentence(limit: Limit) -> str:
+    """Return a sentence on the conditions in which a single configuration meets a constraint."""
+    met = int(limit.is_met.sum())
+    total = limit.is_met.size
+    verb = "meets" if met else "violates"
+    start = f"The cluster {verb} the constraint ({constraint_text(limit)})"
+    if total == 1:
+        return f"{start}."
+    if met in (0, total):
+        return f"{start} in every condition."
+    return f"{start} in {met:,} of {total:,} conditions."
 
 
 def _why_unchecked(unchecked: Unchecked) -> str:
@@ -184,8 +213,8 @@ def _why_unchecked(unchecked: Unchecked) -> str:
     return f"the simulation failed ({unchecked.error})"
 
 
-def _length(stall_ms: float) -> str:
-    """Format a length with two digits, rounded down so that it claims no more than was found."""
+def _stall_length(stall_ms: float) -> str:
+    """Format a length with two digits, rounded down so as not to overstate the tolerance."""
     step_ms = 10 ** (math.floor(math.log10(stall_ms)) - 1)
     rounded_ms = math.floor(stall_ms / step_ms) * step_ms
     if rounded_ms < 1000:

@@ -10,7 +10,7 @@ from ..._util.wording import amount, number
 from ...sweeps.analysis.cells import NEEDLESS, State, is_from_stalls
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.stability import Flaw
-from .setting_names import SettingNames, limited_figure, percent, quantity
+from .setting_names import SettingNames, constrained_value_text, percent, quantity
 
 WHY_UNKNOWN = {
     State.CENSORED: "too many trials reached the time limit",
@@ -23,27 +23,29 @@ WHY_UNKNOWN = {
 
 def rejection(names: SettingNames, row: int) -> str:
     """Return a clause such as "it cannot keep a leader at latency_ms = 300"."""
-    answer = names.answer
-    if not answer.is_safe[row]:
+    recommendation = names.recommendation
+    if not recommendation.is_safe[row]:
         return "a trial violated safety"
-    states = answer.states[row]
+    states = recommendation.states[row]
     if (states == State.CENSORED).any():
-        column = int(np.where(states == State.CENSORED, answer.censored[row], -1).argmax())
-        fraction = number(100 * answer.censored[row, column])
+        column = int(np.where(states == State.CENSORED, recommendation.censored[row], -1).argmax())
+        fraction = number(100 * recommendation.censored[row, column])
         return f"{fraction} % of its trials reach the time limit{names.within(column)}"
     if (states != State.KNOWN).any():
         column = int(states.argmax())
-        why = WHY_UNKNOWN[State(states[column])].format(quantity(answer.by))
+        why = WHY_UNKNOWN[State(states[column])].format(quantity(recommendation.by))
         return f"it has no result{names.within(column)}, because {why}"
-    missed = [limit for limit in answer.limits if not limit.is_met[row].all()]
+    missed = [limit for limit in recommendation.limits if not limit.is_met[row].all()]
     if missed:
-        return _missed_limit(names, row, max(missed, key=lambda limit: limit.excess[row].max()))
-    if row in answer.unstable:
-        return _instability(names, answer.unstable[row])
-    return f"its {quantity(answer.by)} is unknown"
+        return _missed_constraint(
+            names, row, max(missed, key=lambda limit: limit.excess[row].max())
+        )
+    if row in recommendation.unstable:
+        return _instability(names, recommendation.unstable[row])
+    return f"its {quantity(recommendation.by)} is unknown"
 
 
-def _missed_limit(names: SettingNames, row: int, limit: Limit) -> str:
+def _missed_constraint(names: SettingNames, row: int, limit: Limit) -> str:
     column = limit.worst(row)
     value = limit.estimates.value[row, column]
     name = limit.rule.column
@@ -52,9 +54,9 @@ def _missed_limit(names: SettingNames, row: int, limit: Limit) -> str:
     if math.isnan(value):
         return f"its {quantity(name)} is unknown{within}"
     if name == NEEDLESS:
-        count = amount(value) if value >= 1000 else limited_figure(value, limit)
+        count = amount(value) if value >= 1000 else constrained_value_text(value, limit)
         return f"it causes {count} needless elections a month{within}"
-    return f"its {quantity(name)} is {limited_figure(value, limit)}{within}"
+    return f"its {quantity(name)} is {constrained_value_text(value, limit)}{within}"
 
 
 def _instability(names: SettingNames, flaw: Flaw) -> str:
@@ -68,8 +70,9 @@ def _instability(names: SettingNames, flaw: Flaw) -> str:
         return (
             f"it finds no lasting leader after {percent(stability.leaderless)} of crashes{within}"
         )
-    count = amount(float(f"{stability.needless_per_month:.2g}"))
-    if count == "1":  # Two digits would hide that the limit is exceeded.
+    rounded = float(f"{stability.needless_per_month:.2g}")
+    count = amount(rounded)
+    if rounded == 1:  # Add digits, because two would hide that the rate exceeds 1.
         count = f"{stability.needless_per_month:.3f}"
     return (
         f"it causes about {count} needless elections a month{within} (assuming one missed "

@@ -46,16 +46,16 @@ from .words import WIDTH, assumptions, describe, fault_lines, few_trials
 
 _SERVERS_MAX = 9
 _BEYOND_MIN = 10
-"""The number of trials beyond a percentile that the table of the tail needs."""
+"""The number of trials beyond a percentile that the tail table needs."""
 _LOSSES_MIN = 20
-"""Fewer lost leases are too uncertain for a rate."""
+"""The smallest number of lost leases from which a rate is estimated."""
 _DIGEST_SHOWN = 16
 
 _STATISTICS = ("mean", "p10", "p50", "p90", "p95", "p99", "p99.9")
 _COMPARED = (*_STATISTICS, "count", "sd", "min", "max")
 _TIMES = ("election_ms", "detect_ms", "followed_ms", "unavailable_ms")
 _COUNTS = {
-    "leader_changes": "changes of leader",
+    "leader_changes": "leader changes",
     "needless_campaigns": "needless campaigns",
     "messages": "messages",
     "lost": "messages lost",
@@ -67,14 +67,14 @@ _RATES = {
     "contested_first_term": "first term contested",
     "censored": "censored",
 }
-_NOT_STEADY = ("contested_first_term", "censored")
+_HIDDEN_IF_STEADY = ("contested_first_term", "censored")
 """The rates that are hidden for a cluster that starts with a leader, because they mean little
 there."""
 
-_STEADY = ("leader_changes", "needless_campaigns")
+_SHOWN_IF_STEADY = ("leader_changes", "needless_campaigns")
 """If a cluster starts with a leader, these counts are shown even when they are always 0."""
 
-_WAITS = {
+_HIDDEN_DELAYS = {
     "disk-stall": "A leader with a stalled disk counts as available, although writes are delayed.",
     "transfer": "A write sent during a handover can be dropped. The client then waits for its "
     "request timeout (5 s in Kubernetes).",
@@ -89,9 +89,9 @@ _ELECTIONS = {
     "duration": "first election",
     "committed": "election with its first commit",
 }
-"""What the headline times. With "followed", that is still the time until a server became leader."""
-_LABEL = max(map(len, _TIMES))
-_CELL = (WIDTH - _LABEL) // len(_STATISTICS) - 1
+"""The headline's noun for each stop rule. With "followed", it still reports the election time."""
+_LABEL_WIDTH = max(map(len, _TIMES))
+_CELL_WIDTH = (WIDTH - _LABEL_WIDTH) // len(_STATISTICS) - 1
 
 
 class RunReport(Report):
@@ -104,7 +104,7 @@ class RunReport(Report):
         self.result = result
         self.wanted = wanted
         self.named = named
-        self.wins = [f"rate.won_by_{server}" for server in _rivals(result.scenario)]
+        self.wins = [f"rate.won_by_{server}" for server in _possible_winners(result.scenario)]
         self.summary = result.summary([*named, *self.wins])
         self.metrics: dict[str, dict[str, Any]] = self.summary["metrics"]
         self.rates: dict[str, dict[str, Any]] = self.summary["rates"]
@@ -115,9 +115,8 @@ class RunReport(Report):
 
     def document(self, width: int | None = None) -> Document:
         result = self.result
-        scenario = result.scenario
-        facts = self._facts()
-        assumed = assumptions(scenario)
+        about = self._about(width)
+        # These two parts can take a while to compute, so count them towards the elapsed time.
         began = time.perf_counter()
         leases = self._leases()
         histogram = self._histogram()
@@ -127,23 +126,36 @@ class RunReport(Report):
             f"{amount(result.trials / elapsed_s)}/s ({result.backend}); "
             f"digest {result.digest[:_DIGEST_SHOWN]}"
         )
-        headline = Strong(self._partly() + self._headline())
-        remarks = [*self._no_faults(), self._censoring(), scenario.strategy_note, scenario.note]
+        headline = Strong(self._interruption() + self._headline())
+        summary = [headline, *self._lost_quorum(), *self._short_limit()]
+        outages = self._outage_notes() + leases
+        footer = [*few_trials(result.trials), *self._long_run(), effort, *self.repeat()]
         sections: list[list[Item]] = [
-            [headline, *self._lost_quorum(), *self._short_limit()],
-            [*self._worst(), *leases],
+            summary,
+            outages,
             [Topic("Requested metrics"), *self._estimates(self.named)],
             [Topic("Times in ms"), *self._quantiles(width)],
             [Topic("The tail"), *self._tail()],
-            [Topic("Rates and counts"), self._shares()],
+            [Topic("Rates and counts"), self._rates_table()],
             [Topic("Who wins"), *self._winners()],
             histogram,
-            [remark for remark in remarks if remark],
-            [*few_trials(result.trials), *self._long_run(), effort, *self.repeat()],
+            self._remarks(),
+            footer,
         ]
+        return Document(sections, about)
+
+    def _about(self, width: int | None) -> list[str]:
+        """Return the lines that describe what was simulated."""
+        scenario = self.result.scenario
+        facts = self._facts()
         if not width:
             facts = [", ".join(facts)]
-        return Document(sections, [*facts, assumed, *fault_lines([scenario])])
+        return [*facts, assumptions(scenario), *fault_lines([scenario])]
+
+    def _remarks(self) -> list[Item]:
+        scenario = self.result.scenario
+        remarks = [*self._no_faults(), self._censoring(), scenario.strategy_note, scenario.note]
+        return [remark for remark in remarks if remark]
 
     def json(self) -> object:
         partly = {} if self.wanted is None else {"interrupted": True, "trials_wanted": self.wanted}
@@ -156,7 +168,9 @@ class RunReport(Report):
     def figure(self) -> Figure:
         from ..plots.cumulative import draw_run
 
-        return draw_run(self.result, self._partly() + self._headline(), ": ".join(self._facts()))
+        return draw_run(
+            self.result, self._interruption() + self._headline(), ": ".join(self._facts())
+        )
 
     def files(self) -> Mapping[str, str]:
         return {"Scenario": self.result.scenario.to_toml()}
@@ -169,14 +183,14 @@ class RunReport(Report):
         what = f"{', '.join(describe(result.scenario))}; {trials}"
         return [result.scenario.name, what] if result.scenario.name else [what]
 
-    def _partly(self) -> str:
+    def _interruption(self) -> str:
         """Return the sentence that opens the headline if the run was interrupted."""
         if self.wanted is None:
             return ""
         return f"Interrupted after {self.result.trials:,} of {self.wanted:,} trials. "
 
     def _headline(self) -> str:
-        """Return the most important result, beginning with the main time."""
+        """Return the most important result, beginning with the primary metric."""
         if not self.is_lasting:
             return self._median(self.main_time)
         first = "" if self.is_steady else f" {self._median('election_ms')}"
@@ -188,27 +202,27 @@ class RunReport(Report):
         stop = result.scenario.stop
         election = _ELECTIONS.get(stop.on, "election")
         limit = duration(stop.horizon_ms / 1000)
-        had = percent(rate(entry["count"], result.trials))[0]
+        finished = percent(rate(entry["count"], result.trials))[0]
         if entry["p50"] is None:
             leader = _LEADERS.get(stop.on, "a leader")
             trials = counted(result.trials, "trial")
-            share = f"Only {had}" if entry["count"] else "Not one"
+            subject = f"Only {finished}" if entry["count"] else "Not one"
             if 2 * result.censored >= result.trials:
-                return f"{share} of {trials} had {leader} within {limit}."
+                return f"{subject} of {trials} had {leader} within {limit}."
             median = f"The median {election} takes at least {entry['at_least']['p50']:.1f} ms"
-            return f"{median}, and {had} of the trials had {leader} within {limit}."
+            return f"{median}, and {finished} of the trials had {leader} within {limit}."
         places = decimals([entry["ci95"]["p50"]])
         if result.trials == 1:
             return f"The {election} took {entry['p50']:.{places}f} ms in a single trial."
         median = f"The median {election} takes {entry['p50']:.{places}f} ms"
-        ends = entry["ci95"]["p99"]
+        interval = entry["ci95"]["p99"]
         rest = ""
         if result.censored:
             rest = f", but {percent(self.rates['censored'])[0]} do not finish within {limit}"
         elif entry["count"] < result.trials:
-            rest = f", in the {had} of trials that had an election"
-        elif ends is not None and ends[1] is not None:
-            rest = f", and 99 % finish within {entry['p99']:.{decimals([ends])}f} ms"
+            rest = f", in the {finished} of trials that had an election"
+        elif interval is not None and interval[1] is not None:
+            rest = f", and 99 % finish within {entry['p99']:.{decimals([interval])}f} ms"
         return f"{median}{rest}."
 
     def _availability(self) -> str:
@@ -216,7 +230,7 @@ class RunReport(Report):
         text = f"The cluster is available {percent(self.rates['availability'])[0]} of the time."
         if changes := self.metrics["leader_changes"]["mean"]:
             places = max(2, decimals([self.metrics["leader_changes"]["ci95"]["mean"]]))
-            often = f"{changes:.{places}f} changes of leader"
+            often = f"{changes:.{places}f} leader changes"
             return f"{text} A trial of {duration(lasting_s)} has {often} on average."
         if not self.is_steady:
             return text
@@ -253,9 +267,17 @@ class RunReport(Report):
         return [note] if note else []
 
     def _estimates(self, names: Sequence[str]) -> list[Item]:
-        rows = [[CodeText(name), *_cells(name, self.result.estimate(name))] for name in names]
-        items: list[Item] = [Table(["", "", "95 % interval"], rows)] if rows else []
-        if self.result.censored and any(value.startswith(("?", ">")) for _, value, *_ in rows):
+        if not names:
+            return []
+        rows = []
+        has_unknown = False
+        for name in names:
+            estimate = self.result.estimate(name)
+            rows.append([CodeText(name), *_cells(name, estimate)])
+            if estimate.value is None or estimate.at_least is not None:
+                has_unknown = True
+        items: list[Item] = [Table(["", "", "95 % interval"], rows)]
+        if self.result.censored and has_unknown:
             items.append(Aside("Some values are unknown, because trials ended at stop.limit_ms."))
         return items
 
@@ -268,12 +290,14 @@ class RunReport(Report):
         if not nines:
             return []
         names = [f"{column}.p99.{'9' * n}" for n in nines] + [f"{column}.max"]
-        found = {name: self.result.estimate(name) for name in names if name not in self.named}
-        known = [name for name, estimate in found.items() if estimate.value or estimate.at_least]
+        estimates = {name: self.result.estimate(name) for name in names if name not in self.named}
+        known = [
+            name for name, estimate in estimates.items() if estimate.value or estimate.at_least
+        ]
         return self._estimates(known)
 
     def _winners(self) -> list[Item]:
-        """Return the share of the trials that each server won, if the servers differ."""
+        """Return the fraction of the trials that each server won, if the servers differ."""
         wins = [Metric.of(name) for name in self.wins]
         shares = {win.winner: self.rates[win.statistic] for win in wins}
         largest = sorted(shares, key=lambda server: -shares[server]["ci95"][1])[:_SERVERS_MAX]
@@ -291,23 +315,23 @@ class RunReport(Report):
             Hint("To replay one, use `raftfast trace --trial` with the same scenario and seed."),
         ]
 
-    def _worst(self) -> list[Item]:
+    def _outage_notes(self) -> list[Item]:
         """Return sentences on the longest outage, and on delays that outages do not include."""
         outage = self.metrics["longest_outage_ms"]
         texts: list[Item] = []
         if not self.is_lasting:
             return texts
         if outage["max"]:
-            usual, most = (duration(outage[key] / 1000) for key in ("p50", "max"))
+            median, longest = (duration(outage[key] / 1000) for key in ("p50", "max"))
             texts.append(
                 f"Across {counted(self.result.trials, 'trial')}, the longest outage per trial has "
-                f"a median of {usual} and a maximum of {most}."
+                f"a median of {median} and a maximum of {longest}."
             )
         scenario = self.result.scenario
         end_ms = scenario.stop.horizon_ms
         events = scenario.scenario.event
         faults = {event.do for event in events if not begins_too_late(event, end_ms)}
-        return texts + [text for fault, text in _WAITS.items() if fault in faults]
+        return texts + [text for fault, text in _HIDDEN_DELAYS.items() if fault in faults]
 
     def _leases(self) -> list[Item]:
         """Return sentences on the leases that clients lose in outages."""
@@ -344,9 +368,9 @@ class RunReport(Report):
         counts = result.histograms().both("lost_leases")
         losing = sum(int(part.counts[part.bins > 1].sum()) for part in counts)
         gaps = result.histograms().both("leaseless_ms")
-        away = [part.ordered().value_counts() for part in gaps if part.size]
-        away_ms = sum(float(values @ times) for values, times in away)
-        longest_ms = max(values[-1] for values, _ in away)
+        gap_counts = [part.ordered().value_counts() for part in gaps if part.size]
+        total_gap_ms = sum(float(values @ times) for values, times in gap_counts)
+        longest_ms = max(values[-1] for values, _ in gap_counts)
         # A rate would be meaningless for an event that happens once a trial, like an upgrade.
         is_crash = scenario.scenario.kind == "leader-crash"
         if losing == result.trials:
@@ -363,7 +387,7 @@ class RunReport(Report):
                 often = f"{counted(lost, 'time')} in {counted(result.trials, 'trial')}"
         return (
             f"{system} loses its lease {often}, and then nobody holds it for "
-            f"{time_text(away_ms / lost)} on average.{worst}"
+            f"{time_text(total_gap_ms / lost)} on average.{worst}"
         )
 
     def _quantiles(self, width: int | None) -> list[Item]:
@@ -379,11 +403,11 @@ class RunReport(Report):
                 shown[name] = entry
         return quantile_table(shown, width, _STATISTICS)
 
-    def _shares(self) -> Table:
+    def _rates_table(self) -> Table:
         """Return a table of the rates and counts with their intervals, omitting counts that are
         always 0.
 
-        For a cluster that starts with a leader, it always shows changes of leader and needless
+        For a cluster that starts with a leader, it always shows leader changes and needless
         campaigns. It also shows the unavailable time if the table of quantiles does not.
         """
         lasting_ms = self.result.scenario.stop.lasting_ms
@@ -402,13 +426,13 @@ class RunReport(Report):
             labels["needless_campaigns"] = "needless campaigns or pre-votes"
         for name, label in labels.items():
             entry = self.metrics[name]
-            dull = not entry["max"] or (name == "leader_changes" and entry["max"] == 1)
-            if dull and not (self.is_steady and name in _STEADY):
+            is_trivial = not entry["max"] or (name == "leader_changes" and entry["max"] == 1)
+            if is_trivial and not (self.is_steady and name in _SHOWN_IF_STEADY):
                 continue
-            ends = entry["ci95"]["mean"]
-            places = max(2, decimals([ends]))
+            interval = entry["ci95"]["mean"]
+            places = max(2, decimals([interval]))
             if entry["mean"] is not None:
-                rows.append([label, f"{entry['mean']:.{places}f}", between(ends, places)])
+                rows.append([label, f"{entry['mean']:.{places}f}", between(interval, places)])
         if self.result.violations:
             rows.append(["safety violations in total", f"{self.result.violations:,}", ""])
         return Table([each, "", "95 % interval"], rows)
@@ -418,7 +442,7 @@ class RunReport(Report):
             return False
         if not self.is_steady:
             return True
-        return name not in _NOT_STEADY and bool(self.metrics["terms"]["max"])
+        return name not in _HIDDEN_IF_STEADY and bool(self.metrics["terms"]["max"])
 
     def _no_faults(self) -> list[str]:
         has_changes = self.result.scenario.scenario.event or self.metrics["leader_changes"]["max"]
@@ -448,15 +472,19 @@ def _are_alike(entry: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     return all(entry[statistic] == other[statistic] for statistic in _COMPARED)
 
 
-def _rivals(scenario: Scenario) -> list[int]:
+def _possible_winners(scenario: Scenario) -> list[int]:
     """Return the servers that may win, if they can differ in their chances."""
     cluster = scenario.cluster
     timeouts = scenario.timeouts
-    is_own = timeouts.server or {"server", "priority"} & names_in(timeouts.formula or "0")
+    has_server_timeouts = timeouts.server or {"server", "priority"} & names_in(
+        timeouts.formula or "0"
+    )
     has_logs = isinstance(cluster.log, tuple) and len(set(cluster.log)) > 1
-    is_placed = scenario.network.matrix or scenario.network.link
+    has_topology = scenario.network.matrix or scenario.network.link
     has_rules = timeouts.code and timeouts.code.has_rules
-    servers_differ = is_own or has_rules or has_logs or is_placed or scenario.protocol.priorities
+    servers_differ = (
+        has_server_timeouts or has_rules or has_logs or has_topology or scenario.protocol.priorities
+    )
     if scenario.scenario.kind == "steady" or not servers_differ:
         return []
     cannot_win = {*cluster.learners, *cluster.witnesses, *cluster.down}
@@ -470,9 +498,9 @@ def _cells(name: str, estimate: Estimate) -> list[str]:
     else:
         factor = 1
         unit = " ms" if metric.is_time else ""
-    value, *ends = (None if figure is None else factor * figure for figure in estimate)
-    places = decimals([ends], most=12)
-    interval = "" if ends == [None, None] else between(ends, places, unit)
+    value, *bounds = (None if number is None else factor * number for number in estimate)
+    places = decimals([bounds], most=12)
+    interval = "" if bounds == [None, None] else between(bounds, places, unit)
     if estimate.at_least is not None:
         least = f"{factor * estimate.at_least:.{places}f}"
         return [at_least(least, is_time=metric.is_time) + unit, interval]
@@ -484,7 +512,7 @@ def quantile_table(
 ) -> list[Item]:
     """Return a table with these statistics of each entry of a summary, unless there is no entry.
 
-    On a terminal, the intervals have their own rows. In HTML, they follow the values.
+    On a terminal, the intervals get separate rows. In HTML, they follow the values.
     """
     rows: list[list[str]] = []
     for name, entry in entries.items():
@@ -492,19 +520,21 @@ def quantile_table(
         values, lows, highs = _quantile_cells(entry, statistics)
         if width is None:
             row: list[str] = [CodeText(name)]
-            for value, low, high, ends in zip(values, lows, highs, intervals, strict=True):
-                text = f"{value} ({low} to {high})" if ends else value
+            for value, low, high, interval in zip(values, lows, highs, intervals, strict=True):
+                text = f"{value} ({low} to {high})" if interval else value
                 row.append(text.replace("-", "?"))
             rows.append(row)
             continue
         rows.append([name, *values])
         if any(intervals) and name != "detect_ms":
             for label, part in ("  95 % low", lows), ("  95 % high", highs):
-                cells = (cell if ends else "" for cell, ends in zip(part, intervals, strict=True))
+                cells = (
+                    cell if interval else "" for cell, interval in zip(part, intervals, strict=True)
+                )
                 rows.append([label, *cells])
     if not rows:
         return []
-    header = [" " * _LABEL, *(f"{name:>{_CELL}}" for name in statistics)]
+    header = [" " * _LABEL_WIDTH, *(f"{name:>{_CELL_WIDTH}}" for name in statistics)]
     least_needed = ("p10", "p95", "p90", "p99.9")
     spare = [1 + statistics.index(name) for name in least_needed if name in statistics]
     return [Table(header, rows, gap=1, spare=spare)]
@@ -521,13 +551,13 @@ def _quantile_cells(entry: Mapping[str, Any], statistics: Sequence[str]) -> _Qua
     values = [entry[key] for key in statistics]
     intervals = [entry["ci95"].get(key) for key in statistics]
     lows, highs = zip(*(interval or (None, None) for interval in intervals), strict=True)
-    cells = numbers([*values, *lows, *highs], decimals(intervals), _CELL)
+    cells = numbers([*values, *lows, *highs], decimals(intervals), _CELL_WIDTH)
     bounds = entry.get("at_least", {})
     for i, key in enumerate(statistics):
         least = bounds.get(key)
         if least is not None:
             places = 0 if least % 1 == 0 else decimals(intervals)
-            cells[i] = at_least(*numbers([least], places, _CELL - len("> ")))
+            cells[i] = at_least(*numbers([least], places, _CELL_WIDTH - len("> ")))
     size = len(statistics)
     return _QuantileCells(cells[:size], cells[size:-size], cells[-size:])
 

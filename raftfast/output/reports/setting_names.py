@@ -1,4 +1,4 @@
-"""Names the settings, the conditions and the figures of a sweep's recommendation."""
+"""Formats the configurations, the conditions and the values of a sweep's recommendation."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ...sweeps.analysis.cells import NEEDLESS, is_time
 from ...sweeps.analysis.limits import Limit
 from ...sweeps.analysis.recommendation import SweepRecommendation
 from ...sweeps.analysis.settings import is_condition
-from .metrics import listed
+from .metrics import listed, rate_name
 from .point_cells import text
 
 _TIMES = {
@@ -23,9 +23,10 @@ _TIMES = {
     "committed_ms": "time to the first commit",
     "unavailable_ms": "time without a leader",
 }
+_TAIL = "failover_tail_ms"
 _QUANTITIES = {
     "failover_ms": "mean failover time",
-    "failover_tail_ms": "mean time of the slowest 10 % of failovers",
+    _TAIL: "mean time of the slowest 10 % of failovers",
     "failover_p99_ms": "p99 failover time",
     "rate.availability": "availability",
     NEEDLESS: "number of needless elections a month",
@@ -37,27 +38,29 @@ _DIGITS_MAX = 6
 class SettingNames:
     """The names of the rows and the columns of a recommendation."""
 
-    def __init__(self, answer: SweepRecommendation) -> None:
-        self.answer = answer
+    def __init__(self, recommendation: SweepRecommendation) -> None:
+        self.recommendation = recommendation
 
     @cached_property
     def choices(self) -> list[str]:
         """The keys that a reader must configure. A range replaces its parts, unless the range also
         depends on the condition."""
-        answer = self.answer
-        if any(key in ("preset", "file") or not is_condition(key) for key in answer.conditions):
-            return list(answer.choices)
-        keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in answer.choices)
+        recommendation = self.recommendation
+        if any(
+            key in ("preset", "file") or not is_condition(key) for key in recommendation.conditions
+        ):
+            return list(recommendation.choices)
+        keys = (PART_KEYS[key][0] if key in PART_KEYS else key for key in recommendation.choices)
         return list(dict.fromkeys(keys))
 
     @cached_property
     def conditions(self) -> list[str]:
         """The keys in which the conditions differ."""
-        answer = self.answer
-        count = answer.points.shape[1]
+        recommendation = self.recommendation
+        count = recommendation.points.shape[1]
         if count > _CONDITIONS_COMPARED:
-            return list(answer.conditions)
-        first, *others = map(answer.condition_at, range(count))
+            return list(recommendation.conditions)
+        first, *others = map(recommendation.condition_at, range(count))
         return [key for key in first if any(other[key] != first[key] for other in others)]
 
     @property
@@ -65,18 +68,18 @@ class SettingNames:
         return self.conditions == ["under"]
 
     def values(self, row: int) -> dict[str, Any]:
-        """Return the value of each of the `choices` in a setting."""
-        answer = self.answer
-        swept = answer.setting_at(row)
+        """Return the value of each of the `choices` in a configuration."""
+        recommendation = self.recommendation
+        swept = recommendation.setting_at(row)
         if all(key in swept for key in self.choices):
             return {key: swept[key] for key in self.choices}
-        timeouts = answer.spec.table("timeouts", answer.point_of(row))
+        timeouts = recommendation.spec.table("timeouts", recommendation.point_of(row))
         for key in set(self.choices) - set(swept):
             swept[key] = [int(end) if end % 1 == 0 else end for end in range_of(timeouts, key)]
         return {key: swept[key] for key in self.choices}
 
-    def setting(self, row: int) -> str:
-        """Return words such as "election-timeout = 1500 and heartbeat-interval = 100"."""
+    def configuration(self, row: int) -> str:
+        """Return a phrase such as "election-timeout = 1500 and heartbeat-interval = 100"."""
         return assignments(self.values(row))
 
     def label(self, row: int) -> str:
@@ -84,20 +87,20 @@ class SettingNames:
         return " / ".join(map(text, self.values(row).values()))
 
     def brief(self, row: int) -> str:
-        """Name a setting in a text that has already named the keys."""
-        return self.label(row) if len(self.choices) > 1 else self.setting(row)
+        """Name a configuration in a text that has already named the keys."""
+        return self.label(row) if len(self.choices) > 1 else self.configuration(row)
 
     def condition_label(self, column: int) -> str:
-        values = self.answer.condition_at(column)
+        values = self.recommendation.condition_at(column)
         return " / ".join(text(values[key]) for key in self.conditions)
 
     def condition(self, column: int) -> str:
-        """Return words such as "site-loss" or "latency_ms = 50"."""
-        values = self.answer.condition_at(column)
-        return condition_words({key: values[key] for key in self.conditions})
+        """Return a phrase such as "site-loss" or "latency_ms = 50"."""
+        values = self.recommendation.condition_at(column)
+        return condition_text({key: values[key] for key in self.conditions})
 
     def within(self, column: int) -> str:
-        """Return words such as " under site-loss", or nothing if there is a single condition."""
+        """Return a phrase such as " under site-loss", or "" if there is a single condition."""
         if not self.conditions:
             return ""
         return f" {'under' if self.are_faults else 'at'} {self.condition(column)}"
@@ -105,11 +108,11 @@ class SettingNames:
 
 def assignments(values: Mapping[str, Any]) -> str:
     known = {key: value for key, value in values.items() if value is not None}
-    words = [f"{short_name(key)} = {text(value)}" for key, value in known.items()]
-    return joined(words) if words else "the base scenario"
+    phrases = [f"{short_name(key)} = {text(value)}" for key, value in known.items()]
+    return joined(phrases) if phrases else "the base scenario"
 
 
-def condition_words(values: Mapping[str, Any]) -> str:
+def condition_text(values: Mapping[str, Any]) -> str:
     if list(values) == ["under"] and values["under"]:
         return str(values["under"])
     return assignments(values)
@@ -120,34 +123,35 @@ def quantity(column: str) -> str:
     if column in _QUANTITIES:
         return _QUANTITIES[column]
     metric = Metric.of(column)
-    is_plain_statistic = metric.statistic == "mean" or metric.quantile is not None
-    if metric.column in _TIMES and is_plain_statistic and not metric.end:
+    is_mean_or_quantile = metric.statistic == "mean" or metric.quantile is not None
+    if metric.column in _TIMES and is_mean_or_quantile and not metric.end:
         return f"{metric.statistic} {_TIMES[metric.column]}"
     name = listed([column])
-    if metric.end or "_" in name:
-        return column.removeprefix("rate.")
+    is_identifier = "_" in name
+    if metric.end or is_identifier:
+        return rate_name(column)
     if metric.is_share:
         return f"fraction of {name}"
     return f"mean number of {name}" if metric.statistic == "mean" and not metric.is_time else name
 
 
-def figure(value: float, column: str, *, has_unit: bool = True) -> str:
+def format_value(value: float, column: str, *, has_unit: bool = True) -> str:
     """Format a result. A time without its unit is in ms, and an unknown value is "?"."""
     if math.isnan(value):
         return "?"
     if Metric.of(column).is_share:
         return text(float(value), column)
     if not is_time(column):
-        return number(value, 2 if column.startswith(NEEDLESS) else 3)
+        return number(value, 2 if Metric.of(column).column == NEEDLESS else 3)
     if not has_unit:
         return number(value)
     return time_text(value) if value else "0 ms"
 
 
-def limited_figure(value: float, limit: Limit, *, has_unit: bool = True) -> str:
-    """Like `figure`, but a count that is close to its limit gets the digits that show its side."""
+def constrained_value_text(value: float, limit: Limit, *, has_unit: bool = True) -> str:
+    """Like `format_value`, with enough digits to distinguish a count from its bound."""
     column = limit.rule.column
-    written = figure(value, column, has_unit=has_unit)
+    written = format_value(value, column, has_unit=has_unit)
     if is_time(column) or Metric.of(column).is_share or math.isnan(value):
         return written
     for digits in range(3, _DIGITS_MAX):
@@ -156,14 +160,30 @@ def limited_figure(value: float, limit: Limit, *, has_unit: bool = True) -> str:
     return written
 
 
-def limit_words(limit: Limit) -> str:
-    """Return words such as "at most 1 needless election a month" or "p99<1s"."""
-    rule = limit.rule
-    if rule.column != NEEDLESS or rule.sign not in ("<", "<="):
-        return rule.text
-    bound = "at most" if rule.sign == "<=" else "less than"
-    return f"{bound} {rule.operand:g} {plural('needless election', rule.operand)} a month"
+def constraint_text(limit: Limit) -> str:
+    """Return a phrase such as "at most 1 needless election a month" or "p99<1s"."""
+    constraint = limit.rule
+    if constraint.column != NEEDLESS or constraint.sign not in ("<", "<="):
+        return constraint.text
+    bound = "at most" if constraint.sign == "<=" else "less than"
+    return (
+        f"{bound} {constraint.operand:g} {plural('needless election', constraint.operand)} a month"
+    )
 
 
-def percent(share: float) -> str:
-    return f"{100 * share:.0f} %"
+def subject_and_verb(column: str) -> str:
+    """Return the subject and the verb that introduce a value, such as "The availability is"."""
+    if column == _TAIL:
+        return "The slowest 10 % of failovers average"
+    return f"The {quantity(column)} is"
+
+
+def percent(fraction: float) -> str:
+    return f"{100 * fraction:.0f} %"
+
+
+def slowdown_text(fraction: float) -> str:
+    """Format a relative slowdown, such as "12 %", or "114 times" if the time at least doubles."""
+    if fraction >= 1:
+        return f"{number(1 + fraction, 2)} times"
+    return percent(fraction)

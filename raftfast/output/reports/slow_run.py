@@ -30,16 +30,16 @@ def _reasons(diagnosis: Diagnosis) -> list[str]:
     reasons = [_obstacle_text(obstacle) for obstacle in diagnosis.obstacles]
     named = {obstacle.setting for obstacle in diagnosis.obstacles}
     trials = "the trials" if diagnosis.is_complete else "some trials"
-    for setting, factor in diagnosis.causes:
-        if setting not in named:
-            reasons.append(f"{setting} makes {trials} about {_rounded(factor):,} times as slow")
+    for suspect, factor in diagnosis.causes:
+        if suspect not in named:
+            reasons.append(f"{suspect} makes {trials} about {_rounded(factor):,} times as slow")
     return reasons
 
 
 def _obstacle_text(obstacle: Obstacle) -> str:
     if obstacle.shortcut == "lanes":
         return f"{obstacle.setting} turns off the lanes, which compute several elections at once"
-    return f"{obstacle.setting} turns off the skipping of uneventful heartbeats"
+    return f"{obstacle.setting} turns off heartbeat skipping"
 
 
 def _remedies(seconds: float, diagnosis: Diagnosis) -> list[str]:

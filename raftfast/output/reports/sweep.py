@@ -18,9 +18,10 @@ from ...sweeps.analysis.best_points import ENVIRONMENT, BestPoints, best_points
 from ...sweeps.analysis.settings import has_mixed_sample
 from ...sweeps.analysis.stability import missing_code
 from . import importance
-from .best_points import BestPointsReport, Question, every_point, sections
+from .best_points import BestPointsReport, Question
 from .document import Document, Figure, Item, Lines
 from .point_cells import as_option
+from .point_tables import every_point, sections
 from .sweep_facts import faults
 
 if TYPE_CHECKING:
@@ -58,9 +59,9 @@ class SweepReport(BestPointsReport):
 
     def document(self, width: int | None = None) -> Document:
         if width is None:
-            return self._page()
+            return self._html_document()
         recommendation = self.recommendation
-        parts: list[Sequence[Item]] = [self._why_no_answer()]
+        parts: list[Sequence[Item]] = [self._why_no_recommendation()]
         if recommendation is not None:
             parts += [*recommendation.paragraphs(), recommendation.table(width)]
         elif self._per_environment is not None:
@@ -68,9 +69,9 @@ class SweepReport(BestPointsReport):
         if self._lists_points:
             parts += self._points(width)
         if not self._has_choice:
-            parts.append(self._effects_of_keys())
-        next_steps = self._next()
-        parts += [faults(self.result.spec), self.limits_of_model(), next_steps]
+            parts.append(self._key_effects())
+        next_steps = self._next_steps()
+        parts += [faults(self.result.spec), self.model_caveats(), next_steps]
         done = self._progress()
         hint_lines = 0 if self.path else self._room_for_hints
         return Document(parts, [f"{self.path}: {done}" if self.path else done], hint_lines)
@@ -87,11 +88,13 @@ class SweepReport(BestPointsReport):
         if self.result.spec.size <= _LISTED_MAX and ranking.rows:
             return [every_point(ranking)]
         groups = [replace(group, rows=group.rows[:_BEST]) for group in ranking.groups]
-        follows_answer = self.recommendation is not None
-        return sections(replace(ranking, groups=groups), width, follows_answer=follows_answer)
+        follows_recommendation = self.recommendation is not None
+        return sections(
+            replace(ranking, groups=groups), width, follows_recommendation=follows_recommendation
+        )
 
-    def _effects_of_keys(self) -> list[Item]:
-        # The effects would call a timeout the best without regard to its needless elections.
+    def _key_effects(self) -> list[Item]:
+        # With stalls, omit the effects, as they would pick a timeout despite needless elections.
         if self.result.table.added or len(self.importance.effects) < 2:
             return []
         # Without intervals, no interaction is found, so opposite effects would cancel unnoticed.
@@ -121,7 +124,7 @@ class SweepReport(BestPointsReport):
 
     @cached_property
     def _environment(self) -> list[str]:
-        """The most important key of the environment, if a sample draws it with the choices."""
+        """The most important environment key, if it is sampled along with the choices."""
         if not has_mixed_sample(self.result.spec, None):
             return []
         axes = (axis for axis in self.result.spec.parts.axes if len(axis) > 1)
@@ -131,7 +134,7 @@ class SweepReport(BestPointsReport):
 
     @cached_property
     def _per_environment(self) -> BestPoints | None:
-        """The best point in each bin of that key, which takes the place of a recommendation."""
+        """The best point in each bin of the environment key. It replaces a recommendation."""
         if not self._environment:
             return None
         with suppress(InputError):  # The key has too many values.
@@ -147,7 +150,7 @@ class SweepReport(BestPointsReport):
     def figure(self) -> Figure:
         if self.recommendation is None or not self.metrics:
             return super().figure()
-        return self.recommendation.figure_of(self.metrics[0], self.title())
+        return self.recommendation.column_figure(self.metrics[0], self.title())
 
     @property
     def plotted(self) -> tuple[str, bool]:
@@ -165,22 +168,24 @@ class SweepReport(BestPointsReport):
             return []
         return ["point", *self.result.table.named, *self.result.keys_swept, *self.metrics]
 
-    def _next(self) -> list[Item]:
+    def _next_steps(self) -> list[Item]:
         """Return suggestions for the commands to run next."""
         if self.path is None:
             return ["The results were not saved. To keep them, add -o results.db."]
         path = quoted(as_argument(self.path))
-        lines = self._next_after_choice(path) if self._has_choice else self._next_for_points(path)
+        lines = (
+            self._recommendation_commands(path) if self._has_choice else self._point_commands(path)
+        )
         lines = lines[: max(0, self._room_for_hints)]
         return ["Next:", Lines(lines)] if lines else []
 
-    def _next_after_choice(self, path: str) -> list[str]:
-        """Suggest only what gives the same recommendation. `top` cannot check a strategy's code."""
+    def _recommendation_commands(self, path: str) -> list[str]:
+        """Suggest `top`, unless it would lack a strategy's code and so recommend differently."""
         if missing_code(self.result.spec):
             return []
         return [f"raftfast top {path} --report report.html"]
 
-    def _next_for_points(self, path: str) -> list[str]:
+    def _point_commands(self, path: str) -> list[str]:
         keys = [key for effect in self.importance.effects for key in effect.keys]
         axes = self.result.spec.parts.axes
         together = {key for axis in axes if len(axis.keys) > 1 for key in axis.keys}

@@ -11,14 +11,14 @@ from ...scenarios.round_trips import explanation
 from ...sweeps.round_trips import beyond_limit, named_points
 from .document import Strong
 from .rates import crashes_text, stalls_text
-from .words import describe, fault_lines, without_stop_rule
+from .words import describe, fault_lines
 
 if TYPE_CHECKING:
     from ...scenarios.scenario import Scenario
     from ...sweeps.columns import SweepColumns
     from ...sweeps.specs.spec import Spec
 
-_DESCRIBED = 50
+_SAMPLED_POINTS = 50
 """The number of points that are compared to find out what all points have in common."""
 _ROUND_TRIPS_CHECKED = 1000
 
@@ -30,23 +30,23 @@ def facts(result: SweepColumns) -> str:
     trials = f"{spec.trials:,}{more} {plural('trial', spec.trials)} per point"
     if "seed" not in spec.keys:
         trials += f", seed {spec.seed}"
-    what = "; ".join(filter(None, [", ".join(_common(spec)), trials]))
+    what = "; ".join(filter(None, [", ".join(_common_facts(spec)), trials]))
     return ": ".join(filter(None, [spec.name, what]))
 
 
-def facts_of_figures(result: SweepColumns) -> str:
-    """Like `facts`, for the figures that come from long runs with stalls instead of trials."""
+def stall_metric_facts(result: SweepColumns) -> str:
+    """Like `facts`, for the stall metrics, which come from long runs instead of trials."""
     spec = result.spec
-    conditions = [without_stop_rule(fact) for fact in _common(spec)]
-    conditions += stalls_of(result._store.meta.stalls())
+    conditions = _common_facts(spec, shows_stop_rule=False)
+    conditions += stall_facts(result._store.meta.stalls())
     return ": ".join(filter(None, [spec.name, ", ".join(conditions)]))
 
 
-def stalls_of(stalls: Mapping[str, Any] | None) -> list[str]:
+def stall_facts(stalls: Mapping[str, Any] | None) -> list[str]:
     """Describe the stored stalls and crashes of a sweep, if it has any."""
     if stalls is None:
         return []
-    text = "stalls as the scenario says"
+    text = "the scenario's stalls"
     if stalls["per_day"] is not None:
         lengths = stalls["for_ms"]
         text = stalls_text(stalls["per_day"], lengths.get("uniform", lengths))
@@ -57,31 +57,34 @@ def faults(spec: Spec) -> list[str]:
     """Describe the built-in faults of a sweep."""
     if not fault_lines(spec.kinds):
         return []
-    return fault_lines([*spec.kinds, *_some_scenarios(spec)])
+    return fault_lines([*spec.kinds, *_sampled_scenarios(spec)])
 
 
-def _some_scenarios(spec: Spec) -> list[Scenario]:
+def _sampled_scenarios(spec: Spec) -> list[Scenario]:
     # A key that varies in a grid differs between the first and the last point.
-    points = {*range(0, spec.size, math.ceil(spec.size / _DESCRIBED)), spec.size - 1}
+    points = {*range(0, spec.size, math.ceil(spec.size / _SAMPLED_POINTS)), spec.size - 1}
     return [spec.scenario(point) for point in sorted(points)]
 
 
-def _common(spec: Spec) -> list[str]:
+def _common_facts(spec: Spec, *, shows_stop_rule: bool = True) -> list[str]:
     """Describe what all points simulate, such as the system and the fault."""
-    first, *others = ([scenario.name, *describe(scenario)] for scenario in _some_scenarios(spec))
+    first, *others = (
+        [scenario.name, *describe(scenario, shows_stop_rule=shows_stop_rule)]
+        for scenario in _sampled_scenarios(spec)
+    )
     common = [fact for fact in first if all(fact in other for other in others)]
     return [fact for fact in common if fact not in ("", spec.name)]
 
 
 def round_trip_notes(spec: Spec, points: Sequence[int], subject: str = "") -> list[str]:
-    """Warn of the points whose round trip is too long. `subject` is what the points belong to."""
+    """Warn of the points whose round trip is too long. `subject` names their configuration."""
     step = math.ceil(len(points) / _ROUND_TRIPS_CHECKED) or 1
-    found = beyond_limit(spec, dict.fromkeys([*points[::step], *points[-1:]]))
-    if not found:
+    too_slow = beyond_limit(spec, dict.fromkeys([*points[::step], *points[-1:]]))
+    if not too_slow:
         return []
-    first = next(iter(found))
-    which = named_points(list(found))
+    first = next(iter(too_slow))
+    which = named_points(list(too_slow))
     if subject:
         which += f" of {subject}"
-    reason = explanation(found[first], spec.scenario(first))
+    reason = explanation(too_slow[first], spec.scenario(first))
     return [Strong(f"The round trip is too long for the preset at {which}. {reason}")]

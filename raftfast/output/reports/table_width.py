@@ -1,4 +1,4 @@
-"""Decides what gives way if a table is too wide for a terminal.
+"""Fits a table into the width of a terminal.
 
 Each step is taken only if the earlier steps do not suffice:
 
@@ -18,7 +18,7 @@ from .document import CodeText, Table, TwoLines
 
 PROSE_MIN = 15
 _INDENT = 4
-"""The least width of a column whose names have their own lines."""
+"""The minimum width of a column whose names are printed on separate lines."""
 _BREAK = re.compile(r" (?![/%])|(?<=[a-z])[.-]")
 _ANY_BREAK = re.compile(rf"{_BREAK.pattern}|_(?!ms|\d)")
 
@@ -103,7 +103,7 @@ class TableLayout:
         return [sorted(part) for part in parts]
 
     def _repeated_columns(self) -> list[int]:
-        """Return the keys, or only the first if it identifies the rows and room is short."""
+        """Return the key columns, or only the first if it is unique and space is tight."""
         keys = list(self._table.keys)
         others = [column for column in self._kept if column not in keys]
         has_room = self._fits(keys) and all(self._fits([*keys, column]) for column in others)
@@ -111,13 +111,6 @@ class TableLayout:
         if has_room or len(set(first)) < len(first):
             return keys
         return keys[:1]
-
-
-def visible_cells(table: Table, width: float | None) -> list[str]:
-    """Return the headings and cells that fit, so that a legend can explain only those."""
-    layout = TableLayout(table, width or float("inf"))
-    shown = [column for column in range(len(layout.cells)) if column not in layout.dropped]
-    return [cell for k in shown for cell in (*layout.headings[k], *layout.cells[k])]
 
 
 def _halves(heading: str, breaks: re.Pattern[str]) -> tuple[str, str]:

@@ -18,12 +18,12 @@ if TYPE_CHECKING:
     from ...scenarios.schema import Cluster
 
 _FEW_TRIALS = 30
-"""This many trials miss an outcome of one trial in ten with a chance of 4 %."""
+"""With this many trials, an outcome that has a probability of 10 % is missed 4 % of the time."""
 WIDTH = 80
 """The default width of the output, in characters."""
 
 _SITUATIONS = {"cold-start": "cold start", "leader-crash": "leader crash", "steady": "running"}
-_UNTIL = {
+_STOP_RULES = {
     "leader": "",
     "followed": ", measured until all servers follow a leader",
     "committed": ", measured until a leader commits",
@@ -32,20 +32,36 @@ _UNTIL = {
 }
 
 
-def shell(words: Sequence[str]) -> list[str]:
+def shell(command: Sequence[str]) -> list[str]:
     """Return a command that can be pasted into a shell, on several lines if it is long."""
-    return command_lines(words, WIDTH)
+    return command_lines(command, WIDTH)
 
 
-def describe(scenario: Scenario) -> list[str]:
+def with_option(command: Sequence[str], option: str, value: str) -> list[str]:
+    """Return a command in which `option` has this value, appending the option if it is absent."""
+    changed = list(command)
+    # Search from the end, because the last occurrence of an option takes effect.
+    for index in reversed(range(len(changed) - 1)):
+        if changed[index] == option:
+            changed[index + 1] = value
+            return changed
+    return [*changed, option, value]
+
+
+def describe(scenario: Scenario, *, shows_stop_rule: bool = True) -> list[str]:
     """Describe a scenario in phrases such as "5 servers", "leader crash" and "election timeout 1000
-    to 2000 ms"."""
+    to 2000 ms".
+
+    Set `shows_stop_rule` to False for results that the stop rule does not affect.
+    """
     from ...runs.engine_config import drawn_range_ms
     from ...scenarios.named_strategies import has_custom_timeouts, is_rules_only
 
     timeouts = scenario.timeouts
     is_scaled = timeouts.scale not in (None, 1)
-    situation = _SITUATIONS[scenario.scenario.kind] + _UNTIL[scenario.stop.on]
+    situation = _SITUATIONS[scenario.scenario.kind]
+    if shows_stop_rule:
+        situation += _STOP_RULES[scenario.stop.on]
     if scenario.stop.lasting_ms is not None:
         situation += f" for {duration(scenario.stop.lasting_ms / 1000)}"
     facts = [f"{scenario.cluster.nodes} {plural('server', scenario.cluster.nodes)}", situation]
@@ -59,12 +75,10 @@ def describe(scenario: Scenario) -> list[str]:
     # A strategy or a factor turns the configured range into other timeouts, before ticks apply.
     is_transformed = has_custom_timeouts(timeouts) or is_scaled
     range_ms = timeouts.election_ms if is_transformed else drawn_range_ms(timeouts)
-    ends = dict.fromkeys(f"{end:g}" for end in range_ms)
-    facts.append(f"election timeout {' to '.join(ends)} ms")
+    bounds = dict.fromkeys(f"{end:g}" for end in range_ms)
+    facts.append(f"election timeout {' to '.join(bounds)} ms")
     if scenario.strategy is not None:
-        values = [f"{name} = {parameter(value)}" for name, value in scenario.parameters.items()]
-        with_values = f" with {joined(values)}" if values else ""
-        facts.append(f"strategy {scenario.strategy}{with_values}")
+        facts.append(describe_strategy(scenario))
     if timeouts.formula and is_rules_only(timeouts.strategy):
         facts.append(f"formula {' '.join(timeouts.formula.split())}")
     if is_scaled:
@@ -72,11 +86,11 @@ def describe(scenario: Scenario) -> list[str]:
     return facts
 
 
-def without_stop_rule(facts: str) -> str:
-    """Remove the stop rule from a description, for figures on which that rule has no effect."""
-    for until in _UNTIL.values():
-        facts = facts.replace(until, "")
-    return facts
+def describe_strategy(scenario: Scenario) -> str:
+    """Name a scenario's strategy and the values of its parameters."""
+    values = [f"{name} = {parameter(value)}" for name, value in scenario.parameters.items()]
+    with_values = f" with {joined(values)}" if values else ""
+    return f"strategy {scenario.strategy}{with_values}"
 
 
 def fault_lines(scenarios: Iterable[Scenario]) -> list[str]:
@@ -89,14 +103,13 @@ def fault_lines(scenarios: Iterable[Scenario]) -> list[str]:
             by_name.setdefault(fault.name, []).append((scenario, fault))
     lines = []
     for name, sides in by_name.items():
-        least_ms, *others = sorted({fault.unit_ms for _, fault in sides})
+        shortest_unit_ms, *others = sorted({fault.unit_ms for _, fault in sides})
         places = dict.fromkeys(fault.place for _, fault in sides)
-        descriptions = (builtin.describe(name, least_ms, place) for place in places)
+        descriptions = (builtin.describe(name, shortest_unit_ms, place) for place in places)
         line = f"{name}: {' In other scenarios: '.join(descriptions)}"
         if others:
-            line += (
-                f" The faults differ, as some times are {others[-1] / least_ms:.3g} times these."
-            )
+            factor = others[-1] / shortest_unit_ms
+            line += f" The faults differ: some times are up to {factor:.3g} times as long."
         changed = dict.fromkeys(key for _, fault in sides for key in fault.overridden)
         if changed:
             line += f" This is the fault before the change of {joined(list(changed))}."
@@ -112,7 +125,7 @@ def _may_last_server_lead(cluster: Cluster) -> bool:
 
 
 def few_trials(trials: int) -> list[str]:
-    """Return a note if so few trials can easily miss an outcome that dominates a mean."""
+    """Return a note if the trials are few enough to miss an outcome that dominates a mean."""
     text = f"With only {trials} trials, a mean and its interval can miss rare outcomes entirely."
     return [text] if 1 < trials < _FEW_TRIALS else []
 
@@ -122,16 +135,18 @@ def assumptions(scenario: Scenario) -> str:
     from ...runs.engine_config import heartbeat_interval_ns
 
     network = scenario.network
-    latency = "from a matrix" if network.latency_ms is None else _times(network.latency_ms)
+    latency = (
+        "from a matrix" if network.latency_ms is None else _distribution_text(network.latency_ms)
+    )
     if any(link.latency_ms for link in network.link):
-        latency += " (some links have their own)"
+        latency += " (some links differ)"
     every = "at first every" if scenario.timeouts.detector == "dynatune" else "every"
     interval_ns = heartbeat_interval_ns(scenario.timeouts)
-    resent = ", TCP resends what is lost" if network.transport == "tcp" and network.loss else ""
+    resent = ", TCP resends lost messages" if network.transport == "tcp" and network.loss else ""
     return f"one-way latency {latency}, heartbeat {every} {interval_ns / 1e6:g} ms{resent}"
 
 
-def _times(times: Distribution) -> str:
+def _distribution_text(times: Distribution) -> str:
     numbers = [parameter(value) for value in times.parameters]
     if times.kind in ("constant", "uniform"):
         text = f"{' to '.join(numbers)} ms"
@@ -154,13 +169,13 @@ def strategy_argument(scenario: Scenario) -> str:
     return f"{origin[0]}:{origin[2]}" if origin else scenario.timeouts.strategy or ""
 
 
-def differing_keys(scenario: Scenario, known: dict[str, Any]) -> list[str]:
-    """Return a -p option for each key of a scenario that differs from the `known` tables."""
-    words = []
+def differing_keys(scenario: Scenario, defaults: dict[str, Any]) -> list[str]:
+    """Return a -p option for each key of a scenario that differs from the `defaults` tables."""
+    options = []
     for table, values in scenario.to_dict().items():
         if not isinstance(values, dict):
             continue
         for key, value in values.items():
-            if known.get(table, {}).get(key) != value:
-                words += ["-p", f"{table}.{key}={inline(value).replace(' = ', '=')}"]
-    return words
+            if defaults.get(table, {}).get(key) != value:
+                options += ["-p", f"{table}.{key}={inline(value).replace(' = ', '=')}"]
+    return options

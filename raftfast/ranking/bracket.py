@@ -14,7 +14,7 @@ from dataclasses import dataclass
 SCALE_MIN, SCALE_MAX = 1e-3, 1e6  # The range of timeouts.scale.
 SLOPE = 3.0
 """Until two rates are known, the rate is assumed to fall with this power of the factor."""
-EXCESS_MAX = math.log(100)  # A rate further from the limit says no more about the root.
+EXCESS_MAX = math.log(100)  # Cap the excess, as larger values do not help to find the root.
 _NEAR = 0.3
 """Between excesses within this distance of 0, the curve is almost straight."""
 CLIFF = 0.9
@@ -25,13 +25,13 @@ _STRIDE_MAX = 16
 """Until a try lands on the other side, the overshoot doubles up to this multiple, which crosses the
 flat parts of the rate."""
 _CLIFF_STEP = 0.02
-"""Beside a cliff, the excess overstates the distance. The first step is then limited to this share
-of the factor."""
+"""Beside a cliff, the excess overstates the distance. The first step is then limited to this
+fraction of the factor."""
 _CLIFF_POWER = 1.5
 """The limit on a step beside a cliff grows with this power of the stride."""
 _MARGIN = 0.15
 _CLIFF_MARGIN = 0.4
-"""Each try cuts off at least this share of the bracket. At a cliff, that is almost a bisection."""
+"""Each try cuts off at least this fraction of the bracket. At a cliff, it almost bisects it."""
 _TICKS_MIN = 4
 """With fewer ticks in a timeout, whole steps are too coarse to interpolate between."""
 
@@ -92,8 +92,8 @@ class Bracket:
             # Aim to replace the end that is further from the limit.
             aim = self.too_many + math.copysign(_OVERSHOOT, self.too_few - self.too_many)
             margin = _CLIFF_MARGIN if self.has_cliff else _MARGIN
-            share = min(max(aim / (self.too_many + self.too_few), margin), 1 - margin)
-            scale = self.rounded(self.low * (self.high / self.low) ** share)
+            fraction = min(max(aim / (self.too_many + self.too_few), margin), 1 - margin)
+            scale = self.rounded(self.low * (self.high / self.low) ** fraction)
             if (is_near and not self.is_stepped(self.low)) or not self.low < scale < self.high:
                 return
             yield scale
@@ -102,7 +102,7 @@ class Bracket:
         """Round a factor. With ticks, prefer a whole step that lies within the bracket."""
         if not self.is_stepped(scale):
             return float(f"{min(max(scale, SCALE_MIN), self.highest):.4g}")
-        # The tiny terms absorb errors of floats, which could otherwise add or drop a whole tick.
+        # The tiny terms absorb rounding errors, which could otherwise add or drop a whole tick.
         first = math.floor(self.low / self.step + 1e-6) + 1
         last = math.ceil(min(self.high, 2 * self.highest) / self.step - 1e-6) - 1
         steps = min(max(round(scale / self.step), first), last)

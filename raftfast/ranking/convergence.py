@@ -40,7 +40,9 @@ OUTCOMES: tuple[Outcome, ...] = get_args(Outcome)
 """From best to worst. A trial *converges* if its window has neither an outage nor a new leader. It
 has *no working leader* if it is unavailable for nine tenths of the window. Otherwise it *flaps*."""
 CONVERGES, FLAPS, NO_LEADER = OUTCOMES
-_LEADERLESS_SHARE = 0.9  # A cluster that only flaps can be unavailable for more than half the time.
+_LEADERLESS_FRACTION = (
+    0.9  # A cluster that only flaps can be unavailable for more than half the time.
+)
 
 
 class Window(NamedTuple):
@@ -81,12 +83,12 @@ class Fault(NamedTuple):
         return len(self.down) + len(self.cut) + len(self.stale)
 
     def renumbered(self, ids: Sequence[int]) -> Fault:
-        def of(servers: Iterable[int]) -> tuple[int, ...]:
+        def renumber(servers: Iterable[int]) -> tuple[int, ...]:
             return tuple(sorted([ids[i] for i in servers]))
 
-        cut = tuple(sorted(map(of, self.cut)))
+        cut = tuple(sorted(map(renumber, self.cut)))
         return self._replace(
-            down=of(self.down), cut=cut, stale=of(self.stale), leader=ids[self.leader]
+            down=renumber(self.down), cut=cut, stale=renumber(self.stale), leader=ids[self.leader]
         )
 
     def spares_quorum(self, cluster: Cluster) -> bool:
@@ -94,8 +96,8 @@ class Fault(NamedTuple):
         running = [i for i in cluster.voters if i not in self.down]
         for quorum in combinations(running, cluster.votes_needed):
             up_to_date = set(quorum) - set(self.stale) or set(quorum)
-            able = up_to_date - set(cluster.witnesses)
-            if able and set(self.cut).isdisjoint(combinations(quorum, 2)):
+            eligible = up_to_date - set(cluster.witnesses)
+            if eligible and set(self.cut).isdisjoint(combinations(quorum, 2)):
                 return True
         return False
 
@@ -118,7 +120,7 @@ class Fault(NamedTuple):
 class JudgedFault(NamedTuple):
     """The worst outcome of a fault, the `share` of trials that had it, and the first such `trial`.
 
-    `unavailable` is the share of the window without a working leader, over all trials.
+    `unavailable` is the fraction of the window without a working leader, over all trials.
     `scenario` shows the fault in `run` and `trace`. It is the searched scenario with `keys` set.
     """
 
@@ -161,7 +163,7 @@ def search(scenario: Scenario, numberings: int = 3) -> Convergence:
 
 
 class Judge:
-    """Judges faults of one cluster, without the scenario's own faults and loss of messages.
+    """Judges faults of one cluster, without the scenario's own faults and message loss.
 
     `timeout_ms` is the longest timeout, or the median time to detect a crash if that is longer.
     """
@@ -219,7 +221,7 @@ class Judge:
     def screen(self, fault: Fault, negligible: float = 0.0) -> float:
         """Estimate `unavailable` in an eighth of the time, or return 1 if any trial is stuck.
 
-        A share below `negligible` may be returned as 0, which takes even less time.
+        A fraction below `negligible` may be returned as 0, which takes even less time.
         """
         config = engine_config(self._assembled(fault))
         observed = (self._observe(config, window, negligible) for window in _SCREENS)
@@ -285,9 +287,9 @@ class Judge:
     def _observe(
         self, config: EngineConfig, window: Window, negligible: float = 0.0
     ) -> tuple[list[Outcome], float]:
-        """Return the outcome of each trial, and the mean share of time without a leader.
+        """Return the outcome of each trial, and the mean fraction of time without a leader.
 
-        If no trial's share can reach `negligible`, there are no outcomes and the mean is 0.
+        If no trial's fraction can reach `negligible`, there are no outcomes and the mean is 0.
         """
         start_ns, end_ns = ns(window.start * self.timeout_ms), ns(window.end * self.timeout_ms)
         added = self._run(replace(config, duration_ns=end_ns), window.trials)
@@ -297,7 +299,7 @@ class Judge:
         shares = added[COLUMNS.index("unavailable_ms")] / (end_ns - start_ns)
         outcomes: list[Outcome] = []
         for share, changes in zip(shares, added[COLUMNS.index("leader_changes")], strict=True):
-            if share >= _LEADERLESS_SHARE:
+            if share >= _LEADERLESS_FRACTION:
                 outcomes.append(NO_LEADER)
             elif share or changes:
                 outcomes.append(FLAPS)
@@ -342,14 +344,14 @@ def _all_faults(nodes: int) -> list[Fault]:
 
 
 def _numberings(fault: Fault, cluster: Cluster, count: int, rng: random.Random) -> list[Fault]:
-    """Return up to `count` different numberings of a fault that spare a quorum, its own first."""
+    """Return up to `count` numberings of a fault that spare a quorum, the original one first."""
     passive = {*cluster.witnesses, *cluster.learners}
-    own, *others = permutations(range(cluster.nodes))
+    identity, *others = permutations(range(cluster.nodes))
     rng.shuffle(others)
     if not passive and not fault.spares_quorum(cluster):
         return []
     forms: list[Fault] = []
-    for ids in (own, *others):
+    for ids in (identity, *others):
         form = fault.renumbered(ids)
         if form not in forms and form.leader not in passive and form.spares_quorum(cluster):
             forms.append(form)
@@ -360,15 +362,15 @@ def _numberings(fault: Fault, cluster: Cluster, count: int, rng: random.Random) 
 
 def _sampled_faults(cluster: Cluster, rng: random.Random) -> list[Fault]:
     """Return random faults of all sizes, each of which spares a random quorum."""
-    able = [i for i in cluster.voters if i not in cluster.witnesses]
+    eligible = [i for i in cluster.voters if i not in cluster.witnesses]
 
     def some(items: Sequence[Item]) -> tuple[Item, ...]:
         return tuple(sorted(rng.sample(items, rng.randint(0, len(items)))))
 
     faults = []
     for _ in range(_SAMPLED_FAULTS):
-        leader = rng.choice(able)
-        winner = rng.choice(able)
+        leader = rng.choice(eligible)
+        winner = rng.choice(eligible)
         voters = rng.sample([i for i in cluster.voters if i != winner], cluster.votes_needed - 1)
         quorum = {winner, *voters}
         down = some(some([i for i in range(cluster.nodes) if i not in quorum]))

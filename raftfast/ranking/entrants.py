@@ -1,4 +1,4 @@
-"""The strategies of a ranking, and the settings that are searched for them."""
+"""The strategies of a ranking, and the keys that are searched for each."""
 
 from __future__ import annotations
 
@@ -36,9 +36,9 @@ class Entrant:
     scenarios: tuple[Scenario, ...]
     bounds: Bounds
 
-    def scenario(self, environment: int, setting: KeyValues) -> Scenario:
+    def scenario(self, environment: int, configuration: KeyValues) -> Scenario:
         """Return the strategy in an environment, with the given values of the searched keys."""
-        return self.scenarios[environment].replace(**dict(setting))
+        return self.scenarios[environment].replace(**dict(configuration))
 
 
 def searched_key(name: str, strategies: Iterable[object]) -> str:
@@ -59,56 +59,58 @@ def entrants(
             problem = f"only {RATIO} and {PARAMETERS}.NAME can have bounds; to vary a key, use -L"
             raise InputError(problem, key=key)
         if not low < high or (key == RATIO and low < 1):
-            least = ", from 1 on" if key == RATIO else ""
+            least = " of at least 1" if key == RATIO else ""
             raise Origin(key).wrong([low, high], f"must be two ascending numbers{least}")
         if not searches:
             raise InputError("has bounds, but parameters are fixed; give it one value", key=key)
     # A formula is valid only once its parameters have values.
-    values = {key: ends[0] for key, ends in bounds.items() if key != RATIO}
-    found: dict[str, Entrant] = {}
+    values = {key: interval[0] for key, interval in bounds.items() if key != RATIO}
+    by_name: dict[str, Entrant] = {}
     for strategy in strategies:
         scenarios = tuple(
-            given if strategy is None else given.replace(**values).with_strategy(strategy)
-            for given in environments
+            environment
+            if strategy is None
+            else environment.replace(**values).with_strategy(strategy)
+            for environment in environments
         )
         name = scenarios[0].strategy or "default"
-        if name in found and found[name].scenarios != scenarios:
+        if name in by_name and by_name[name].scenarios != scenarios:
             raise InputError(f"two strategies are called {name}; rename one", key="strategy")
         for key in filter(environments[0].is_given, scenarios[0]._resolved.given.replaced):
             warnings.warn(f"{key}: has no effect on {name}, which sets it", Notice, stacklevel=4)
-        own = _bounds(scenarios[0], environments[0], bounds) if searches else {}
-        for key, (low, high) in own.items():
+        ranges = _bounds(scenarios[0], environments[0], bounds) if searches else {}
+        for key, (low, high) in ranges.items():
             if key in bounds and (low, high) != tuple(bounds[key]):
                 problem = f"is searched from {low:g} to {high:g} for {name}"
                 reason = "given bounds only widen the usual range"
                 warnings.warn(f"{key}: {problem}, because {reason}", Notice, stacklevel=4)
-        found[name] = Entrant(name, scenarios, own)
-    for key in bounds.keys() - {key for entrant in found.values() for key in entrant.bounds}:
+        by_name[name] = Entrant(name, scenarios, ranges)
+    for key in bounds.keys() - {key for entrant in by_name.values() for key in entrant.bounds}:
         raise InputError("has no effect, because none of the strategies uses it", key=key)
-    used = {name for entrant in found.values() for name in entrant.scenarios[0].parameters}
+    used = {name for entrant in by_name.values() for name in entrant.scenarios[0].parameters}
     for name in sorted(dict(environments[0].timeouts.parameters or ()).keys() - used):
         if name not in environments[0].parameters:
             problem = "has no effect, because none of the strategies uses it"
             warnings.warn(f"{PARAMETERS}.{name}: {problem}", Notice, stacklevel=4)
-    return list(found.values())
+    return list(by_name.values())
 
 
-def _bounds(scenario: Scenario, given: Scenario, wanted: Bounds) -> Bounds:
+def _bounds(scenario: Scenario, environment: Scenario, wanted: Bounds) -> Bounds:
     """Return the declared bounds of the keys that the user has not set, widened by `wanted`."""
     timeouts = scenario.timeouts
     if timeouts.detector != "none":
         return {}
     named = named_strategies.named().get(timeouts.strategy or "")
     declared = {RATIO: _RATIOS}
-    for name, ends in (named.bounds if named else {}).items():
-        declared[RATIO if name == "ratio" else f"{PARAMETERS}.{name}"] = ends
+    for name, interval in (named.bounds if named else {}).items():
+        declared[RATIO if name == "ratio" else f"{PARAMETERS}.{name}"] = interval
     used = [f"{PARAMETERS}.{name}" for name in scenario.parameters]
     if named or not timeouts.formula or names_in(timeouts.formula) & {"high_ms", "uniform_ms"}:
         used.insert(0, RATIO)
     bounds = {}
     for key in used:
         values = list(wanted.get(key, ()))
-        if not given.is_given(key):
+        if not environment.is_given(key):
             values += declared.get(key, ())
         if values:
             bounds[key] = min(values), max(values)

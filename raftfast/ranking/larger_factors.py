@@ -24,11 +24,11 @@ from .fit import LEADERLESS_MAX, SCALE, Fitted, highest_scale, is_allowed
 _STEP = 1.25
 _LEADERLESS_STEP = 2.0
 _LATTICE = 1.02
-"""All probes are powers of this number, so that searches under different limits meet."""
+"""All probes are powers of this number, so that searches under different limits agree."""
 _PROBE = precision.DEFAULT._replace(trials_min=4, pilot_trials=2, bursts=0)
 """A probe needs only failovers, so it leaves out the slow simulation of lost heartbeats."""
-_FRESH = 1 << 32
-"""The winner is measured again with this added to the seed, so that it cannot keep its luck."""
+_SEED_OFFSET = 1 << 32
+"""The winner is measured again with this added to the seed, which removes selection bias."""
 
 
 def best_factor(
@@ -51,18 +51,18 @@ def best_factor(
     search.walk()
     search.refine()
     for scale in (point.scale for point in search.faster()):
-        scaled = scenario.replace(**{SCALE: scale}, seed=(scenario.seed + _FRESH) & SEED_MAX)
+        scaled = scenario.replace(**{SCALE: scale}, seed=(scenario.seed + _SEED_OFFSET) & SEED_MAX)
         trials = LongTrials(scaled, of_scenario(scaled), crashes)
-        found = Fitted.of(scale, trials, size)
-        meets_limit = found.expectation.needless_per_month <= limit and is_allowed(scaled, limit)
-        if meets_limit and _cost(found, by) < _cost(smallest, by):
-            return found._replace(smallest_scale=smallest.scale)
+        fitted = Fitted.of(scale, trials, size)
+        meets_limit = fitted.expectation.needless_per_month <= limit and is_allowed(scaled, limit)
+        if meets_limit and _cost(fitted, by) < _cost(smallest, by):
+            return fitted._replace(smallest_scale=smallest.scale)
     return smallest
 
 
-def _cost(point: Fitted, figure: str) -> float:
+def _cost(point: Fitted, metric: str) -> float:
     is_ranked = point.expectation.leaderless <= LEADERLESS_MAX
-    return getattr(point.expectation, figure) if is_ranked else math.inf
+    return getattr(point.expectation, metric) if is_ranked else math.inf
 
 
 class _FactorSearch:
@@ -131,7 +131,7 @@ class _FactorSearch:
         return True
 
     def _room(self, point: Fitted) -> float:
-        """Return by which ratio a point's factor can grow until detection alone is too slow."""
+        """Return the ratio by which a factor can grow before detection alone is too slow."""
         detection_ms = point.scale * point.detections_ms[FAILOVERS.index(self._by)]
         if (low_ms := self._low(self._best())) == math.inf:
             return math.inf

@@ -11,22 +11,24 @@ from .result import Leaderboard, Standing
 
 
 def draw_leaderboard(
-    board: Leaderboard, reference: str, title: str, facts: str, what: str
+    board: Leaderboard, reference: str, title: str, facts: str, metric_name: str
 ) -> Figure:
-    """Draw the strategies in their order. `what` names the figure by which they are ranked."""
-    rows = [_row(one, board.by, reference) for one in board.standings]
-    return draw_many_sides(rows, [board.by], title, facts, None, name_of=lambda _: f"{what} (ms)")
+    """Draw the strategies in their order. `metric_name` describes the ranked metric."""
+    rows = [_row(standing, board.by, reference) for standing in board.standings]
+    return draw_many_sides(
+        rows, [board.by], title, facts, None, name_of=lambda _: f"{metric_name} (ms)"
+    )
 
 
-def _row(one: Standing, by: str, reference: str) -> Row:
-    if not one.place:
-        return Row(one.strategy, {}, remark="not ranked")
-    value = one.figure(by)
-    margin = 1.96 * one.error(by) * value
+def _row(standing: Standing, by: str, reference: str) -> Row:
+    if not standing.place:
+        return Row(standing.strategy, {}, remark="not ranked")
+    value = standing.figure(by)
+    margin = 1.96 * standing.error(by) * value
     return Row(
-        f"{one.place}. {one.strategy}",
+        f"{standing.place}. {standing.strategy}",
         {by: Estimate(value, value - margin, value + margin)},
-        is_reference=one.strategy == reference,
-        is_own=one.strategy not in named(),
-        is_winner=one.place == 1,
+        is_reference=standing.strategy == reference,
+        is_custom=standing.strategy not in named(),
+        is_winner=standing.place == 1,
     )

@@ -1,4 +1,4 @@
-"""The result of `rank`: the strategies in their order, with their figures in each environment."""
+"""The result of `rank`: the strategies in their order, with their results in each environment."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from .search import Contest
 from .verification import Verification
 
 _ERROR_MIN = 0.002
-"""No figure counts as more precise than this share, which is about the error of interpolating."""
-_DOWN = 10
-"""In a saved scenario, a crashed server returns after this many times the p99 of the failover."""
+"""The smallest relative error of any value, which is about the interpolation error."""
+_DOWNTIME_FACTOR = 10
+"""In a saved scenario, a crashed server returns after this multiple of the p99 failover."""
 SHARES_STATE = "shares state between its servers, which the servers of a real cluster cannot do"
 
 
@@ -34,7 +34,7 @@ def geometric_mean(values: Iterable[float]) -> float:
 
 @dataclass(frozen=True)
 class Standing:
-    """The result of one strategy, at its best setting.
+    """The result of one strategy, with its best parameters.
 
     Attributes:
         strategy: The name or the formula of the strategy.
@@ -45,7 +45,7 @@ class Standing:
         parameters: The values of the strategy's parameters.
         searched: The value of each key that was searched.
         on_bounds: The searched keys whose best value is an end of their range.
-        fits: The factor (`scale`) and the figures (`expectation`) in each environment, by name.
+        fits: The factor (`scale`) and the results (`expectation`) in each environment, by name.
         verification: The results of the audit and the search for faults, or None if neither ran.
     """
 
@@ -74,7 +74,7 @@ class Standing:
         return geometric_mean(getattr(fit.expectation, name) for fit in self._fits(environment))
 
     def error(self, name: str, environment: str | None = None) -> float:
-        """Return the standard error of a `figure` about failovers, as a share of it."""
+        """Return the relative standard error of a failover metric."""
         fits = self._fits(environment)
         widths = []
         for fit in fits:
@@ -86,17 +86,17 @@ class Standing:
         return list(self.fits.values()) if environment is None else [self.fits[environment]]
 
 
-def standing(entrant: Entrant, setting: KeyValues, fits: Mapping[str, Fitted]) -> Standing:
+def standing(entrant: Entrant, configuration: KeyValues, fits: Mapping[str, Fitted]) -> Standing:
     """Return a strategy's result, still without a place."""
-    scenario = entrant.scenario(0, setting)
+    scenario = entrant.scenario(0, configuration)
     failed = {name: fit for name, fit in fits.items() if fit.problem}
     problem = None
     if failed:
         worst = max(failed, key=lambda name: failed[name].expectation.leaderless)
         is_general = len(failed) == len(fits) and len({fit.problem for fit in failed.values()}) == 1
         problem = f"{failed[worst].problem}{'' if is_general else f' ({worst})'}"
-    on_bounds = tuple(key for key, value in setting if value in entrant.bounds[key])
-    searched = dict(setting)
+    on_bounds = tuple(key for key, value in configuration if value in entrant.bounds[key])
+    searched = dict(configuration)
     ratio = searched.get(RATIO) or scenario.value(RATIO)
     return Standing(
         entrant.name, None, problem, ratio, scenario.parameters, searched, on_bounds, fits
@@ -136,10 +136,10 @@ class Leaderboard(Displayed):
         """Return the standing of a strategy, by its name or by its index in `standings`."""
         if not isinstance(name, str):
             return self.standings[name]
-        return {one.strategy: one for one in self.standings}[name]
+        return {entry.strategy: entry for entry in self.standings}[name]
 
     def __contains__(self, name: object) -> bool:
-        return any(name in (one, one.strategy) for one in self.standings)
+        return any(name in (entry, entry.strategy) for entry in self.standings)
 
     _REPORT = "raftfast.ranking.report:LeaderboardReport"
     _ATTRIBUTES = "winners, standings, rows()"
@@ -147,11 +147,11 @@ class Leaderboard(Displayed):
     @property
     def winners(self) -> list[str]:
         """The names of the strategies in first place."""
-        return [one.strategy for one in self.standings if one.place == 1]
+        return [entry.strategy for entry in self.standings if entry.place == 1]
 
     @property
     def by(self) -> str:
-        """The figure by which the strategies are ranked."""
+        """The metric by which the strategies are ranked."""
         return self._contest.by
 
     @property
@@ -175,13 +175,13 @@ class Leaderboard(Displayed):
             environment: The name of an environment, or None for the geometric means.
         """
         pairs = max(math.comb(len(self.standings), 2), 1)
-        error = math.hypot(*(one.error(self.by, environment) for one in (first, other)))
-        low, high = sorted(one.figure(self.by, environment) for one in (first, other))
+        error = math.hypot(*(entry.error(self.by, environment) for entry in (first, other)))
+        low, high = sorted(entry.figure(self.by, environment) for entry in (first, other))
         noise = math.exp(NormalDist().inv_cdf(1 - ALPHA / 2 / pairs) * error)
         return high > low * noise and high - low > self.band * high
 
     def scenario(self, strategy: str | None = None, environment: str | None = None) -> Scenario:
-        """Return a strategy as a scenario, with its factor and setting, the stalls and crashes.
+        """Return a strategy as a scenario, with its factor and parameters, the stalls and crashes.
 
         Args:
             strategy: The name of the strategy. The default is the winner.
@@ -190,14 +190,14 @@ class Leaderboard(Displayed):
         Raises:
             KeyError: There is no such strategy or environment.
         """
-        one = self[strategy or 0]
+        entry = self[strategy or 0]
         environment = environment or next(iter(self.environments))
-        fit = one.fits[environment]
-        scenario = self._unscaled(one, environment)
+        fit = entry.fits[environment]
+        scenario = self._unscaled(entry, environment)
         events = own_stalls(scenario)
         if self.crashes_per_month:
             every_ms = MONTH_MS / self.crashes_per_month
-            for_ms = _DOWN * fit.expectation.failover_p99_ms
+            for_ms = _DOWNTIME_FACTOR * fit.expectation.failover_p99_ms
             events.append(
                 {"do": "crash", "who": "leader", "every_ms": every_ms, "for_ms": round(for_ms)}
             )
@@ -216,32 +216,32 @@ class Leaderboard(Displayed):
         scale = self[strategy].fits[environment].saved_scale
         return scale * low_ms, scale * high_ms
 
-    def _unscaled(self, one: Standing, environment: str) -> Scenario:
+    def _unscaled(self, entry: Standing, environment: str) -> Scenario:
         entrant = next(
-            entrant for entrant in self._contest.entrants if entrant.name == one.strategy
+            entrant for entrant in self._contest.entrants if entrant.name == entry.strategy
         )
         place = list(self.environments).index(environment)
-        return entrant.scenario(place, tuple(one.searched.items()))
+        return entrant.scenario(place, tuple(entry.searched.items()))
 
     def rows(self) -> list[dict[str, Any]]:
         """Return a dict for each strategy and environment, in the order of the ranking."""
-        return [self._row(one, name) for one in self.standings for name in one.fits]
+        return [self._row(entry, name) for entry in self.standings for name in entry.fits]
 
-    def _row(self, one: Standing, environment: str) -> dict[str, Any]:
-        fit = one.fits[environment]
+    def _row(self, entry: Standing, environment: str) -> dict[str, Any]:
+        fit = entry.fits[environment]
         return {
-            "strategy": one.strategy,
+            "strategy": entry.strategy,
             "environment": environment,
-            "place": one.place,
+            "place": entry.place,
             "scale": fit.scale,
             "saved_scale": fit.saved_scale,
-            "ratio": one.ratio,
-            "parameters": dict(one.parameters),
-            **{figure: getattr(fit.expectation, figure) for figure in FAILOVERS},
+            "ratio": entry.ratio,
+            "parameters": dict(entry.parameters),
+            **{metric: getattr(fit.expectation, metric) for metric in FAILOVERS},
             **asdict(fit.expectation),
-            "problem": SHARES_STATE if one.problem == SHARES_STATE else fit.problem,
-            "verdict": one.verdict,
-            "timeouts_ms": list(self.timeouts_ms(one.strategy, environment)),
+            "problem": SHARES_STATE if entry.problem == SHARES_STATE else fit.problem,
+            "verdict": entry.verdict,
+            "timeouts_ms": list(self.timeouts_ms(entry.strategy, environment)),
         }
 
     def to_dict(self) -> dict[str, Any]:
@@ -258,20 +258,20 @@ class Leaderboard(Displayed):
             "seed": self._contest.seed,
             "winners": self.winners,
             "unfinished": list(self.unfinished),
-            "strategies": [_standing_dict(one) for one in self.standings],
+            "strategies": [_standing_dict(entry) for entry in self.standings],
             "rows": self.rows(),
         }
 
 
-def _standing_dict(one: Standing) -> dict[str, Any]:
+def _standing_dict(entry: Standing) -> dict[str, Any]:
     return {
-        "strategy": one.strategy,
-        "place": one.place,
-        **{figure: one.figure(figure) for figure in FAILOVERS},
-        "on_bounds": list(one.on_bounds),
-        "problem": one.problem,
-        "verdict": one.verdict,
-        "verification": one.verification and one.verification.to_dict(),
+        "strategy": entry.strategy,
+        "place": entry.place,
+        **{metric: entry.figure(metric) for metric in FAILOVERS},
+        "on_bounds": list(entry.on_bounds),
+        "problem": entry.problem,
+        "verdict": entry.verdict,
+        "verification": entry.verification and entry.verification.to_dict(),
     }
 
 
@@ -281,17 +281,17 @@ def placed(board: Leaderboard) -> Leaderboard:
     A strategy ties with the fastest of its group. In a tie, those with a weakness come last.
     """
     ordered = sorted(
-        board.standings, key=lambda one: (one.problem is not None, one.figure(board.by))
+        board.standings, key=lambda entry: (entry.problem is not None, entry.figure(board.by))
     )
     standings: list[Standing] = []
     place = 1
-    for number, one in enumerate(ordered, 1):
-        place = number if board.differ(ordered[place - 1], one) else place
-        standings.append(replace(one, place=None if one.problem else place))
+    for number, entry in enumerate(ordered, 1):
+        place = number if board.differ(ordered[place - 1], entry) else place
+        standings.append(replace(entry, place=None if entry.problem else place))
     standings.sort(key=_place_and_weakness)
     return replace(board, standings=tuple(standings))
 
 
-def _place_and_weakness(one: Standing) -> tuple[float, bool]:
-    is_weak = one.verification is not None and one.verification.is_weak
-    return one.place or math.inf, is_weak
+def _place_and_weakness(entry: Standing) -> tuple[float, bool]:
+    is_weak = entry.verification is not None and entry.verification.is_weak
+    return entry.place or math.inf, is_weak

@@ -31,17 +31,17 @@ def winner_file(winner: Scenario, path: str | None = None) -> str:
     if winner.parameters:
         tables["timeouts"]["parameters"] = {name: parameters[name] for name in winner.parameters}
     if preset := preset_of(winner.description.layers()):
-        tables = _on_preset(tables, preset)
+        tables = _relative_to_preset(tables, preset)
     if path is not None:
         tables = dict(rules.with_relative_paths(tables, os.path.dirname(path)))
     return toml.file_text([_COMMENT, *toml_sections(tables)])
 
 
-def _on_preset(tables: Tables, preset: str) -> Tables:
+def _relative_to_preset(tables: Tables, preset: str) -> Tables:
     """Return the preset and its changes, or all tables if changes cannot express them."""
     short: Tables = {"preset": preset}
     with suppress(InputError):
-        # A change can move a default that depends on it, which a second round puts back.
+        # A change can move a default that depends on it, so a second pass restores it.
         for _ in range(2):
             _add_changes(short, tables, Scenario.from_dict(short).to_dict())
         if Scenario.from_dict(short).to_dict() == tables:
@@ -49,13 +49,13 @@ def _on_preset(tables: Tables, preset: str) -> Tables:
     return tables
 
 
-def _add_changes(short: Tables, wanted: Tables, found: Tables) -> None:
+def _add_changes(short: Tables, wanted: Tables, current: Tables) -> None:
     for name, value in wanted.items():
-        if value == found.get(name):
+        if value == current.get(name):
             continue
         if not isinstance(value, dict):
             short[name] = value
             continue
-        known = found.get(name, {})
-        changes = {key: own for key, own in value.items() if own != known.get(key)}
+        current_table = current.get(name, {})
+        changes = {key: new for key, new in value.items() if new != current_table.get(key)}
         short.setdefault(name, {}).update(changes)

@@ -1,7 +1,7 @@
-"""Checks a would-be winner by two other methods: lasting faults, and a plain run.
+"""Checks a would-be winner by two other methods: lasting faults, and a full simulation.
 
-The ranking knows only crashes and stalls of the leader, and leaves out the time between them. A
-strategy can exploit either omission.
+The ranking simulates only leader crashes and stalls, and skips the time between them. A strategy
+can exploit either omission.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from .convergence import NO_LEADER, Fault, Judge, JudgedFault
 from .fit import SCALE, Fitted
 
 _EVENTS = 4e7
-_EVENTS_OF_CODE = 4e6
+_PYTHON_EVENTS = 4e6
 """The budget of a strategy's audit, in all environments together. Python code is slower."""
 _CLUSTERS = 6
 """A crash can reset a drift, so each audited crash needs a cluster of its own."""
@@ -48,20 +48,20 @@ _CHANCE = 2e-4
 """A result contradicts the ranking if it is less likely than this. A suite makes 21 such tests."""
 _TIME_SLACK = 1.1
 _RATE_SLACK = 1.5
-"""The audit allows these multiples of the ranked figures, which are estimates themselves."""
+"""The audit allows these multiples of the ranked values, which are estimates themselves."""
 _MOSTLY = 0.5
 _WORSE = 0.25
-"""A fault counts if it costs most of the time, and a quarter of the time more than with uniform
-timeouts. Clusters that flap alike differ by less."""
-_SCREEN_ERROR = 0.1  # A screen seldom understates the share of time without a leader by more.
+"""A fault counts if the cluster is unavailable most of the time, and for 25 percentage points more
+than with uniform timeouts. Clusters that flap alike differ by less."""
+_SCREEN_ERROR = 0.1  # A screen seldom understates the unavailable fraction by more.
 _SLOW = 3
 """A recovery is reported if it takes this many times as long as with uniform timeouts."""
-_SPIKES_SHARE = 0.1
-"""Spikes of latency matter if they could cause this share of the limit on needless elections."""
+_SPIKES_FRACTION = 0.1
+"""Latency spikes matter if they could use up this fraction of the limit on needless elections."""
 
 
 class Audit(NamedTuple):
-    """The result of plain runs that each lasted `each_ms` and then lost their leader.
+    """The result of full simulations that each lasted `each_ms` and then lost their leader.
 
     `failover_ms` is their mean failover, and is infinite if a cluster elected no leader.
     """
@@ -102,7 +102,7 @@ class Verification:
         stuck: The smallest fault under which only uniform timeouts have a working leader.
         pre_vote_helps: Whether no fault is left with pre-vote and check-quorum, or None.
         slow: A loss of servers from which the strategy recovers only slowly, or None.
-        flaw: What is known against a named strategy that passed, or an empty string.
+        flaw: A known weakness of a named strategy that passed, or an empty string.
     """
 
     audits: tuple[Audit, ...]
@@ -122,7 +122,7 @@ class Verification:
         if self.stuck:
             return f"can stay without a working leader ({self.stuck.fault})"
         if any(audit.contradicts for audit in self.audits):
-            return "does worse in a plain run than in the ranking"
+            return "does worse in a full simulation than in the ranking"
         return None
 
     def to_dict(self) -> dict[str, Any]:
@@ -150,27 +150,29 @@ def verified(
     progress: Progress | None = None,
 ) -> Verification:
     """Audit a fitted strategy in each environment, and search faults once for each cluster size."""
-    found = Verification((), {})
+    verification = Verification((), {})
     for name, scenario in scenarios.items():
-        events = (_EVENTS_OF_CODE if scenario.timeouts.code else _EVENTS) / len(scenarios)
+        events = (_PYTHON_EVENTS if scenario.timeouts.code else _EVENTS) / len(scenarios)
         result = audit(name, scenario, fits[name], limit, events)
-        found = replace(found, audits=(*found.audits, result))
-        if found.problem:
-            return found
+        verification = replace(verification, audits=(*verification.audits, result))
+        if verification.problem:
+            return verification
     for scenario in scenarios.values():
         known = named().get(scenario.timeouts.strategy or "")
         if known and scenario.protocol.pre_vote == "off":
-            found = replace(found, flaw=known.flaw)
-        if not found.stuck and scenario.cluster.nodes not in found.scopes:
-            found = _with_faults(found, scenario, jobs, progress)
-            if found.stuck and (cured := _with_pre_vote(scenario)):
-                again = _with_faults(Verification((), {}), cured, jobs, progress)
-                found = replace(found, pre_vote_helps=not (again.stuck or again.shared_faults))
-    return found
+            verification = replace(verification, flaw=known.flaw)
+        if not verification.stuck and scenario.cluster.nodes not in verification.scopes:
+            verification = _search_faults(verification, scenario, jobs, progress)
+            if verification.stuck and (with_pre_vote := _with_pre_vote(scenario)):
+                again = _search_faults(Verification((), {}), with_pre_vote, jobs, progress)
+                verification = replace(
+                    verification, pre_vote_helps=not (again.stuck or again.shared_faults)
+                )
+    return verification
 
 
-def _with_faults(
-    found: Verification, scenario: Scenario, jobs: int | None, progress: Progress | None
+def _search_faults(
+    verification: Verification, scenario: Scenario, jobs: int | None, progress: Progress | None
 ) -> Verification:
     """Find the worst of the smallest faults under which the strategy is stuck."""
     judge = Judge(scenario)
@@ -178,7 +180,9 @@ def _with_faults(
     # In a blackout, every server loses many campaigns, and a strategy must not give up then.
     crashes = (forms[0] for forms in faults if forms[0].leader in forms[0].down)
     faults = [[crash._replace(has_blackout=True)] for crash in islice(crashes, 1)] + faults
-    found = replace(found, scopes={**found.scopes, scenario.cluster.nodes: scope})
+    verification = replace(
+        verification, scopes={**verification.scopes, scenario.cluster.nodes: scope}
+    )
     # The strategy's factor says nothing about uniform timeouts, because a formula can offset it.
     scale = max(1.0, follower_timeouts(scenario).shortest_ms / scenario.timeouts.election_ms[0])
     uniform = Judge(scenario.replace(**{SCALE: scale}).with_strategy("uniform"))
@@ -187,21 +191,23 @@ def _with_faults(
         for tried, (forms, (fault, is_shared)) in enumerate(blamed, 1):
             if progress:
                 progress(tried, len(faults))
-            worst = found.stuck
+            worst = verification.stuck
             if worst and (worst.unavailable == 1 or forms[0].size > worst.fault.size):
                 break
             if fault:
-                own = judge(fault)
-                worst_share = worst.unavailable if worst else 0
-                if own.unavailable > worst_share:
-                    found = replace(found, stuck=own)
-            found = replace(found, shared_faults=found.shared_faults + is_shared)
-    if found.stuck or found.slow:
-        return found
-    return replace(found, slow=_without_favourites(judge, uniform, scenario))
+                finding = judge(fault)
+                worst_fraction = worst.unavailable if worst else 0
+                if finding.unavailable > worst_fraction:
+                    verification = replace(verification, stuck=finding)
+            verification = replace(
+                verification, shared_faults=verification.shared_faults + is_shared
+            )
+    if verification.stuck or verification.slow:
+        return verification
+    return replace(verification, slow=_slow_recovery(judge, uniform, scenario))
 
 
-def _without_favourites(judge: Judge, uniform: Judge, scenario: Scenario) -> SlowRecovery | None:
+def _slow_recovery(judge: Judge, uniform: Judge, scenario: Scenario) -> SlowRecovery | None:
     """Crash the usual winner, then its successor, and so on. The last successor only falls behind.
 
     The search for faults judges a late window, so it accepts a leader that comes after 99 timeouts.
@@ -211,10 +217,10 @@ def _without_favourites(judge: Judge, uniform: Judge, scenario: Scenario) -> Slo
     _, winner = _recovery(judge, Fault(down=(first,), leader=first))
     fault = Fault(down=(winner,), leader=winner)
     while winner >= 0 and fault.spares_quorum(cluster):
-        own_ms, winner = _recovery(judge, fault)
+        strategy_ms, winner = _recovery(judge, fault)
         uniform_ms, _ = _recovery(uniform, fault)
-        if own_ms > _SLOW * uniform_ms:
-            return SlowRecovery(fault, own_ms, uniform_ms)
+        if strategy_ms > _SLOW * uniform_ms:
+            return SlowRecovery(fault, strategy_ms, uniform_ms)
         if fault.stale:
             break
         worse = fault._replace(down=(*fault.down, winner))
@@ -241,13 +247,13 @@ def _blame(judge: Judge, uniform: Judge, forms: list[Fault]) -> tuple[Fault | No
     for fault in forms:
         if (at_most := judge.screen(fault, _MOSTLY - _SCREEN_ERROR) + _SCREEN_ERROR) <= _MOSTLY:
             continue
-        usual = uniform(fault)
-        if usual.outcome == NO_LEADER:
+        reference = uniform(fault)
+        if reference.outcome == NO_LEADER:
             is_shared = True
-        elif at_most >= usual.unavailable + _WORSE:
-            own = judge(fault)
-            lacks_leader = own.outcome == NO_LEADER or own.unavailable > _MOSTLY
-            if lacks_leader and own.unavailable >= usual.unavailable + _WORSE:
+        elif at_most >= reference.unavailable + _WORSE:
+            finding = judge(fault)
+            lacks_leader = finding.outcome == NO_LEADER or finding.unavailable > _MOSTLY
+            if lacks_leader and finding.unavailable >= reference.unavailable + _WORSE:
                 return fault, is_shared
     return None, is_shared
 
@@ -265,11 +271,11 @@ def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: floa
     """Run clusters with all their heartbeats and stalls, and then crash their leaders."""
     heartbeats = events / _CLUSTERS / (2 * scenario.cluster.nodes - 1)
     each_ms = min(heartbeats * scenario.timeouts.heartbeat_ms, fit.months * MONTH_MS)
-    figures = fit.expectation
-    timeout_ms = max(figures.failover_p99_ms, 2 * scenario.timeouts.heartbeat_ms)
+    expectation = fit.expectation
+    timeout_ms = max(expectation.failover_p99_ms, 2 * scenario.timeouts.heartbeat_ms)
     # The run may have to wait for a leader before the crash, after it, and after the restart.
-    plain = steady(scenario, own_stalls(scenario), each_ms + 3 * c.PATIENCE * timeout_ms)
-    worker = Worker(engine_config(plain), engine.name())
+    full_run = steady(scenario, own_stalls(scenario), each_ms + 3 * c.PATIENCE * timeout_ms)
+    worker = Worker(engine_config(full_run), engine.name())
     rows = episodes(c.FAULT_CRASH, np.zeros(_CLUSTERS))
     for trial, phase in enumerate(np.random.default_rng(scenario.seed).random(_CLUSTERS)):
         while True:
@@ -287,7 +293,10 @@ def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: floa
     times_ms = rows[:, c.EPISODE_FAILOVER] / NS_PER_MS
     times_ms[times_ms <= 0] = math.inf
     slack = _TIME_SLACK * fit.saved_scale / fit.scale
-    shares = ((figures.failover_tail_ms_ci95_high, TAIL), (figures.failover_p99_ms_ci95_high, 0.01))
+    shares = (
+        (expectation.failover_tail_ms_ci95_high, TAIL),
+        (expectation.failover_p99_ms_ci95_high, 0.01),
+    )
     is_slower = any(
         binomial_tail(int((times_ms > slack * ms).sum()), _CLUSTERS, share) < _CHANCE
         for ms, share in shares
@@ -295,7 +304,7 @@ def audit(name: str, scenario: Scenario, fit: Fitted, limit: float, events: floa
     needless = int(rows[:, c.EPISODE_QUIET_CHANGES].sum())
     expected = _RATE_SLACK * limit * _CLUSTERS * each_ms / MONTH_MS
     is_restless = poisson_tail(needless, expected) < _CHANCE
-    has_spikes = _spikes_per_month(scenario) > _SPIKES_SHARE * limit
+    has_spikes = _spikes_per_month(scenario) > _SPIKES_FRACTION * limit
     mean_ms = float(times_ms.mean())
     return Audit(name, _CLUSTERS, each_ms, mean_ms, needless, is_slower, is_restless, has_spikes)
 

@@ -72,9 +72,9 @@ def test_timeouts_that_go_wrong_late_are_found():
 
 @pytest.mark.slow
 def test_the_faults_and_losses_of_the_scenario_are_left_out():
-    own = "cluster.down=[2] cluster.log=[3,1,2] cluster.terms=[1,9,1] network.loss=0.5 "
-    own += "network.link=[{from=0,to=1,loss=1}] scenario.event=[{do=crash,who=0,at_ms=9}]"
-    assert search(paper(f"cluster.nodes=3 cluster.leader=0 {own}")).counts[CONVERGES] == 16
+    faults = "cluster.down=[2] cluster.log=[3,1,2] cluster.terms=[1,9,1] network.loss=0.5 "
+    faults += "network.link=[{from=0,to=1,loss=1}] scenario.event=[{do=crash,who=0,at_ms=9}]"
+    assert search(paper(f"cluster.nodes=3 cluster.leader=0 {faults}")).counts[CONVERGES] == 16
 
 
 @pytest.mark.sampled

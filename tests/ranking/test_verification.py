@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(not HAS_COMPILED, reason="sim
 @pytest.fixture(autouse=True)
 def short_audits(monkeypatch):
     monkeypatch.setattr(verification, "_EVENTS", 8e6)
-    monkeypatch.setattr(verification, "_EVENTS_OF_CODE", 2e5)
+    monkeypatch.setattr(verification, "_PYTHON_EVENTS", 2e5)
 
 
 def ranked(*strategies, scenario="paper", **options):
@@ -33,7 +33,7 @@ def test_a_faster_strategy_that_gets_stuck_does_not_win():
     data = json.loads(json.dumps(board.to_dict(), allow_nan=False))
     assert data["winners"] == ["uniform"] == [board.scenario().strategy]
     assert [x["verdict"] for x in data["strategies"]] == ["passed", "not verified", "failed"]
-    assert "Pre-vote with check-quorum cures all" in text
+    assert "Pre-vote with check-quorum fixes all" in text
     stuck = board.standings[-1].verification.stuck
     done = command(*run_command(stuck.scenario)[1:], "--json")
     assert raftfast.run(stuck.scenario).digest in done.stdout
@@ -101,15 +101,15 @@ def test_the_audit_finds_a_class_whose_timeouts_shrink():
 def test_a_strategy_that_reads_its_history_is_verified_for_a_stated_time(name):
     small = {"preset": "paper", "cluster.nodes": 3}
     _, text = ranked(f"a=uniform_ms + 1e-12*{name}", scenario=small)
-    assert f"a reads {name}, so it can change over time, and was verified for only" in text
-    assert "not promised" not in text
+    assert f"a reads {name}, so its behaviour may drift. It was verified for" in text
+    assert "not guaranteed" not in text
 
 
 def test_spikes_of_latency_withdraw_the_rate_but_not_the_place():
     spiky = {"preset": "paper", "cluster.nodes": 3, "network.latency_ms": {"lognormal": [5, 1.2]}}
     board, text = ranked("uniform", scenario=spiky)
     assert board.standings[0].verdict == "passed"
-    assert "not promised" in text and "1 needless election a month" not in text
+    assert "not guaranteed" in text and "1 needless election a month" not in text
 
 
 @pytest.mark.parametrize("pre_vote", ["off", "on"])

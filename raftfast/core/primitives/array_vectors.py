@@ -39,6 +39,8 @@ def functions(width: int) -> dict[str, Any]:
         "WIDTH": width,
         "every": partial(filled, np.int64),
         "every_float": partial(filled, np.float64),
+        "all_lanes": partial(filled, np.bool_, True),
+        "no_lanes": partial(filled, np.bool_, False),
         "lane_numbers": np.arange(width, dtype=np.int64).view(Vector).copy,
         "load_lanes": load_lanes,
         "store_lanes": store_lanes,

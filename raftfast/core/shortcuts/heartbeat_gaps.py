@@ -47,7 +47,9 @@ class HeartbeatGaps:
         """Add the leader's next `rounds` heartbeats to the averages. The first is sent at `now`."""
         first = self.network.count_of(make_packet(PACKET_APPEND_REQUEST, leader, 0, 0))
         for i in range(self.nodes):
+            if not self.outsiders.follows(i):
+                continue
             packet = make_packet(PACKET_APPEND_REQUEST, leader, i, 0)
-            for heartbeat in range(rounds if self.outsiders.follows(i) else 0):
+            for heartbeat in range(rounds):
                 at = now + heartbeat * period + self.network.latency_of(packet, first + heartbeat)
                 self.strategy.record_contact(i, at)

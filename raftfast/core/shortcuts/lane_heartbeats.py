@@ -5,7 +5,18 @@ from __future__ import annotations
 from ..config import LaneConfig
 from ..constants import *
 from ..primitives.functions import inline
-from ..primitives.vectors import Ints, Mask, any_lane, earlier, every, later, negated, ones, pick
+from ..primitives.vectors import (
+    Ints,
+    Mask,
+    any_lane,
+    earlier,
+    every,
+    later,
+    negated,
+    no_lanes,
+    ones,
+    pick,
+)
 from .lane_rules import LaneRules
 from .lane_servers import LaneServers
 
@@ -39,7 +50,7 @@ class LaneHeartbeats:
         # The results, with the same meanings as in `LaneElection`.
         self.followed_at: list[Ints] = [0] * LANE_SERVERS  # for the leader, when it was elected
         self.ends_at = every(0)
-        self.is_unsure: Mask = every(0) != 0
+        self.is_unsure: Mask = no_lanes()
         self.sent = every(0)
         self.lost = every(0)
         self.dropped = every(0)

@@ -5,7 +5,18 @@ from __future__ import annotations
 from ..config import LaneConfig
 from ..constants import *
 from ..primitives.functions import inline
-from ..primitives.vectors import Ints, Mask, any_lane, earlier, every, later, negated, ones, pick
+from ..primitives.vectors import (
+    Ints,
+    Mask,
+    any_lane,
+    earlier,
+    every,
+    later,
+    negated,
+    no_lanes,
+    ones,
+    pick,
+)
 from .lane_ballot import LaneBallot
 from .lane_retransmissions import LaneRetransmissions
 from .lane_rules import LaneRules
@@ -29,7 +40,7 @@ class LanePreVotes:
         # Whether a server refuses pre-votes until its own timer has expired, as in Consul.
         self.refuses_until_timeout = config.pre_vote_sticky_ns == LATE
         self.quorum_at: list[Ints] = [0] * LANE_RIVALS
-        self.is_unsure: Mask = every(0) != 0
+        self.is_unsure: Mask = no_lanes()
 
         # The number of lost pre-campaigns that were skipped, and their messages and events.
         self.passed = every(0)
@@ -86,7 +97,7 @@ class LanePreVotes:
         Afterwards, `quorum_at[0]` is the time at which the next pre-campaign reaches a quorum,
         assuming that no other server campaigns.
         """
-        self.is_unsure = every(0) != 0
+        self.is_unsure = no_lanes()
         self.passed = every(0)
         self.sent = every(0)
         self.lost = every(0)

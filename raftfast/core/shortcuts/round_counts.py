@@ -5,7 +5,18 @@ from __future__ import annotations
 from ..constants import *
 from ..primitives.arrays import integers
 from ..primitives.functions import inline
-from ..primitives.vectors import WIDTH, Ints, Mask, earlier, every, negated, ones, pick, store_lanes
+from ..primitives.vectors import (
+    WIDTH,
+    Ints,
+    Mask,
+    earlier,
+    every,
+    negated,
+    no_lanes,
+    ones,
+    pick,
+    store_lanes,
+)
 from .round_election import LaneRoundElection
 
 
@@ -21,7 +32,7 @@ class LaneRoundCounts:
         self.results = integers(COLUMNS_SIZE * WIDTH)
         for lane in range(WIDTH):
             self.results[COLUMN_LAST_WINNER * WIDTH + lane] = NONE
-        self.is_unsure: Mask = every(0) != 0
+        self.is_unsure: Mask = no_lanes()
         self.rounds = every(0)
         self.detect_at = every(0)
         self.first_term = every(0)

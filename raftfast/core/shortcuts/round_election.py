@@ -15,7 +15,19 @@ from __future__ import annotations
 from ..config import LaneConfig
 from ..constants import *
 from ..primitives.functions import inline
-from ..primitives.vectors import Ints, Mask, any_lane, earlier, every, later, negated, ones, pick
+from ..primitives.vectors import (
+    Ints,
+    Mask,
+    all_lanes,
+    any_lane,
+    earlier,
+    every,
+    later,
+    negated,
+    no_lanes,
+    ones,
+    pick,
+)
 from .lane_rules import LaneRules
 from .round_messages import LaneRoundMessages
 from .round_servers import LaneRoundServers
@@ -49,10 +61,10 @@ class LaneRoundElection:
         self.voted_at: list[Ints] = [0] * ROUND_SERVERS
         self.rejected_at: list[Ints] = [0] * ROUND_SERVERS
         self.answer: list[Ints] = [0] * ROUND_CELLS  # to each pre-vote request
-        self.has_tie: Mask = every(0) != 0  # in the latest guess
+        self.has_tie: Mask = no_lanes()  # in the latest guess
 
         # The results, which are valid unless the lane is unsure.
-        self.is_unsure: Mask = every(0) != 0
+        self.is_unsure: Mask = no_lanes()
         self.began_at = every(0)
         self.term = every(0)
         self.leader = every(0)  # the winner, or NONE
@@ -71,7 +83,7 @@ class LaneRoundElection:
     def play(self, highest_term: Ints) -> None:
         """Play the next round. `highest_term` is the highest term of any server."""
         self.begin(highest_term)
-        has_changed: Mask = every(0) == 0
+        has_changed: Mask = all_lanes()
         for _ in range(ROUND_GUESSES):
             has_changed = self.guess_again()
             if not any_lane(has_changed):
@@ -93,7 +105,7 @@ class LaneRoundElection:
             began_at = earlier(began_at, due)
         self.began_at = began_at
         self.term = term
-        self.is_unsure = every(0) != 0
+        self.is_unsure = no_lanes()
         self.is_unsure |= term < highest_term
         self.votes.draw_requests()
         # Any horizon gives exact results, because `update_servers` checks all other timers.
@@ -123,7 +135,7 @@ class LaneRoundElection:
     @inline
     def guess_again(self) -> Mask:
         """Recompute the times from the last guess, and return the lanes in which they changed."""
-        self.has_tie = every(0) != 0
+        self.has_tie = no_lanes()
         if self.pre_vote:
             self.answer_pre_votes()
             for rival in range(self.slots):
@@ -131,7 +143,7 @@ class LaneRoundElection:
         else:
             for rival in range(self.slots):
                 self.votes.sent_at[rival] = self.expired_at[rival]
-        has_changed = every(0) != 0
+        has_changed = no_lanes()
         for slot in range(self.slots):
             first = every(LATE)
             for i in range(self.slots - 1):
@@ -151,7 +163,7 @@ class LaneRoundElection:
 
     def answer_pre_votes(self) -> None:
         """Send the pre-vote requests, and the responses that `answer_pre_vote` would give."""
-        has_tie = every(0) != 0
+        has_tie = no_lanes()
         takes_own_term = every(self.pre_votes_own_term) > 0
         for slot in range(self.slots):
             self.pre_votes.sent_at[slot] = self.expired_at[slot]

@@ -12,6 +12,7 @@ from ..primitives.vectors import (
     every,
     later,
     negated,
+    no_lanes,
     ones,
     pick,
     small_products,
@@ -45,8 +46,8 @@ class LaneRoundMessages:
         self.way_back: list[Ints] = [0] * ROUND_CELLS
         self.answered_at: list[Ints] = [0] * ROUND_CELLS
         self.longest = every(0)  # the longest latency of a request
-        self.is_instant = every(0) != 0  # whether a request takes no time
-        self.has_tie: Mask = every(0) != 0  # whether the order of two events is unknown
+        self.is_instant = no_lanes()  # whether a request takes no time
+        self.has_tie: Mask = no_lanes()  # whether the order of two events is unknown
         # The results of `count`.
         self.sent = every(0)
         self.lost = every(0)  # messages that a link lost; TCP would send them again
@@ -66,9 +67,10 @@ class LaneRoundMessages:
 
     def start_trials(self, starts: Mask) -> None:
         """Start new trials in the lanes in which `starts` is true."""
-        for slot in range(self.slots if self.is_random else 0):
-            self.requests[slot] = pick(starts, 0, self.requests[slot])
-            self.responses[slot] = pick(starts, 0, self.responses[slot])
+        if self.is_random:
+            for slot in range(self.slots):
+                self.requests[slot] = pick(starts, 0, self.requests[slot])
+                self.responses[slot] = pick(starts, 0, self.responses[slot])
 
     def draw_requests(self) -> None:
         """Draw the latencies that the next requests of every server would have."""
@@ -106,7 +108,7 @@ class LaneRoundMessages:
 
     def send_responses(self) -> None:
         """Set `answered_at` from `replied_at`."""
-        self.has_tie = every(0) != 0
+        self.has_tie = no_lanes()
         for rival in range(self.slots):
             if not self.is_constant:
                 self.draw_responses(rival)
@@ -117,8 +119,8 @@ class LaneRoundMessages:
     @inline
     def draw_responses(self, rival: int) -> None:
         """Draw the latencies of the responses to `rival`, unless their ordinals are unchanged."""
-        has_changed = every(0) != 0
-        has_tie = every(0) != 0
+        has_changed = no_lanes()
+        has_tie = no_lanes()
         receiver = self.servers.id[rival]
         for i in range(self.slots - 1):
             slot = self.other(rival, i)
@@ -126,10 +128,11 @@ class LaneRoundMessages:
             replied_at = self.replied_at[cell]
             ordinal = self.responses[slot]
             ties = every(0)
-            for other in range(self.slots if self.is_random else 0):
-                other_at = self.replied_at[self.cell(other, slot)]
-                ordinal += ones(other_at < replied_at)
-                ties += ones(other_at == replied_at)
+            if self.is_random:
+                for other in range(self.slots):
+                    other_at = self.replied_at[self.cell(other, slot)]
+                    ordinal += ones(other_at < replied_at)
+                    ties += ones(other_at == replied_at)
             has_tie |= (ties > 1) & (replied_at < LATE)
             has_changed |= (ordinal != self.ordinal[cell]) & (replied_at < LATE)
             sender = self.servers.id[slot]
@@ -154,9 +157,11 @@ class LaneRoundMessages:
 
     def has_unknown_order(self, rival: int, at: Ints) -> Mask:
         """Return whether responses that reach `rival` at `at` may not come in the order of ids."""
+        if self.is_constant:
+            return no_lanes()
         first = every(LATE)
         last = every(0)
-        for i in range(0 if self.is_constant else self.slots - 1):
+        for i in range(self.slots - 1):
             cell = self.cell(rival, self.other(rival, i))
             is_tied = self.answered_at[cell] == at
             first = earlier(first, pick(is_tied, self.asked_at[cell], LATE))
@@ -174,7 +179,7 @@ class LaneRoundMessages:
         responses = every(0)
         lost = every(0)
         events = every(0)
-        has_tie: Mask = every(0) != 0
+        has_tie: Mask = no_lanes()
         for rival in range(self.slots):
             is_sent = self.sent_at[rival] < until
             is_leader = self.servers.id[rival] == leader

@@ -15,6 +15,7 @@ from ..primitives.vectors import (
     gather,
     later,
     negated,
+    no_lanes,
     ones,
     pick,
 )
@@ -43,7 +44,7 @@ class LaneRoundServers:
         self.uses_lost = (config.formula.inputs >> INPUT_LOST) & 1 != 0
         self.term_steps = integers(config.term_steps)
         self.has_steps = max(config.term_steps) > 1
-        self.is_unsure: Mask = every(0) != 0
+        self.is_unsure: Mask = no_lanes()
 
         # What does not change during a trial.
         self.id: list[Ints] = [0] * ROUND_SERVERS

@@ -16,8 +16,8 @@ from ..primitives.functions import inline, nogil, uint64
 from ..primitives.vectors import (
     WIDTH,
     Mask,
+    all_lanes,
     any_lane,
-    every,
     lane_numbers,
     lane_of,
     later,
@@ -79,7 +79,7 @@ class LaneRounds:
             busy = 0
             for lane in range(WIDTH):
                 busy += self.take_row(lane)
-            self.start_trials(every(0) == 0)
+            self.start_trials(all_lanes())
             while busy > 0 and not self.cancelled:
                 has_ended = self.counts.play()
                 if any_lane(has_ended):
@@ -110,9 +110,10 @@ class LaneRounds:
         in_order = first != NONE and not any_lane(
             load_lanes(self.rows, 0) != first + lane_numbers()
         )
-        for column in range(COLUMNS_SIZE if in_order else 0):
-            values = load_lanes(self.counts.results, column * WIDTH)
-            store_lanes(self.columns, column * self.stride + first, values)
+        if in_order:
+            for column in range(COLUMNS_SIZE):
+                values = load_lanes(self.counts.results, column * WIDTH)
+                store_lanes(self.columns, column * self.stride + first, values)
         ended = ones(has_ended)
         events = pick(self.counts.is_unsure, 0, self.counts.events)
         change = 0
@@ -123,9 +124,9 @@ class LaneRounds:
             self.events[row] = lane_of(events, lane)
             cost = self.round_cost * lane_of(self.counts.rounds, lane)
             self.credit += EVENT_COST * self.events[row] - cost
-            for column in range(0 if in_order else COLUMNS_SIZE):
-                self.columns[column * self.stride + row] = self.counts.results[
-                    column * WIDTH + lane
-                ]
+            if not in_order:
+                for column in range(COLUMNS_SIZE):
+                    value = self.counts.results[column * WIDTH + lane]
+                    self.columns[column * self.stride + row] = value
             change += self.take_row(lane) - 1
         return change

@@ -11,7 +11,7 @@ from .primitives.functions import nogil, uint64, unlikely
 
 
 class TrialRows:
-    """Simulates the trials that lanes have left, and replays a sample of the other trials."""
+    """Simulates the trials that lanes left unsettled, and replays a sample of the other trials."""
 
     def __init__(self, ensemble: Ensemble) -> None:
         self.ensemble = ensemble

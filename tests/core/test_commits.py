@@ -26,11 +26,13 @@ def gaps_ms(preset="etcd", **keys):
 def after_election(*events, **keys):
     """Trace a trial of three servers. Each event gets the leader, and counts from its election."""
     keys = {"nodes": 3, "latency": 10, "kind": "cold-start", "transport": "datagram"} | keys
-    plain = raftfast.trace("etcd", **COMMITTED, **keys).outcome
-    tables = [event(plain["leader"]) for event in events]
-    keys["scenario.event"] = [x | {"at_ms": plain["election_ms"] + x["at_ms"]} for x in tables]
+    baseline = raftfast.trace("etcd", **COMMITTED, **keys).outcome
+    tables = [event(baseline["leader"]) for event in events]
+    keys["scenario.event"] = [x | {"at_ms": baseline["election_ms"] + x["at_ms"]} for x in tables]
     outcome = raftfast.trace("etcd", **COMMITTED, **keys).outcome
-    return outcome["committed_ms"] - plain["election_ms"], outcome["leader"] == plain["leader"]
+    return outcome["committed_ms"] - baseline["election_ms"], outcome["leader"] == baseline[
+        "leader"
+    ]
 
 
 def followers(leader):
@@ -134,5 +136,5 @@ def test_the_leader_counts_itself_only_after_its_write():
     keys = {"nodes": 2, "kind": "cold-start", "latency": 1, "persist": "1..30"}
     for trial in range(10):
         events = raftfast.trace("etcd", trial=trial, **COMMITTED, **keys).events
-        own, other = (x.written_ms for x in events if x.event == "write")
-        assert events[-1].at_ms == pytest.approx(max(own, other + 1))
+        leader_at, follower_at = (x.written_ms for x in events if x.event == "write")
+        assert events[-1].at_ms == pytest.approx(max(leader_at, follower_at + 1))

@@ -52,11 +52,11 @@ def rows(scenario, trials=20, engine=backend, **keys):
 )
 @pytest.mark.sampled
 def test_a_built_in_option_as_a_rule_gives_the_same_results(rule, option, pre_vote):
-    plain = Scenario.of("paper", **HARD, pre_vote=pre_vote, seed=SEED)
+    baseline = Scenario.of("paper", **HARD, pre_vote=pre_vote, seed=SEED)
     trials = examples(60)
-    built_in = rows(plain, trials, **option)
-    assert rows(plain, trials, strategy=rule) == built_in
-    assert rows(plain, trials) != built_in
+    built_in = rows(baseline, trials, **option)
+    assert rows(baseline, trials, strategy=rule) == built_in
+    assert rows(baseline, trials) != built_in
 
 
 @pytest.mark.filterwarnings("ignore:Empty overrides no method")
@@ -131,16 +131,16 @@ def test_a_bug_leaves_no_leader_and_its_fix_elects_the_longest_log(rule, keys):
 
 
 def test_a_priority_veto_deadlocks_with_the_veto_of_a_longer_log():
-    plain = Scenario.of({}, **THREE, down=[1])
-    assert rows(plain, 5)["leader"] == [2] * 5
-    assert rows(plain, 5, strategy=rules.PriorityVeto)["censored"] == [1] * 5
+    baseline = Scenario.of({}, **THREE, down=[1])
+    assert rows(baseline, 5)["leader"] == [2] * 5
+    assert rows(baseline, 5, strategy=rules.PriorityVeto)["censored"] == [1] * 5
 
 
 def test_only_an_empty_log_is_zero():
     away = [{"do": "crash", "who": 0, "at_ms": 0, "for_ms": 2000}]
-    plain = Scenario.of({}, **{**THREE, "cluster.log": [2, 0, 1]}, event=away)
-    assert rows(plain, 5)["leader"] == [2] * 5
-    careful = plain.with_strategy(rules.DistrustEmptyLogs)
+    baseline = Scenario.of({}, **{**THREE, "cluster.log": [2, 0, 1]}, event=away)
+    assert rows(baseline, 5)["leader"] == [2] * 5
+    careful = baseline.with_strategy(rules.DistrustEmptyLogs)
     assert rows(careful, 5)["leader"] == [0] * 5
     for log in ("equal", "distinct", [5, 5, 7]):
         assert max(rows(careful, 5, log=log)["election_ms"]) < 2000e6

@@ -199,7 +199,7 @@ def test_loss_makes_heartbeats_more_frequent(engine: str) -> None:
     """A loss of 0.139 needs 4 heartbeats per timeout of 20 ms, so the interval is 5 ms.
 
     0.139 is in the middle of the range that needs 4, 0.1 to 0.178; the standard error of the loss
-    measured over a thousand heartbeats is 0.011. A share of 0.861 of the heartbeats is answered.
+    measured over a thousand heartbeats is 0.011. 86.1 % of the heartbeats get a response.
     """
     of = scenario(10, network={"loss": 0.139}, scenario=STEADY, protocol={"pre_vote": "on"})
     row, dynatune = run_trial(of, engine)
@@ -282,7 +282,7 @@ def test_a_leader_crash_starts_in_the_state_of_a_steady_cluster() -> None:
 
 
 def test_followers_start_untuned_if_all_their_responses_were_lost() -> None:
-    """Only heartbeats that were answered give round trips, whichever direction loses messages."""
+    """Only heartbeats that got a response give round trips, whichever direction loses messages."""
     for one in range(2):
         link = {"from": one, "to": 1 - one, "one_way": True, "loss": 0.999}
         keys = {"cluster.nodes": 2, "network.link": [link], "stop.limit_ms": 5000}
@@ -313,7 +313,7 @@ SLOWED = {
 def test_followers_fall_back_when_the_latency_rises(engine: str) -> None:
     """Their timers expire, they return to the configured timeout, and then tune it again.
 
-    With pre-vote the leader remains: its heartbeats arrive before the answers to pre-votes.
+    With pre-vote the leader remains: its heartbeats arrive before the pre-vote responses.
     """
     of = scenario(10, cluster={"nodes": 3}, scenario=SLOWED, protocol={"pre_vote": "on"})
     soon, dynatune = run_trial(of.replace(**{"stop.duration_ms": 1050}), engine)
@@ -404,5 +404,5 @@ def test_heartbeats_that_tcp_sends_again_keep_their_measurements() -> None:
         "stop.duration_ms": 600_000,
     }
     result = raftfast.run(keys, 1)
-    # Four followers get at most one heartbeat a millisecond, and answer it.
+    # Four followers get at most one heartbeat a millisecond, and respond to it.
     assert 0 < result.samples["messages"][0] < 8 * 600_000

@@ -1,4 +1,4 @@
-"""The engine's histogram equals plain counting, on both backends."""
+"""The engine's histogram equals a direct count, on both backends."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def expected_bin(value: int) -> int:
 @pytest.mark.slow
 @settings(max_examples=examples(15))
 @given(columns(most=100))
-def test_bins_and_sums_equal_plain_counting(both, values):
+def test_bins_and_sums_equal_a_direct_count(both, values):
     for engine in both:
         assert_counted(counted(new_builder(engine), values), values)
 

@@ -1,18 +1,17 @@
-"""Replays the scripts in tests/data/interactions on both backends: what happens, and what Raft
-answers.
+"""Replays the scripts in tests/data/interactions on both backends, and checks Raft's output.
 
-A line that is not indented is an event; the indented ones below it are the answer, which the test
-compares. After an intended change, rewrite the answers with RAFTFAST_REWRITE=1 and review them.
+A line that is not indented is an event; the indented lines below it are the expected output. After
+an intended change, rewrite the output with RAFTFAST_REWRITE=1 and review it.
 
-    servers 3 protocol.pre_vote=on      new servers 0 to 2, with these settings of a scenario file
+    servers 3 protocol.pre_vote=on      new servers 0 to 2, with these scenario keys
     at 150 ms                           the time of the events that follow
     1: follower, term 4, leader 0       server 1 is in this state
     0 -> 1 vote request, term 5, log 3  server 1 receives this, whether or not server 0 has sent it
-    1 times out; 1 asks again           one event after the other; only the last answer is shown
+    1 times out; 1 asks again           one event after the other; only the last output is shown
 
-`Servers.handle` has the other events. An answer has the new state, if it changed; what the server
-writes to disk before it sends anything; the events that may restart its timer, as core/constants.py
-explains them; and the message that it sends, to one server or to several.
+`Servers.handle` has the other events. The output shows the new state, if it changed; what the
+server writes to disk before it sends anything; the events that may restart its timer, as
+core/constants.py explains them; and the message that it sends, to one server or to several.
 """
 
 from __future__ import annotations
@@ -61,12 +60,12 @@ NS_PER_MS = 1_000_000
 
 
 def message(sender: int, to: int | str, kind: int, term: int, payload: int) -> str:
-    """A message as a script has it."""
+    """A message in the notation of the scripts."""
     text = f"{sender} -> {to} {constants.MESSAGES[kind]}, term {term}"
     if kind == constants.PACKET_PRE_VOTE_RESPONSE:
-        return text + (f", granted for term {payload}" if payload else ", refused")
+        return text + (f", granted for term {payload}" if payload else ", denied")
     if kind in (constants.PACKET_VOTE_RESPONSE, constants.PACKET_APPEND_RESPONSE):
-        return text + (", granted" if payload else ", refused")
+        return text + (", granted" if payload else ", denied")
     log = payload % constants.TRANSFER_FLAG
     return text + f", log {log}" * (log > 0) + ", transfer" * (payload != log)
 
@@ -78,8 +77,8 @@ def names(bits: int, of: tuple[str, ...]) -> str:
 class Servers:
     """Servers of one backend, to which a script's events happen."""
 
-    def __init__(self, engine: str, nodes: str, settings: list[str]) -> None:
-        scenario = Scenario.from_dict({"cluster": {"nodes": int(nodes)}}, overrides=settings)
+    def __init__(self, engine: str, nodes: str, keys: list[str]) -> None:
+        scenario = Scenario.from_dict({"cluster": {"nodes": int(nodes)}}, overrides=keys)
         config = engine_config(scenario)
         self.raft = load(engine).RaftServers(config.voting)
         if config.stop_on == constants.STOP_ON_DURATION:
@@ -97,7 +96,7 @@ class Servers:
         text += f", log {raft.log[i]}" * (raft.log[i] > 0)
         if role != constants.ROLE_FOLLOWER:
             text += f", votes {raft.votes_granted[i]}"
-            text += f", refusals {raft.votes_refused[i]}" * (raft.votes_refused[i] > 0)
+            text += f", denials {raft.votes_refused[i]}" * (raft.votes_refused[i] > 0)
         return text
 
     def set_state(self, line: str) -> None:
@@ -121,7 +120,7 @@ class Servers:
         self.raft.step(to, make_packet(kind, sender, to, payload), term, self.now)
 
     def handle(self, line: str) -> list[str]:
-        """Let the event of `line` happen to a server, and return the lines of its answer."""
+        """Apply the event in `line` to a server, and return the lines of its output."""
         raft, words = self.raft, line.split()
         if words[0] == "at":
             self.now = int(words[1]) * NS_PER_MS
@@ -149,16 +148,16 @@ class Servers:
             changes.append(f"writes {names(raft.to_persist, WRITES)}")
         if raft.timer_events:
             changes.append(f"timer: {names(raft.timer_events, TIMER_EVENTS)}")
-        answer = ["; ".join(changes)] * (len(changes) > 0)
+        output = ["; ".join(changes)] * (len(changes) > 0)
         if raft.has_message:
             kind, payload = kind_of(raft.out_packet), payload_of(raft.out_packet)
             to = GROUPS.get(raft.out_to, raft.out_to)
             sender = sender_of(raft.out_packet)
-            answer.append(message(sender, to, kind, raft.out_term, payload))
-        return answer or ["nothing"]
+            output.append(message(sender, to, kind, raft.out_term, payload))
+        return output or ["nothing"]
 
     def change(self, server: int, words: list[str], line: str) -> None:
-        """Let an event happen that is no message and no timeout."""
+        """Apply an event that is neither a message nor a timeout."""
         raft = self.raft
         match words:
             case ["crashes"]:
@@ -171,7 +170,7 @@ class Servers:
                 raft.forget_leader(server)
             case ["leads", "term", term]:
                 raft.start_as_leader(server, int(term), self.now, 1)
-            case ["refuses", "pre-votes", "until", lease_ms, "ms,", "votes", "until", ms, "ms"]:
+            case ["denies", "pre-votes", "until", lease_ms, "ms,", "votes", "until", ms, "ms"]:
                 raft.use_explicit_leases()
                 raft.set_lease(server, int(lease_ms) * NS_PER_MS, int(ms) * NS_PER_MS)
             case _:
@@ -179,7 +178,7 @@ class Servers:
 
 
 def replay(script: str, engine: str) -> str:
-    """The script with the answers of this backend."""
+    """The script with the output of this backend."""
     servers, lines = None, []
     for line in script.splitlines():
         if line.startswith("  "):
@@ -188,21 +187,21 @@ def replay(script: str, engine: str) -> str:
         match line.split():
             case [] | ["#", *_]:
                 pass
-            case ["servers", nodes, *settings]:
-                servers = Servers(engine, nodes, settings)
+            case ["servers", nodes, *keys]:
+                servers = Servers(engine, nodes, keys)
             case _:
-                *_, answer = [servers.handle(event) for event in line.split("; ")]
-                lines += [f"  {part}" for part in answer]
+                *_, output = [servers.handle(event) for event in line.split("; ")]
+                lines += [f"  {part}" for part in output]
     return "\n".join(lines) + "\n"
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
 def test_servers_respond_as_the_script_records(path: Path, engine: str) -> None:
     script = path.read_text("utf-8")
-    answered = replay(script, engine)
+    replayed = replay(script, engine)
     if os.environ.get("RAFTFAST_REWRITE") == "1":
-        path.write_text(answered, "utf-8")
-    assert answered == script
+        path.write_text(replayed, "utf-8")
+    assert replayed == script
 
 
 def test_the_table_of_options_names_a_method_and_a_script_for_each() -> None:

@@ -1,4 +1,4 @@
-"""Skipping quiet time changes no result, and not the number of events."""
+"""Heartbeat skipping changes neither the results nor the number of events."""
 
 from __future__ import annotations
 

@@ -24,7 +24,7 @@ MUTANTS = {
         "self.voted_for[server] >= NONE",
         "a server voted twice in one term",
     ),
-    "refusals count as votes": (
+    "denials count as votes": (
         "        if granted:\n            self.count_vote",
         "        if True:\n            self.count_vote",
         "a leader without a majority of votes",

@@ -34,7 +34,7 @@ def test_the_given_leader_leads_or_crashes(engine, log):
     assert 3 not in raftfast.run({**keys, **CRASH}, 100, engine=engine).samples["leader"]
 
 
-def test_a_server_learns_a_higher_term_from_a_refused_pre_vote():
+def test_a_server_learns_a_higher_term_from_a_denied_pre_vote():
     """etcd#8501: server 0 has the longer log, and server 1 the higher term."""
     cluster = {"nodes": 3, "down": [2], "log": [2, 1, 2], "terms": [3, 6, 3]}
     scenario = Scenario.from_dict(

@@ -92,8 +92,8 @@ def test_jitter_is_kept_for_its_window(engine: str) -> None:
     options = policy("jitter", "keep")
     clock, detector = classes.Clock(rng, 1), classes.Detector(1, 0, ms, 1)
     raft = classes.RaftServers(VotingConfig([1], 1, 0, [1], [0]))
-    plain = classes.CustomTimeouts(raft, StrategyConfig(), 0)
-    timer = classes.Timeouts(clock, detector, [1000 * ms, 2000 * ms] * 2, [1], options, plain)
+    no_strategy = classes.CustomTimeouts(raft, StrategyConfig(), 0)
+    timer = classes.Timeouts(clock, detector, [1000 * ms, 2000 * ms] * 2, [1], options, no_strategy)
     timer.clear(0)
     classes.FirstTimers(classes.FreeRunning(timer, options), options).start(0, 0, 1)
     waits = []
@@ -111,11 +111,11 @@ def test_jitter_is_kept_for_its_window(engine: str) -> None:
     [("first_ms", 500, None), ("fast_forward_ms", 400, -0.4)],
 )
 def test_a_servers_first_timeout(key: str, value: float, shift: float | None) -> None:
-    plain, changed = delays({}, 1000), delays({key: value}, 1000)
+    baseline, changed = delays({}, 1000), delays({key: value}, 1000)
     if shift is None:
         assert (changed == 0.5).all()
     else:
-        np.testing.assert_allclose(changed, plain + shift, atol=1e-9)
+        np.testing.assert_allclose(changed, baseline + shift, atol=1e-9)
 
 
 def test_the_rank_is_the_number_of_longer_logs() -> None:
@@ -132,8 +132,8 @@ def test_the_rank_is_the_number_of_longer_logs() -> None:
 
 
 def test_a_server_can_have_its_own_timeouts() -> None:
-    own = [{"id": 3, "election_ms": [50, 60]}]
-    result = raftfast.run(Scenario.from_dict({"timeouts": {"server": own}}), 2000)
+    servers = [{"id": 3, "election_ms": [50, 60]}]
+    result = raftfast.run(Scenario.from_dict({"timeouts": {"server": servers}}), 2000)
     assert (result.samples["leader"] == 3).all()
     assert result.samples["detect_ms"].max() < 60
 

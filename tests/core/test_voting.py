@@ -18,10 +18,10 @@ ONE_CANDIDATE = {
 @pytest.mark.parametrize(
     ("node", "expected"),
     [
-        # Writes take 30 ms: the candidate writes before it asks, the voters before they answer.
+        # Writes take 30 ms: the candidate writes before it asks, the voters before they respond.
         ({"persist_ms": 30}, 180.0),
         ({"persist_ms": 30, "candidacy": "overlapped"}, 150.0),
-        # Only the candidate writes. The write ends after the answers arrive, or before.
+        # Only the candidate writes. The write ends after the responses arrive, or before.
         ({"persist": {"candidate": 30}, "candidacy": "overlapped"}, 130.0),
         ({"persist": {"candidate": 5}, "candidacy": "overlapped"}, 120.0),
     ],

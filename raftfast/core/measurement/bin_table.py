@@ -130,12 +130,13 @@ class BinTable:
             first = self.starts[series[row]]
             end = self.starts[series[row] + 1]
             base = series[row] * HISTOGRAM_BINS
-            least = ranges[2 * series[row]]
-            most = ranges[2 * series[row] + 1]
+            minimum = ranges[2 * series[row]]
+            maximum = ranges[2 * series[row] + 1]
             first += self.keys[first] == base  # The bin of missing values has no ranks.
             for i in range(row * width, (row + 1) * width):
                 wanted = self.before[first] + ranks[i]
-                # Every bin holds a value, which narrows the search if few values share a bin.
+                # Every bin holds at least one value, which narrows the search if few values share a
+                # bin.
                 low = max(first, end - 1 - (self.before[end] - wanted))
                 left = min(end - first, ranks[i]) + first - low
                 while left > 1:
@@ -145,8 +146,9 @@ class BinTable:
                 value = centers[self.keys[low] - base]
                 if value >= EXACT_END:
                     # The centre of a bin may lie beyond the minimum or the maximum.
-                    value = most if wanted == self.before[end] else min(max(value, least), most)
-                    value = least if ranks[i] == 1 else value
+                    value = min(max(value, minimum), maximum)
+                    value = maximum if wanted == self.before[end] else value
+                    value = minimum if ranks[i] == 1 else value
                 values[i] = value
 
     def encode(self, first: int, end: int, bins_each: int, out: array[byte], at: int) -> int:

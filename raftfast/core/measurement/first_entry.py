@@ -10,7 +10,7 @@ from .stop import Stop
 
 
 class FirstEntry:
-    """The writes and acknowledgements of that entry (Ongaro's dissertation, 6.4 and 10.2.1).
+    """The first entry's writes and acknowledgements (Ongaro's dissertation, 6.4 and 10.2.1).
 
     Every append request carries the entry, so a heartbeat replaces a lost request. A follower
     writes the entry once, and each successful response after that write acknowledges it. Only the
@@ -73,7 +73,7 @@ class FirstEntry:
         stored_at = self.stored_at[follower]
         if stored_at <= sends_at or self.server_queue.writes_block != WRITES_BLOCK_NOTHING:
             return max(sends_at, stored_at)
-        # Heartbeats are answered during the write, but these responses acknowledge nothing.
+        # The follower responds to heartbeats during the write, but does not acknowledge the entry.
         if is_new:
             self.network.send_outbox_later(stored_at)
         response = make_packet(PACKET_APPEND_RESPONSE, follower, 0, 0)
@@ -97,7 +97,7 @@ class FirstEntry:
                 self.stored_term[i] = NO_TERM
 
     def acknowledge(self, leader: int, server: int, term: int, now: int) -> None:
-        """Let a leader learn that `server` has its entry, and end the trial with a majority."""
+        """Record that `server` has the leader's entry. End the trial once a majority has it."""
         if not self.is_newest(leader, term) or self.has_acknowledged[server]:
             return
         self.has_acknowledged[server] = True

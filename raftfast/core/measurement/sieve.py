@@ -19,7 +19,7 @@ class Sieve:
         self.last = len(cells) - 1
 
     def keep(self, values: array[int], size: int, kept: array[int]) -> int:
-        """Write the wanted ones of `size` values to `kept`, and return their number."""
+        """Filter `size` values into `kept`, and return how many were kept."""
         count = 0
         with nogil:
             for i in range(size):
@@ -27,7 +27,7 @@ class Sieve:
         return count
 
     def keep_short(self, values: array[int32], size: int, mask: int, kept: array[int]) -> int:
-        """Like `keep`, for 32-bit values. `mask` is -1, or 2**32 - 1 if they have no sign."""
+        """Like `keep`, for 32-bit values. `mask` is -1, or 2**32 - 1 if they are unsigned."""
         count = 0
         with nogil:
             for i in range(size):
@@ -36,6 +36,6 @@ class Sieve:
 
     @inline
     def put(self, value: int, kept: array[int], at: int) -> int:
-        """Write a value even if it is not wanted, which is faster than an unpredictable branch."""
+        """Write a value, and return 1 to keep it. Always writing avoids an unpredictable branch."""
         kept[at] = value
         return self.cells[min(max(value, 0) >> self.shift, self.last)]

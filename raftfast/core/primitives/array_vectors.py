@@ -63,7 +63,7 @@ def functions(width: int) -> dict[str, Any]:
         "exponents": lambda x: np.frexp(x)[1] - 1.0,
         "powers_of_two": lambda n: np.ldexp(1.0, n.astype(np.int32)),
         "short_product": lambda short, factor: short.view(np.uint64) * np.uint64(factor),
-        "share_of": lambda span, words: ((words >> 32) * span.view(np.uint64) >> 32).view(np.int64),
+        "fraction_of": _fraction_of,
         "fold_products": _fold_products,
     }
 
@@ -75,6 +75,10 @@ def _conversion(kind: type) -> Callable[[Vector], Any]:
 def _pick(kind: type, mask: Vector, yes: Any, no: Any) -> Any:
     # On Windows, numpy 1 would give plain integers only 32 bits.
     return np.where(mask, yes, no).astype(kind, copy=False).view(Vector)
+
+
+def _fraction_of(span: Any, words: Any) -> Any:
+    return ((words >> 32) * span.view(np.uint64) >> 32).view(np.int64)
 
 
 def _fold_products(x: Any, y: Any) -> Any:

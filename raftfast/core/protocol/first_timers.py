@@ -10,7 +10,9 @@ from .free_running import FreeRunning
 
 
 class FirstTimers:
-    """Call `start_all`, or else `Timeouts.clear` and then one start method for every server.
+    """Starts the first timers.
+
+    Either call `start_all`, or call `Timeouts.clear` and then one start method for every server.
 
     Attributes:
         fast_start: Whether `start` does not need `start_special`.
@@ -27,9 +29,11 @@ class FirstTimers:
         self.first_low = integers(options.first_ranges[0::2])
         self.first_high = integers(options.first_ranges[1::2])
         special_boot = self.has_first_ranges or self.fast_forward != 0 or options.start_factor > 1.0
-        is_plain = not (self.timeouts.learns or options.free_running or special_boot)
-        self.fast_start = is_plain and self.timeouts.fast_restart and not self.timeouts.special_draw
-        self.starts_by_clock = is_plain and not options.jitter_window
+        is_simple = not (self.timeouts.learns or options.free_running or special_boot)
+        self.fast_start = (
+            is_simple and self.timeouts.fast_restart and not self.timeouts.special_draw
+        )
+        self.starts_by_clock = is_simple and not options.jitter_window
 
     @inline
     def start_all(self) -> None:
@@ -49,8 +53,7 @@ class FirstTimers:
 
     @inline
     def start(self, server: int, now: int, boots: bool) -> int:
-        """Start a follower's timer at `now`, which may be negative, and return the time at which it
-        is due.
+        """Start a follower's timer at `now`, which may be negative, and return when it is due.
 
         `boots` is True if the server boots, and False if it has been running for a long time.
         """
@@ -67,8 +70,7 @@ class FirstTimers:
         return at
 
     def start_special(self, server: int, now: int, boots: bool) -> int:
-        """Return the time at which the server's first timer is due. This is used if `fast_start` is
-        0.
+        """Return when the server's first timer is due. Used unless `fast_start` is set.
 
         On a fast clock, a timeout of a few ticks or a timeout tuned by Dynatune may expire before
         the next heartbeat. If it would expire before the trial starts, the timer is postponed to
@@ -76,7 +78,7 @@ class FirstTimers:
         """
         self.timeouts.started_at[server] = now
         self.timeouts.lost[server] = 0
-        self.timeouts.was_refused[server] = False
+        self.timeouts.was_denied[server] = False
         if self.starts_by_clock:
             if self.timeouts.bounds_formula:
                 self.timeouts.draw_pending[server] = False
@@ -152,7 +154,7 @@ class FirstTimers:
         """Start a leader's timer. On an exact clock, its next heartbeat would be due at `at`."""
         self.start_stopped(server)
         self.timeouts.kept_due[server] = 0
-        self.timeouts.was_refused[server] = False
+        self.timeouts.was_denied[server] = False
         self.timeouts.timeout_kind[server] = DRAW_ELECTION
         self.timeouts.start_number[server] = server
         due = self.clock.next_heartbeat(

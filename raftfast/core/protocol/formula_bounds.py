@@ -11,7 +11,7 @@ from .formula import Formula
 
 
 class FormulaBounds:
-    """Runs a formula's program on ranges of numbers instead of numbers.
+    """Runs a formula's program on intervals instead of single numbers.
 
     The value of each register lies between its entries in `low` and `high`. Both entries are nan
     if the value may be undefined. The bounds also hold in floating-point arithmetic, because
@@ -26,7 +26,7 @@ class FormulaBounds:
         self.set_range(INPUT_U, 0.0, 1.0 - UNIT_SCALE)
 
     def set_range(self, register: int, low: float, high: float) -> None:
-        """Set the least and the greatest value of a register."""
+        """Set the minimum and the maximum of a register."""
         self.low[register] = low
         self.high[register] = high
 

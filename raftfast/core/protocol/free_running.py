@@ -10,7 +10,7 @@ from .timeouts import Timeouts
 
 
 class FreeRunning:
-    """Decides whether the expiry of such a timer starts a campaign.
+    """Decides whether the expiry of a free-running timer starts a campaign.
 
     Attributes:
         last_contact: When each server last heard from a leader or granted a vote, or -NEVER
@@ -63,7 +63,7 @@ class FreeRunning:
         """Advance the free-running timer of a follower that keeps hearing from its leader.
 
         The timer expires and restarts repeatedly, until it is due at `end` or later. Each expiry
-        has the same effect as a call to `is_overdue` that returns 0. The clock must be exact.
+        has the same effect as a call to `is_overdue` that returns False. The clock must be exact.
 
         Returns the number of times that the timer expired.
         """

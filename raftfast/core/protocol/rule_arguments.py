@@ -30,7 +30,7 @@ class RuleArguments:
         self.divide_exactly: Any = None
 
     def connect(self, caller: Any) -> None:
-        """Take from a `RuleCaller` what the core cannot import."""
+        """Get the objects that the core cannot import from a `RuleCaller`."""
         self.server_type = caller.server_type
         self.request_type = caller.request_type
         self.response_type = caller.response_type
@@ -48,12 +48,12 @@ class RuleArguments:
     def server(
         self, method: int, server: int, response: int, now: int, u: float, actions: Any
     ) -> Any:
-        """Return the `Server` for a call. `response` is the packet at hand, or NONE."""
+        """Return the `Server` for a call. `response` is the current packet, or NONE."""
         granted = self.no_voters
-        refused = self.no_voters
+        denied = self.no_voters
         if self.raft.is_campaigning(server):
-            granted = self.voters_with(ANSWER_GRANTED, server, response)
-            refused = self.voters_with(ANSWER_REFUSED, server, response)
+            granted = self.voters_with(VOTE_GRANTED, server, response)
+            denied = self.voters_with(VOTE_DENIED, server, response)
         now_ms = self.in_ms(now + self.strategy.skipped_ns)
         heard_ms = self.in_ms(self.raft.contact[server] + self.strategy.skipped_ns)
         return self.server_type(
@@ -68,7 +68,7 @@ class RuleArguments:
             u,
             self.priorities,
             granted,
-            refused,
+            denied,
             self.method_names[method],
             actions,
         )
@@ -87,24 +87,24 @@ class RuleArguments:
     def in_ms(self, time_ns: int) -> float:
         if -EXACT_FLOAT_MAX <= time_ns <= EXACT_FLOAT_MAX:
             return to_float(time_ns) / MILLISECOND_NS
-        with gil:  # C would round twice.
+        with gil:  # Divide in Python, because C would round twice.
             return float(self.divide_exactly(time_ns))
 
-    def voters_with(self, answer: int, server: int, response: int) -> Any:
+    def voters_with(self, decision: int, server: int, response: int) -> Any:
         voters: Any = []
         for voter in range(self.raft.nodes):
-            if self.answer_of(server, voter, response) == answer:
+            if self.vote_decision(server, voter, response) == decision:
                 voters.append(voter)
         return self.set_type(voters) if voters else self.no_voters
 
-    def answer_of(self, server: int, voter: int, response: int) -> int:
-        """Return a voter's ANSWER_ constant, as if `response` (or NONE) were already counted."""
-        answer = self.raft.answer_of(server, voter)
-        if voter == server or answer == ANSWER_GRANTED:
-            return ANSWER_GRANTED
+    def vote_decision(self, server: int, voter: int, response: int) -> int:
+        """Return a voter's VOTE_ constant, as if `response` (or NONE) were already counted."""
+        decision = self.raft.vote_decision(server, voter)
+        if voter == server or decision == VOTE_GRANTED:
+            return VOTE_GRANTED
         if response != NONE and sender_of(response) == voter:
-            return ANSWER_GRANTED if payload_of(response) else ANSWER_REFUSED
-        return answer
+            return VOTE_GRANTED if payload_of(response) else VOTE_DENIED
+        return decision
 
     def log_of(self, position: int) -> int:
         """Convert a log's position, which is 0 for the shortest log even if it has entries."""

@@ -1,4 +1,4 @@
-"""Lets quiet time (quiet_time.py) skip heartbeats although the timeout formula reads `gap_ms`.
+"""Allows heartbeat skipping even if the timeout formula reads `gap_ms`.
 
 A follower's average gap depends on when each heartbeat arrives. It needs neither the responses nor
 the timeouts that the follower draws in between, and those take most of the event loop's time.
@@ -29,12 +29,12 @@ class HeartbeatGaps:
         return self.lost.size == 0 and latency_ns < period
 
     def note_irregular(self, now: int, period: int) -> None:
-        """Keep quiet time from trying again for some heartbeats, because it would fail again."""
+        """Suspend skipping for some heartbeats, because the next attempts would fail too."""
         self.irregular_from = now
         self.irregular_until = now + IRREGULAR_HEARTBEATS * period
 
     def set_bounds(self, server: int, now: int, period: int, latency_ns: int) -> None:
-        """Give the formula's bounds the range of a follower's averages from `now` (ns) on."""
+        """Set the range of `gap_ms` to cover a follower's average gaps from `now` (ns) on."""
         since_ns = now - self.strategy.contact_at[server]
         average_ns = self.strategy.gap[server]
         shortest_ns = to_float(min(since_ns, period - latency_ns))

@@ -1,4 +1,4 @@
-"""Lets quiet time (quiet_time.py) continue in a network that closes idle connections."""
+"""Allows heartbeat skipping in a network that closes idle connections."""
 
 from __future__ import annotations
 

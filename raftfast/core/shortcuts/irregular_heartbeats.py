@@ -1,4 +1,4 @@
-"""Lets quiet time (quiet_time.py) continue if polls or processing delay the heartbeats."""
+"""Allows heartbeat skipping even if polls or processing delay the heartbeats."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class IrregularHeartbeats:
     # Processing.
 
     def delay_max(self) -> int:
-        """Return how much processing can add to each way of a round trip, in ns.
+        """Return how much processing can add to each leg of a round trip, in ns.
 
         A round trip includes the leader's timer, the follower, and the queue of all responses.
         """
@@ -74,14 +74,14 @@ class IrregularHeartbeats:
         return self.next_due(leader, now + self.server_queue.shortest_processing()) - now
 
     def leader_deliveries(self) -> int:
-        """Return what the leader processes for each heartbeat: its timer and the responses."""
+        """Return the leader's number of deliveries per heartbeat: its timer and the responses."""
         deliveries = 1
         for i in range(self.nodes):
             deliveries += self.outsiders.peer[i] == PEER_HEARD
         return deliveries
 
     def process(self, leader: int, rounds: int) -> int:
-        """Let all servers process `rounds` heartbeats. Return the number of events for that."""
+        """Let all servers process `rounds` heartbeats. Return the number of events skipped."""
         events = rounds * self.leader_deliveries()
         self.server_queue.count_processed(leader, events)
         for i in range(self.nodes):

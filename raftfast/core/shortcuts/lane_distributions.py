@@ -21,12 +21,12 @@ from ..primitives.vectors import (
     every,
     exponents,
     floors,
+    fraction_of,
     lane_of,
     load_lanes,
     pick,
     powers_of_two,
     ratios,
-    share_of,
     store_lanes,
     to_floats,
     to_ints,
@@ -74,7 +74,7 @@ class LaneDistributions:
         elif span < SHORT_SPAN:
             for i in range(count):
                 words = self.rng.words(self.keys[i], self.ordinals[i])
-                self.times[i] = low + share_of(every(span), words)
+                self.times[i] = low + fraction_of(every(span), words)
         else:
             for i in range(count):
                 self.times[i] = low + self.rng.below(self.keys[i], self.ordinals[i], every(span))
@@ -84,13 +84,13 @@ class LaneDistributions:
         """Draw `count` times from a lognormal or exponential distribution."""
         scale = self.table.a[row]
         sigma = 0.0
-        least_tail = 0.0
+        tail_min = 0.0
         for i in range(count):
             draw = to_signed(self.rng.words(self.keys[i], self.ordinals[i]) >> 12)
             self.u[i] = (to_floats(draw) + 0.5) * HALF_UNIT_SCALE
         if self.table.kind[row] == DIST_LOGNORMAL:
             sigma = self.table.b[row]
-            least_tail = APPROXIMATED_TAIL
+            tail_min = APPROXIMATED_TAIL
             # Each step has its own loop, so that the steps of several draws overlap.
             for i in range(count):
                 self.x[i] = -self.log(4.0 * self.u[i] * (1.0 - self.u[i]))
@@ -103,11 +103,11 @@ class LaneDistributions:
                 self.x[i] = -scale * self.log(1.0 - self.u[i])
         error = APPROXIMATION_ERROR * (1.0 + sigma)
         for i in range(count):
-            least = to_ints(clamped(self.x[i] * (1.0 - error), 0.0, to_float(DURATION_MAX_NS)))
-            most = to_ints(clamped(self.x[i] * (1.0 + error), 0.0, to_float(DURATION_MAX_NS)))
-            is_doubtful = (least != most) | (self.u[i] * (1.0 - self.u[i]) < least_tail)
-            self.times[i] = pick(is_doubtful, -1, self.table.base[row] + least)
-            if unlikely(any_lane(is_doubtful)):
+            lower = to_ints(clamped(self.x[i] * (1.0 - error), 0.0, to_float(DURATION_MAX_NS)))
+            upper = to_ints(clamped(self.x[i] * (1.0 + error), 0.0, to_float(DURATION_MAX_NS)))
+            is_ambiguous = (lower != upper) | (self.u[i] * (1.0 - self.u[i]) < tail_min)
+            self.times[i] = pick(is_ambiguous, -1, self.table.base[row] + lower)
+            if unlikely(any_lane(is_ambiguous)):
                 self.sample_missing(every(row), i)
 
     def sample_missing(self, rows: Ints, i: int) -> None:

@@ -41,7 +41,7 @@ class LaneHeartbeats:
         self.writes_block = config.write != NONE and config.writes_block_receiving
         self.leader = every(0)
         self.first_slot = 0  # 1 if the leader is in slot 0 in all lanes
-        self.rounds = 0  # the most broadcasts in any lane
+        self.rounds = 0  # the largest number of broadcasts in any lane
         # When the i-th heartbeat to reach a server arrives, at i * LANE_SERVERS + slot.
         self.arrives_at: list[Ints] = [0] * (LANE_HEARTBEATS * LANE_SERVERS)
         # The latency of a server's i-th response, at the same index.
@@ -56,10 +56,10 @@ class LaneHeartbeats:
         self.dropped = every(0)
         self.events = every(0)
 
-    def send(self, rivals: int, leader: Ints, won_at: Ints) -> None:
+    def send(self, competitors: int, leader: Ints, won_at: Ints) -> None:
         """Send heartbeats from `won_at` on, until the stop rule is met."""
         self.leader = leader
-        self.first_slot = 1 if rivals == 1 else 0
+        self.first_slot = 1 if competitors == 1 else 0
         self.followed_at[0] = won_at
         self.rounds = 0
         self.sent = every(0)
@@ -67,7 +67,7 @@ class LaneHeartbeats:
         self.dropped = every(0)
         self.events = every(0)
         self.broadcast(won_at, won_at)
-        due = self.timer_start(rivals, won_at) + self.heartbeat_ns
+        due = self.timer_start(competitors, won_at) + self.heartbeat_ns
         while self.rounds < self.rounds_max and any_lane(due < self.ends_at):
             self.events += ones(due < self.ends_at)
             self.broadcast(pick(due < self.ends_at, due, LATE), won_at)
@@ -75,14 +75,16 @@ class LaneHeartbeats:
         self.is_unsure = due < self.ends_at
 
     @inline
-    def timer_start(self, rivals: int, won_at: Ints) -> Ints:
+    def timer_start(self, competitors: int, won_at: Ints) -> Ints:
         """Return the time from which the leader's first heartbeat interval counts."""
         if self.tick_ns == 0:
             return won_at
         # The leader's election timer expired at one of its ticks.
         tick = self.servers.due[0]
-        for rival in range(1, rivals):
-            tick = pick(self.servers.id[rival] == self.leader, self.servers.due[rival], tick)
+        for competitor in range(1, competitors):
+            tick = pick(
+                self.servers.id[competitor] == self.leader, self.servers.due[competitor], tick
+            )
         tick -= self.tick_ns
         since = pick(won_at < DURATION_MAX_NS, won_at - 1 - tick, 0)
         return pick(won_at < LATE, tick + self.servers.timeouts.whole_ticks(since), LATE)
@@ -137,12 +139,12 @@ class LaneHeartbeats:
         for slot in range(self.first_slot, self.servers.slots):
             first_at = every(LATE)
             for i in range(self.rounds):
-                first_at = earlier(first_at, self.answered_at(i, slot))
+                first_at = earlier(first_at, self.response_at(i, slot))
             self.rules.add_response(self.rules.needed, first_at)
         return self.rules.enough_at(self.rules.needed)
 
     @inline
-    def answered_at(self, i: int, slot: int) -> Ints:
+    def response_at(self, i: int, slot: int) -> Ints:
         """Return when a server's i-th response arrives, if it waits for no write."""
         return self.arrives_at[i * LANE_SERVERS + slot] + self.way_back[i * LANE_SERVERS + slot]
 
@@ -172,9 +174,9 @@ class LaneHeartbeats:
                 arrives = self.happens(self.arrives_at[i * LANE_SERVERS + slot])
                 self.sent += ones(arrives)
                 self.lost += ones(arrives & (self.way_back[i * LANE_SERVERS + slot] == LATE))
-                answered_at = self.answered_at(i, slot)
-                spare_at = later(first_at, answered_at)
-                first_at = earlier(first_at, answered_at)
+                response_at = self.response_at(i, slot)
+                spare_at = later(first_at, response_at)
+                first_at = earlier(first_at, response_at)
                 self.events += ones(arrives) + ones(self.happens(spare_at))
             if slot >= self.servers.slots:  # A learner's first response is not needed either.
                 self.events += ones(self.happens(first_at))

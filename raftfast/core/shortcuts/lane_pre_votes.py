@@ -24,9 +24,9 @@ from .lane_servers import LaneServers
 
 
 class LanePreVotes:
-    """Finds when each rival (lane_election.py) may campaign. All times are in ns.
+    """Finds when each competitor (lane_election.py) may campaign. All times are in ns.
 
-    Call `pass_lost_pre_votes`, and then `collect` if there are several rivals.
+    Call `pass_lost_pre_votes`, and then `collect` if there are several competitors.
     """
 
     def __init__(self, servers: LaneServers, rules: LaneRules, config: LaneConfig) -> None:
@@ -37,9 +37,9 @@ class LanePreVotes:
         self.resent = LaneRetransmissions(self.ballot, config)
         self.slots = self.servers.slots
         self.voters = config.voters
-        # Whether a server refuses pre-votes until its own timer has expired, as in Consul.
-        self.refuses_until_timeout = config.pre_vote_sticky_ns == LATE
-        self.quorum_at: list[Ints] = [0] * LANE_RIVALS
+        # Whether a server denies pre-votes until its own timer has expired, as in Consul.
+        self.denies_until_timeout = config.pre_vote_sticky_ns == LATE
+        self.quorum_at: list[Ints] = [0] * LANE_COMPETITORS
         self.is_unsure: Mask = no_lanes()
 
         # The number of lost pre-campaigns that were skipped, and their messages and events.
@@ -50,35 +50,35 @@ class LanePreVotes:
         self.events = every(0)
 
     @inline
-    def collect(self, rivals: int) -> None:
-        """Set `quorum_at` to the time when each rival reaches a quorum of pre-votes.
+    def collect(self, competitors: int) -> None:
+        """Set `quorum_at` to the time when each competitor reaches a quorum of pre-votes.
 
         This method assumes that no server has entered the new term yet. `LaneElection` checks
         the assumption.
         """
         self.ballot.start(PACKET_PRE_VOTE_REQUEST)
-        for rival in range(rivals):
-            ordinal = self.servers.pre_vote_ordinal(rival)
+        for competitor in range(competitors):
+            ordinal = self.servers.pre_vote_ordinal(competitor)
             self.ballot.send_requests(
-                PACKET_PRE_VOTE_REQUEST, rival, self.servers.due[rival], ordinal
+                PACKET_PRE_VOTE_REQUEST, competitor, self.servers.due[competitor], ordinal
             )
-        for rival in range(rivals):
-            self.ballot.send_responses(PACKET_PRE_VOTE_RESPONSE, rivals, rival)
-            self.find_quorum(rival)
+        for competitor in range(competitors):
+            self.ballot.send_responses(PACKET_PRE_VOTE_RESPONSE, competitors, competitor)
+            self.find_quorum(competitor)
         self.is_unsure |= self.ballot.has_tie
         if self.links.retransmits:
             self.resent.clear()
 
     @inline
-    def find_quorum(self, rival: int) -> None:
+    def find_quorum(self, competitor: int) -> None:
         self.rules.clear_responses(self.rules.needed)
         for slot in range(self.slots):
-            if slot != rival:
-                cell = self.ballot.cell(rival, slot)
-                answered_at = self.ballot.asked_at[cell] + self.ballot.way_back[cell]
-                is_granted = self.ballot.is_accepted(rival, slot)
-                self.rules.add_response(self.rules.needed, pick(is_granted, answered_at, LATE))
-        self.quorum_at[rival] = self.rules.enough_at(self.rules.needed)
+            if slot != competitor:
+                cell = self.ballot.cell(competitor, slot)
+                response_at = self.ballot.asked_at[cell] + self.ballot.way_back[cell]
+                is_granted = self.ballot.is_accepted(competitor, slot)
+                self.rules.add_response(self.rules.needed, pick(is_granted, response_at, LATE))
+        self.quorum_at[competitor] = self.rules.enough_at(self.rules.needed)
 
     def retransmit(self) -> None:
         """Send lost messages again in the lanes in which no vote request follows them."""
@@ -124,10 +124,10 @@ class LanePreVotes:
     def pass_hopeless_pre_votes(self) -> int:
         """Skip lost pre-campaigns without drawing latencies, and return the number of rounds.
 
-        If voters change their minds only when their timers expire, all latencies give the same
+        If voters' decisions change only when their timers expire, all latencies give the same
         responses, as long as the slowest request would arrive before the next expiry.
         """
-        if not (self.refuses_until_timeout and self.links.are_plain):
+        if not (self.denies_until_timeout and self.links.are_simple):
             return 0
         rounds = 0
         while rounds < LANE_PRE_CAMPAIGNS - 1:
@@ -154,21 +154,21 @@ class LanePreVotes:
         last_event = self.servers.due[0]
         requests = every(0)  # the requests that arrive
         responses = every(0)  # the responses that are sent
-        answers = every(0)  # the responses that arrive
-        refusals = every(0)
+        received = every(0)  # the responses that arrive
+        denials = every(0)
         for slot in range(1, self.slots):
             asked_at = self.ballot.asked_at[slot]
             responds = self.ballot.responds(slot, asked_at)
-            answers_too = responds & (self.ballot.way_back[slot] < LATE)
+            is_received = responds & (self.ballot.way_back[slot] < LATE)
             requests += ones(asked_at < LATE)
             responses += ones(responds)
-            answers += ones(answers_too)
-            refusals += ones(answers_too & negated(self.ballot.is_accepted(0, slot)))
-            arrival = pick(answers_too, asked_at + self.ballot.way_back[slot], asked_at)
+            received += ones(is_received)
+            denials += ones(is_received & negated(self.ballot.is_accepted(0, slot)))
+            arrival = pick(is_received, asked_at + self.ballot.way_back[slot], asked_at)
             last_event = later(last_event, pick(arrival < LATE, arrival, 0))
             last_sent = later(last_sent, pick(asked_at < LATE, asked_at, 0))
             next_timer = earlier(next_timer, self.servers.due[slot])
-        lost = (self.slots - 1 - requests) + (responses - answers)
+        lost = (self.slots - 1 - requests) + (responses - received)
         if self.links.retransmits:
             last_sent = later(last_sent, self.resent.last_at())
         passes = is_lost & (last_sent < next_timer + overlap_ns)
@@ -177,13 +177,13 @@ class LanePreVotes:
         passes &= last_event < next_timer + 3 * self.links.lowest_ns
         if self.links.retransmits:
             passes &= lost == 0
-        passes &= refusals < self.rules.rejections
+        passes &= denials < self.rules.rejections
 
         self.passed += ones(passes)
         self.sent += pick(passes, self.voters - 1 + responses, 0)
         self.dropped += pick(passes, self.voters - self.slots, 0)
         self.lost += pick(passes, lost, 0)
-        self.events += pick(passes, 1 + requests + answers, 0)
+        self.events += pick(passes, 1 + requests + received, 0)
         for slot in range(1, self.slots):
             responds = self.ballot.responds(slot, self.ballot.asked_at[slot])
             self.servers.count_pre_vote_response(slot, passes & responds)
@@ -194,9 +194,9 @@ class LanePreVotes:
 
     @inline
     def pass_retransmissions(self, passes: Mask) -> None:
-        """Count the events and the ordinals that retransmissions take."""
+        """Count the events that retransmissions cause, and the ordinals that they use."""
         self.events += pick(passes, self.resent.count(), 0)
-        self.servers.count_resent_pre_vote(passes & (self.resent.request_at < LATE))
+        self.servers.count_resent_pre_vote(passes & (self.resent.request_resent_at < LATE))
         for slot in range(1, self.slots):
             is_responder = self.servers.id[slot] == self.resent.responder
             self.servers.count_pre_vote_response(slot, passes & is_responder)

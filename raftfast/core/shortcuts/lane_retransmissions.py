@@ -10,15 +10,15 @@ from .lane_ballot import LaneBallot
 
 
 class LaneRetransmissions:
-    """Sends one lost request and one lost response of a ballot again, if slot 0 is the only rival.
+    """Resends one lost request and one lost response of a ballot, if slot 0 is the only competitor.
 
-    This gives the messages their times of arrival in the ballot. All other lost messages stay lost,
+    This sets the messages' arrival times in the ballot. All other lost messages stay lost,
     as does a message that is lost again. The caller must check that no other message takes the link
     before the retransmission, because the lost message would arrive together with that one.
 
     Attributes:
-        request_at: When the lost request is sent again, or LATE.
-        response_at: When the lost response is sent again, or LATE.
+        request_resent_at: When the lost request is sent again, or LATE.
+        response_resent_at: When the lost response is sent again, or LATE.
         responder: The id of the server that sends this response, or NONE.
     """
 
@@ -29,15 +29,15 @@ class LaneRetransmissions:
         self.batch = self.links.batch
         self.slots = self.ballot.slots
         self.timeout_ns = config.connection_timeout_ns
-        self.request_at = every(LATE)
-        self.response_at = every(LATE)
+        self.request_resent_at = every(LATE)
+        self.response_resent_at = every(LATE)
         self.responder = every(NONE)
         self.wait_ns = every(0)  # see `resend`
 
     @inline
     def clear(self) -> None:
-        self.request_at = every(LATE)
-        self.response_at = every(LATE)
+        self.request_resent_at = every(LATE)
+        self.response_resent_at = every(LATE)
         self.responder = every(NONE)
 
     @inline
@@ -47,13 +47,15 @@ class LaneRetransmissions:
 
     @inline
     def count(self) -> Ints:
-        return ones(self.request_at < LATE) + ones(self.response_at < LATE)
+        return ones(self.request_resent_at < LATE) + ones(self.response_resent_at < LATE)
 
     @inline
     def last_at(self) -> Ints:
         """Return the time of the last retransmission, or -LATE."""
-        request_at = pick(self.request_at < LATE, self.request_at, -LATE)
-        return later(request_at, pick(self.response_at < LATE, self.response_at, -LATE))
+        request_resent_at = pick(self.request_resent_at < LATE, self.request_resent_at, -LATE)
+        return later(
+            request_resent_at, pick(self.response_resent_at < LATE, self.response_resent_at, -LATE)
+        )
 
     def resend_request(self, kind: int, resends: Mask, ordinal: Ints) -> None:
         """Send the lost request again, in the lanes in which it is the only one."""
@@ -70,13 +72,13 @@ class LaneRetransmissions:
         delay_ns = self.resend(kind, self.servers.id[0], receiver, ordinal)
         sent_at = self.ballot.sent_at[0]
         resends &= (sent_at < LATE) & (delay_ns < LATE)
-        self.request_at = pick(resends, sent_at + self.wait_ns, LATE)
+        self.request_resent_at = pick(resends, sent_at + self.wait_ns, LATE)
         for slot in range(1, self.slots):
             is_resent = resends & (self.servers.id[slot] == receiver)
             self.ballot.delay_request(slot, is_resent, sent_at + delay_ns)
 
     def resend_response(self, kind: int, resends: Mask, written_at: list[Ints]) -> None:
-        """Send the lost response of the last slot that has one again.
+        """Resend the lost response from the last slot that has lost one.
 
         A response to a vote request is sent at `written_at` if it grants the vote. If a response is
         lost again, its `way_back` stays LATE, so that the caller still sees the loss.
@@ -97,7 +99,7 @@ class LaneRetransmissions:
         if not any_lane(resends):
             return
         delay_ns = self.resend(kind, later(responder, 0), self.servers.id[0], ordinal)
-        self.response_at = pick(resends, sent_at + self.wait_ns, LATE)
+        self.response_resent_at = pick(resends, sent_at + self.wait_ns, LATE)
         self.responder = pick(resends, responder, NONE)
         for slot in range(1, self.slots):
             self.ballot.delay_response(slot, self.servers.id[slot] == self.responder, delay_ns)

@@ -9,11 +9,11 @@ from ..primitives.vectors import Ints, Mask, earlier, every, later
 
 
 class LaneRules:
-    """Decides which requests a server refuses, and when a candidate has enough responses.
+    """Decides which requests a server denies, and when a candidate has enough responses.
 
     Attributes:
         needed: The number of votes that a candidate needs besides its own.
-        rejections: The number of refusals that make a candidate step down, or more than the number
+        rejections: The number of denials that make a candidate step down, or more than the number
             of voters if candidates never step down for that reason.
     """
 
@@ -29,8 +29,8 @@ class LaneRules:
         self.earliest: list[Ints] = [0] * LANE_SERVERS
 
     @inline
-    def refuses_until(self, kind: int, heard: Ints, forgets_at: Ints) -> Ints:
-        """Return the time until which a server refuses requests to protect the old leader.
+    def denies_until(self, kind: int, heard: Ints, forgets_at: Ints) -> Ints:
+        """Return the time until which a server denies requests to protect the old leader.
 
         The server's leases began at `heard`, and end early if it forgets the old leader.
         """
@@ -38,10 +38,10 @@ class LaneRules:
         return later(earlier(heard + lease_ns, forgets_at), self.starting_until)
 
     @inline
-    def responds(self, asked_at: Ints, refuses_until: Ints) -> Mask:
+    def responds(self, asked_at: Ints, denies_until: Ints) -> Mask:
         """Return whether a server responds to a request that arrives at `asked_at`."""
         if self.silent_refusals:
-            return (asked_at < LATE) & (asked_at >= refuses_until)
+            return (asked_at < LATE) & (asked_at >= denies_until)
         return asked_at < LATE
 
     @inline

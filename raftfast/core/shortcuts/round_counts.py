@@ -85,7 +85,7 @@ class LaneRoundCounts:
         self.sent += self.election.sent
         self.lost += self.election.lost
         self.events += self.election.events + expiries
-        # The event loop refuses a trial with too many terms, and `LaneRng` needs small ordinals.
+        # The event loop rejects a trial with too many terms, and `LaneRng` needs small ordinals.
         self.is_unsure = self.election.is_unsure
         self.is_unsure |= self.rounds + term > ROUNDS_MAX
         return self.is_unsure | (self.election.last_at >= until)

@@ -2,9 +2,9 @@
 
 A *round* begins when a timer expires while no message is in transit, and ends when its last message
 has arrived. In a round, a server can do three things, in this order: its timer expires, it enters
-the term, and it votes or is rejected. Who does what depends on the other servers, so `play` guesses
-the times and recomputes them until they no longer change. Every request takes time, so the only
-times that reproduce themselves are those of the event loop.
+the term, and it votes or is rejected. Each server's steps depend on the other servers, so `play`
+guesses the times and recomputes them until they no longer change. Every request takes time, so the
+only fixed point is the set of times that the event loop would compute.
 
 A lane is *unsure* if a server does more than that, or if the order of two simultaneous events would
 matter. The event loop then runs the whole trial. An event that does not happen has a time of LATE.
@@ -53,14 +53,14 @@ class LaneRoundElection:
         # What each server does. `entered_at` is -LATE for a server that is already in the term.
         self.may_expire_at: list[Ints] = [0] * ROUND_SERVERS
         self.entered_before: list[Ints] = [0] * ROUND_SERVERS  # -LATE or LATE
-        self.refuses_until: list[Ints] = [0] * ROUND_SERVERS
+        self.denies_until: list[Ints] = [0] * ROUND_SERVERS
         self.expired_at: list[Ints] = [0] * ROUND_SERVERS
         self.first_asked_at: list[Ints] = [0] * ROUND_SERVERS  # by a request that raises the term
         self.raised_at: list[Ints] = [0] * ROUND_SERVERS  # by the response to a pre-vote request
         self.entered_at: list[Ints] = [0] * ROUND_SERVERS
         self.voted_at: list[Ints] = [0] * ROUND_SERVERS
         self.rejected_at: list[Ints] = [0] * ROUND_SERVERS
-        self.answer: list[Ints] = [0] * ROUND_CELLS  # to each pre-vote request
+        self.decision: list[Ints] = [0] * ROUND_CELLS  # to each pre-vote request
         self.has_tie: Mask = no_lanes()  # in the latest guess
 
         # The results, which are valid unless the lane is unsure.
@@ -115,40 +115,40 @@ class LaneRoundElection:
             horizon += 3 * self.pre_votes.longest
         for slot in range(self.slots):
             due = self.servers.due[slot]
-            own_term = self.servers.term[slot]
+            current_term = self.servers.term[slot]
             may_expire = (due <= horizon) & (self.servers.next_term(slot) == term)
             self.may_expire_at[slot] = pick(may_expire, due, LATE)
             self.expired_at[slot] = self.may_expire_at[slot]
             # If terms are skipped, a response to a pre-vote request can carry a term in between.
             if self.servers.has_steps and self.pre_vote:
-                self.is_unsure |= may_expire & (own_term < highest_term)
-            self.entered_before[slot] = pick(own_term == term, -LATE, LATE)
+                self.is_unsure |= may_expire & (current_term < highest_term)
+            self.entered_before[slot] = pick(current_term == term, -LATE, LATE)
             self.entered_at[slot] = self.entered_before[slot]
             self.first_asked_at[slot] = every(LATE)
             self.raised_at[slot] = every(LATE)
-            self.refuses_until[slot] = self.rules.refuses_until(
+            self.denies_until[slot] = self.rules.denies_until(
                 PACKET_VOTE_REQUEST, self.servers.heard[slot], self.servers.forgets_at(slot)
             )
 
-    # Who campaigns, and when each server enters the term.
+    # Which servers campaign, and when each server enters the term.
 
     @inline
     def guess_again(self) -> Mask:
         """Recompute the times from the last guess, and return the lanes in which they changed."""
         self.has_tie = no_lanes()
         if self.pre_vote:
-            self.answer_pre_votes()
-            for rival in range(self.slots):
-                self.collect_pre_votes(rival)
+            self.decide_pre_votes()
+            for competitor in range(self.slots):
+                self.collect_pre_votes(competitor)
         else:
-            for rival in range(self.slots):
-                self.votes.sent_at[rival] = self.expired_at[rival]
+            for competitor in range(self.slots):
+                self.votes.sent_at[competitor] = self.expired_at[competitor]
         has_changed = no_lanes()
         for slot in range(self.slots):
             first = every(LATE)
             for i in range(self.slots - 1):
                 asked_at = self.votes.deliver(self.votes.other(slot, i), slot)
-                first = earlier(first, pick(asked_at < self.refuses_until[slot], LATE, asked_at))
+                first = earlier(first, pick(asked_at < self.denies_until[slot], LATE, asked_at))
             expired_at = pick(self.may_expire_at[slot] < first, self.may_expire_at[slot], LATE)
             entered_at = earlier(first, earlier(self.votes.sent_at[slot], self.raised_at[slot]))
             entered_at = earlier(entered_at, self.entered_before[slot])
@@ -161,8 +161,8 @@ class LaneRoundElection:
             self.entered_at[slot] = entered_at
         return has_changed
 
-    def answer_pre_votes(self) -> None:
-        """Send the pre-vote requests, and the responses that `answer_pre_vote` would give."""
+    def decide_pre_votes(self) -> None:
+        """Send the pre-vote requests, and the responses that `decide_pre_vote` would give."""
         has_tie = no_lanes()
         takes_own_term = every(self.pre_votes_own_term) > 0
         for slot in range(self.slots):
@@ -171,47 +171,47 @@ class LaneRoundElection:
             entered_at = self.entered_at[slot]
             forgets_at = earlier(self.servers.forgets_at(slot), entered_at)
             heard = self.servers.heard[slot]
-            refuses_until = self.rules.refuses_until(PACKET_PRE_VOTE_REQUEST, heard, forgets_at)
+            denies_until = self.rules.denies_until(PACKET_PRE_VOTE_REQUEST, heard, forgets_at)
             for i in range(self.slots - 1):
-                rival = self.votes.other(slot, i)
-                cell = self.votes.cell(rival, slot)
-                asked_at = self.pre_votes.deliver(rival, slot)
+                competitor = self.votes.other(slot, i)
+                cell = self.votes.cell(competitor, slot)
+                asked_at = self.pre_votes.deliver(competitor, slot)
                 has_tie |= (asked_at == entered_at) & (asked_at < LATE)
-                responds = self.rules.responds(asked_at, refuses_until)
+                responds = self.rules.responds(asked_at, denies_until)
                 self.pre_votes.replied_at[cell] = pick(responds, asked_at, LATE)
-                answer = pick(asked_at < refuses_until, ANSWER_REFUSED, ANSWER_GRANTED)
+                decision = pick(asked_at < denies_until, VOTE_DENIED, VOTE_GRANTED)
                 raises = (entered_at < asked_at) & negated(takes_own_term)
-                self.answer[cell] = pick(raises, ANSWER_HIGHER_TERM, answer)
+                self.decision[cell] = pick(raises, VOTE_HIGHER_TERM, decision)
         self.pre_votes.send_responses()
         self.has_tie |= has_tie
 
     @inline
-    def collect_pre_votes(self, rival: int) -> None:
+    def collect_pre_votes(self, competitor: int) -> None:
         """Find when a pre-candidate campaigns, or learns of the term from a response."""
         needed = self.rules.needed
         self.rules.clear_responses(needed)
         raised = every(LATE)
-        refusals = every(0)
+        denials = every(0)
         for i in range(self.slots - 1):
-            slot = self.votes.other(rival, i)
-            cell = self.votes.cell(rival, slot)
-            place = self.votes.place_of(self.pre_votes.answered_at[cell], slot, self.began_at)
-            answer = self.answer[cell]
-            self.rules.add_response(needed, pick(answer == ANSWER_GRANTED, place, LATE))
-            raised = earlier(raised, pick(answer == ANSWER_HIGHER_TERM, place, LATE))
-            refusals += ones((answer == ANSWER_REFUSED) & (place < LATE))
+            slot = self.votes.other(competitor, i)
+            cell = self.votes.cell(competitor, slot)
+            place = self.votes.place_of(self.pre_votes.response_at[cell], slot, self.began_at)
+            decision = self.decision[cell]
+            self.rules.add_response(needed, pick(decision == VOTE_GRANTED, place, LATE))
+            raised = earlier(raised, pick(decision == VOTE_HIGHER_TERM, place, LATE))
+            denials += ones((decision == VOTE_DENIED) & (place < LATE))
         if self.ignores_responses:
             raised = every(LATE)
         # A pre-candidate that is rejected would take a step that a round does not have.
-        self.has_tie |= refusals >= self.rules.rejections
+        self.has_tie |= denials >= self.rules.rejections
         quorum = self.rules.enough_at(needed)
         at = self.votes.time_of(earlier(quorum, raised), self.began_at)
-        self.has_tie |= (at == self.first_asked_at[rival]) & (at < LATE)
+        self.has_tie |= (at == self.first_asked_at[competitor]) & (at < LATE)
         if any_lane((raised < LATE) & (quorum < LATE)):
-            self.has_tie |= self.pre_votes.has_unknown_order(rival, at)
-        at = pick(at < self.first_asked_at[rival], at, LATE)
-        self.votes.sent_at[rival] = pick(quorum < raised, at, LATE)
-        self.raised_at[rival] = pick(quorum < raised, LATE, at)
+            self.has_tie |= self.pre_votes.has_unknown_order(competitor, at)
+        at = pick(at < self.first_asked_at[competitor], at, LATE)
+        self.votes.sent_at[competitor] = pick(quorum < raised, at, LATE)
+        self.raised_at[competitor] = pick(quorum < raised, LATE, at)
 
     # The votes.
 
@@ -220,28 +220,28 @@ class LaneRoundElection:
         """Find the request that gets each server's vote, and send all responses."""
         for slot in range(self.slots):
             entered_at = self.entered_at[slot]
-            refuses_until = self.refuses_until[slot]
+            denies_until = self.denies_until[slot]
             has_voted = (entered_at == -LATE) & (self.servers.has_voted[slot] != 0)
             is_free = negated(has_voted) & (self.votes.sent_at[slot] == LATE)
-            refused_at = every(-LATE)
+            denied_at = every(-LATE)
             if self.refuses_new_term:
                 was_campaigning = self.servers.role[slot] != ROLE_FOLLOWER
                 is_campaigning = was_campaigning | (self.expired_at[slot] < LATE)
-                refused_at = pick(is_campaigning, entered_at, -LATE)
+                denied_at = pick(is_campaigning, entered_at, -LATE)
             voted_at = every(LATE)
             for i in range(self.slots - 1):
                 cell = self.votes.cell(self.votes.other(slot, i), slot)
                 asked_at = self.votes.asked_at[cell]
-                responds = self.rules.responds(asked_at, refuses_until)
+                responds = self.rules.responds(asked_at, denies_until)
                 self.votes.replied_at[cell] = pick(responds, asked_at, LATE)
-                grants = (asked_at >= refuses_until) & (asked_at != refused_at)
+                grants = (asked_at >= denies_until) & (asked_at != denied_at)
                 voted_at = earlier(voted_at, pick(grants, asked_at, LATE))
             self.voted_at[slot] = pick(is_free, voted_at, LATE)
-            self.check_rivalry(slot, is_free)
+            self.check_competing_requests(slot, is_free)
         self.votes.send_responses()
 
     @inline
-    def check_rivalry(self, slot: int, is_free: Mask) -> None:
+    def check_competing_requests(self, slot: int, is_free: Mask) -> None:
         """Check that no two requests arrive together and compete for a server's term or vote."""
         entered_at = self.entered_at[slot]
         voted_at = self.voted_at[slot]
@@ -260,36 +260,36 @@ class LaneRoundElection:
         needed = self.rules.needed
         last_place = every(LATE)
         leader = every(NONE)
-        for rival in range(self.slots):
+        for competitor in range(self.slots):
             self.rules.clear_responses(needed)
             for i in range(self.slots - 1):
-                slot = self.votes.other(rival, i)
-                cell = self.votes.cell(rival, slot)
-                place = self.votes.place_of(self.votes.answered_at[cell], slot, self.began_at)
+                slot = self.votes.other(competitor, i)
+                cell = self.votes.cell(competitor, slot)
+                place = self.votes.place_of(self.votes.response_at[cell], slot, self.began_at)
                 is_granted = self.votes.asked_at[cell] == self.voted_at[slot]
                 self.rules.add_response(needed, pick(is_granted, place, LATE))
             quorum = self.rules.enough_at(needed)
-            leader = pick(quorum < LATE, self.servers.id[rival], leader)
+            leader = pick(quorum < LATE, self.servers.id[competitor], leader)
             last_place = earlier(last_place, quorum)
-            self.rejected_at[rival] = every(LATE)
+            self.rejected_at[competitor] = every(LATE)
             if self.rules.rejections < self.slots:
-                self.find_rejection(rival)
+                self.find_rejection(competitor)
         won_at = self.votes.time_of(last_place, self.began_at)
         self.until = earlier(won_at, self.limit_ns)
         self.leader = pick(won_at < self.limit_ns, leader, NONE)
-        return last_place & RIVAL_MASK
+        return last_place & COMPETITOR_MASK
 
-    def find_rejection(self, rival: int) -> None:
-        """Find when a candidate has too many refusals to win."""
+    def find_rejection(self, competitor: int) -> None:
+        """Find when a candidate has too many denials to win."""
         rejections = self.rules.rejections
         self.rules.clear_responses(rejections)
         for i in range(self.slots - 1):
-            slot = self.votes.other(rival, i)
-            cell = self.votes.cell(rival, slot)
+            slot = self.votes.other(competitor, i)
+            cell = self.votes.cell(competitor, slot)
             is_granted = self.votes.asked_at[cell] == self.voted_at[slot]
-            answered_at = self.votes.answered_at[cell]
-            self.rules.add_response(rejections, pick(is_granted, LATE, answered_at))
-        self.rejected_at[rival] = self.rules.enough_at(rejections)
+            response_at = self.votes.response_at[cell]
+            self.rules.add_response(rejections, pick(is_granted, LATE, response_at))
+        self.rejected_at[competitor] = self.rules.enough_at(rejections)
 
     @inline
     def count_messages(self, last_voter: Ints) -> None:

@@ -44,7 +44,7 @@ class LaneRoundMessages:
         self.replied_at: list[Ints] = [0] * ROUND_CELLS  # `asked_at`, if the voter responds
         self.ordinal: list[Ints] = [0] * ROUND_CELLS  # for which `way_back` was drawn
         self.way_back: list[Ints] = [0] * ROUND_CELLS
-        self.answered_at: list[Ints] = [0] * ROUND_CELLS
+        self.response_at: list[Ints] = [0] * ROUND_CELLS
         self.longest = every(0)  # the longest latency of a request
         self.is_instant = no_lanes()  # whether a request takes no time
         self.has_tie: Mask = no_lanes()  # whether the order of two events is unknown
@@ -56,9 +56,9 @@ class LaneRoundMessages:
         self.last_at = every(0)  # when the last message arrives, even if the trial ends earlier
 
     @inline
-    def cell(self, rival: int, slot: int) -> int:
-        """Return the index of the request from `rival` to `slot`, and of its response."""
-        return rival * ROUND_SERVERS + slot
+    def cell(self, competitor: int, slot: int) -> int:
+        """Return the index of the request from `competitor` to `slot`, and of its response."""
+        return competitor * ROUND_SERVERS + slot
 
     @inline
     def other(self, slot: int, i: int) -> int:
@@ -79,16 +79,16 @@ class LaneRoundMessages:
         self.is_drawn = self.is_constant
         longest = every(0)
         shortest = every(LATE)
-        for rival in range(self.slots):
-            sender = self.servers.id[rival]
-            ordinal = self.requests[rival]
+        for competitor in range(self.slots):
+            sender = self.servers.id[competitor]
+            ordinal = self.requests[competitor]
             for i in range(self.slots - 1):
-                receiver = self.servers.id[self.other(rival, i)]
+                receiver = self.servers.id[self.other(competitor, i)]
                 self.links.address(i, DRAW_LATENCY, self.kind, sender, receiver, ordinal)
             self.links.draw_delays(self.slots - 1)
-            self.replied_at[self.cell(rival, rival)] = every(LATE)
+            self.replied_at[self.cell(competitor, competitor)] = every(LATE)
             for i in range(self.slots - 1):
-                cell = self.cell(rival, self.other(rival, i))
+                cell = self.cell(competitor, self.other(competitor, i))
                 latency = self.batch.times[i]
                 self.way_out[cell] = latency
                 self.way_back[cell] = latency
@@ -99,32 +99,32 @@ class LaneRoundMessages:
         self.is_instant = shortest == 0
 
     @inline
-    def deliver(self, rival: int, slot: int) -> Ints:
-        """Set and return the time at which the request from `rival` arrives at `slot`."""
-        cell = self.cell(rival, slot)
-        asked_at = earlier(self.sent_at[rival] + self.way_out[cell], LATE)
+    def deliver(self, competitor: int, slot: int) -> Ints:
+        """Set and return the time at which the request from `competitor` arrives at `slot`."""
+        cell = self.cell(competitor, slot)
+        asked_at = earlier(self.sent_at[competitor] + self.way_out[cell], LATE)
         self.asked_at[cell] = asked_at
         return asked_at
 
     def send_responses(self) -> None:
-        """Set `answered_at` from `replied_at`."""
+        """Set `response_at` from `replied_at`."""
         self.has_tie = no_lanes()
-        for rival in range(self.slots):
+        for competitor in range(self.slots):
             if not self.is_constant:
-                self.draw_responses(rival)
+                self.draw_responses(competitor)
             for i in range(self.slots - 1):
-                cell = self.cell(rival, self.other(rival, i))
-                self.answered_at[cell] = earlier(self.replied_at[cell] + self.way_back[cell], LATE)
+                cell = self.cell(competitor, self.other(competitor, i))
+                self.response_at[cell] = earlier(self.replied_at[cell] + self.way_back[cell], LATE)
 
     @inline
-    def draw_responses(self, rival: int) -> None:
-        """Draw the latencies of the responses to `rival`, unless their ordinals are unchanged."""
+    def draw_responses(self, competitor: int) -> None:
+        """Draw the latencies of the responses to `competitor` if their ordinals have changed."""
         has_changed = no_lanes()
         has_tie = no_lanes()
-        receiver = self.servers.id[rival]
+        receiver = self.servers.id[competitor]
         for i in range(self.slots - 1):
-            slot = self.other(rival, i)
-            cell = self.cell(rival, slot)
+            slot = self.other(competitor, i)
+            cell = self.cell(competitor, slot)
             replied_at = self.replied_at[cell]
             ordinal = self.responses[slot]
             ties = every(0)
@@ -141,29 +141,29 @@ class LaneRoundMessages:
         if any_lane(has_changed):
             self.links.draw_delays(self.slots - 1)
             for i in range(self.slots - 1):
-                cell = self.cell(rival, self.other(rival, i))
+                cell = self.cell(competitor, self.other(competitor, i))
                 self.ordinal[cell] = self.batch.ordinals[i]
                 self.way_back[cell] = self.batch.times[i]
 
     @inline
     def place_of(self, at: Ints, slot: int, began_at: Ints) -> Ints:
         """Return a number that orders responses by their arrival, and then by their senders."""
-        return (earlier(at - began_at, LATE >> RIVAL_BITS) << RIVAL_BITS) + slot
+        return (earlier(at - began_at, LATE >> COMPETITOR_BITS) << COMPETITOR_BITS) + slot
 
     @inline
     def time_of(self, place: Ints, began_at: Ints) -> Ints:
         """Return the time of arrival in a result of `place_of`."""
-        return pick(place < LATE, began_at + (place >> RIVAL_BITS), LATE)
+        return pick(place < LATE, began_at + (place >> COMPETITOR_BITS), LATE)
 
-    def has_unknown_order(self, rival: int, at: Ints) -> Mask:
-        """Return whether responses that reach `rival` at `at` may not come in the order of ids."""
+    def has_unknown_order(self, competitor: int, at: Ints) -> Mask:
+        """Return whether responses that reach `competitor` at `at` may be out of id order."""
         if self.is_constant:
             return no_lanes()
         first = every(LATE)
         last = every(0)
         for i in range(self.slots - 1):
-            cell = self.cell(rival, self.other(rival, i))
-            is_tied = self.answered_at[cell] == at
+            cell = self.cell(competitor, self.other(competitor, i))
+            is_tied = self.response_at[cell] == at
             first = earlier(first, pick(is_tied, self.asked_at[cell], LATE))
             last = later(last, pick(is_tied, self.asked_at[cell], 0))
         return (first < last) & (at < LATE)
@@ -180,29 +180,29 @@ class LaneRoundMessages:
         lost = every(0)
         events = every(0)
         has_tie: Mask = no_lanes()
-        for rival in range(self.slots):
-            is_sent = self.sent_at[rival] < until
-            is_leader = self.servers.id[rival] == leader
+        for competitor in range(self.slots):
+            is_sent = self.sent_at[competitor] < until
+            is_leader = self.servers.id[competitor] == leader
             broadcasts += ones(is_sent)
-            self.requests[rival] += ones(is_sent)
+            self.requests[competitor] += ones(is_sent)
             if self.kind == PACKET_VOTE_REQUEST:
-                has_tie |= is_leader & self.has_unknown_order(rival, won_at)
+                has_tie |= is_leader & self.has_unknown_order(competitor, won_at)
             for i in range(self.slots - 1):
-                slot = self.other(rival, i)
-                cell = self.cell(rival, slot)
+                slot = self.other(competitor, i)
+                cell = self.cell(competitor, slot)
                 asked_at = self.asked_at[cell]
-                answered_at = self.answered_at[cell]
+                response_at = self.response_at[cell]
                 responds = self.replied_at[cell] < until
-                is_last = answered_at == won_at
+                is_last = response_at == won_at
                 has_tie |= (asked_at == won_at) | (is_last & negated(is_leader))
                 self.responses[slot] += ones(responds)
                 responses += ones(responds)
-                is_handled = (answered_at < until) | (is_last & (last_voter >= slot))
+                is_handled = (response_at < until) | (is_last & (last_voter >= slot))
                 events += ones(asked_at < until) + ones(is_handled)
                 if self.links.is_lossy:
                     lost += ones(is_sent & (asked_at == LATE))
-                    lost += ones(responds & (answered_at == LATE))
-                arrival = pick(answered_at < LATE, answered_at, asked_at)
+                    lost += ones(responds & (response_at == LATE))
+                arrival = pick(response_at < LATE, response_at, asked_at)
                 last_at = later(last_at, pick(arrival < LATE, arrival, 0))
         self.sent = small_products(broadcasts, every(self.links.nodes - 1)) + responses
         self.lost = lost

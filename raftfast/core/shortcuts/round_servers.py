@@ -46,7 +46,7 @@ class LaneRoundServers:
         self.has_steps = max(config.term_steps) > 1
         self.is_unsure: Mask = no_lanes()
 
-        # What does not change during a trial.
+        # The state that is constant during a trial.
         self.id: list[Ints] = [0] * ROUND_SERVERS
         self.term_step: list[Ints] = [0] * ROUND_SERVERS
         self.heard: list[Ints] = [0] * ROUND_SERVERS  # when the server's leases began
@@ -98,7 +98,7 @@ class LaneRoundServers:
     def start_trials(self, starts: Mask) -> None:
         """Start the trials that `rng` has selected, in the lanes in which `starts` is true."""
         self.is_unsure &= negated(starts)
-        # This gives the same values again in the lanes whose trials go on.
+        # This gives the same values again in the lanes whose trials continue.
         self.start.choose_servers(self.id, self.heard)
         for slot in range(self.slots):
             self.start_server(slot, starts)
@@ -217,7 +217,7 @@ class LaneRoundServers:
         happens = events != 0
         has_expired = (events & ON_TIMER_EXPIRED) != 0
         self.is_unsure |= self.due[slot] < at
-        # A refused candidate keeps its count (`Timeouts.record_refusal`), which is rare here.
+        # A denied candidate keeps its count (`Timeouts.record_denial`), which is rare here.
         if self.uses_lost:
             self.is_unsure |= (events & ON_TIMER_RESET) != 0
         if self.has_history:
@@ -244,9 +244,9 @@ class LaneRoundServers:
         """Keep the history that `CustomTimeouts.on_timer_events` keeps."""
         since = self.campaigning_since[slot]
         is_follower = self.role[slot] == ROLE_FOLLOWER
-        ends = happens & (since < LATE) & (has_expired | is_follower)
-        self.update(self.campaign_ns, slot, ends, at - since)
-        since = pick(ends, LATE, since)
+        campaign_ends = happens & (since < LATE) & (has_expired | is_follower)
+        self.update(self.campaign_ns, slot, campaign_ends, at - since)
+        since = pick(campaign_ends, LATE, since)
         campaigns = happens & negated(is_follower)
         self.campaigning_since[slot] = pick(campaigns, earlier(at, since), since)
 

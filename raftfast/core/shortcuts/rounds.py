@@ -2,7 +2,8 @@
 
 Each lane plays the rounds of one trial (round_election.py). When a trial ends, its lane takes the
 next trial that is not yet settled, so short trials do not wait for long ones. A round takes several
-times as long as a first term does in lanes.py, so rounds get only the trials that are left there.
+times as long as a first term does in lanes.py, so rounds get only the trials that lanes.py leaves
+unsettled.
 """
 
 from __future__ import annotations

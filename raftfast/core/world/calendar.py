@@ -10,7 +10,7 @@ from ..primitives.functions import bit_length, inline
 class Calendar:
     """A ring of BUCKETS sorted lists, each for the deliveries of 2**`shift` ns.
 
-    Adding and removing a delivery take constant time, because `add` refuses a delivery that lies
+    Adding and removing a delivery take constant time, because `add` rejects a delivery that lies
     outside the ring, or deep inside a long list. A *slot* is the index in `slots` at which a
     delivery's four SLOT_ fields begin. The earliest delivery is in the slot `first`, and is due at
     `next_at`. The free slots below `slots_end` hold a fault that is never due.
@@ -43,7 +43,7 @@ class Calendar:
 
     @inline
     def add(self, at: int, packet: int, tag: int) -> bool:
-        """Add a delivery after all that are due no later. Return False if it is refused."""
+        """Add a delivery after all that are due no later. Return False if it is rejected."""
         last_at = max(at, self.last_at)
         next_at = min(at, self.next_at)
         if (last_at >> self.shift) - (next_at >> self.shift) >= BUCKETS:

@@ -17,9 +17,9 @@ class Holds:
 
     Attributes:
         counts: The number of crashes that hold each server, and then the number of pauses.
-        released: For the same places, the lowest number of a hold that is still in force.
-        unblocked: The same for the cuts of each link, if the scenario has FAULT_UNBLOCK.
-        healed: The same for the cuts and delays of all links.
+        released: At the same indexes, the lowest number of a hold that is still in force.
+        unblocked: That lowest number for each link's cuts, if the scenario has FAULT_UNBLOCK.
+        healed: That lowest number for the cuts and delays of all links.
     """
 
     def __init__(self, network: Network, config: EngineConfig) -> None:

@@ -45,18 +45,18 @@ class Partitions:
     def cut(self, start: int, server: int, group: int, number: int, by: int) -> None:
         """Hold all links between different groups if `by` is 1, or release them if it is -1."""
         for i in range(self.nodes):
-            own_group = group if i == server else self.groups[start + i]
+            server_group = group if i == server else self.groups[start + i]
             for j in range(self.nodes):
                 other = group if j == server else self.groups[start + j]
-                if own_group != other:
+                if server_group != other:
                     self.holds.cut(i, j, number, by)
 
     def trace(self, start: int, server: int, group: int, now: int) -> None:
         """Record each server's group in this partition, and its side under all current cuts."""
         self.find_sides()
         for i in range(self.nodes):
-            own_group = group if i == server else self.groups[start + i]
-            self.trace_buffer.record(now, TRACE_SIDE, i, self.side[i], own_group, 0, 0, 0)
+            server_group = group if i == server else self.groups[start + i]
+            self.trace_buffer.record(now, TRACE_SIDE, i, self.side[i], server_group, 0, 0, 0)
 
     def find_sides(self) -> None:
         """Set `side` to the lowest server that a chain of open links connects with each server."""

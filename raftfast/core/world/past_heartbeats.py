@@ -29,21 +29,21 @@ class PastHeartbeats:
         self.dynatune.reset_follower(server)
         if not self.network.up[server]:
             return
-        if self.has_plain_round_trips(server):
+        if self.has_simple_round_trips(server):
             self.measure_sums(server)
         else:
             self.measure_each(server)
 
-    def has_plain_round_trips(self, server: int) -> bool:
+    def has_simple_round_trips(self, server: int) -> bool:
         """Return whether `measure_sums` can compute the round trips to `server`."""
         return (
             not self.every_event
             and self.process == NONE
-            and self.is_plain(self.leader, server)
-            and self.is_plain(server, self.leader)
+            and self.is_simple(self.leader, server)
+            and self.is_simple(server, self.leader)
         )
 
-    def is_plain(self, sender: int, to: int) -> bool:
+    def is_simple(self, sender: int, to: int) -> bool:
         """Return whether a link loses nothing, and has a uniform or constant latency."""
         row = self.network.latency_row(sender * self.network.nodes + to)
         return (
@@ -72,16 +72,16 @@ class PastHeartbeats:
         out_span = self.distributions.span_of(out)
         back_span = self.distributions.span_of(back)
         out_key = random_key(DRAW_BROADCAST, make_packet(PACKET_APPEND_REQUEST, leader, server, 0))
-        answer = make_packet(PACKET_APPEND_RESPONSE, server, leader, 0)
-        back_key = random_key(DRAW_BROADCAST, answer)
+        response = make_packet(PACKET_APPEND_RESPONSE, server, leader, 0)
+        back_key = random_key(DRAW_BROADCAST, response)
         first = self.round_trip(server, LIST_MAX - 1)
-        least = self.distributions.low_of(out) + self.distributions.low_of(back) - first
+        excess_min = self.distributions.low_of(out) + self.distributions.low_of(back) - first
         total = 0
         squares = 0.0
         # If both latencies are constant, no round trip differs from the first.
         if out_span + back_span > 0:
             for ago in range(LIST_MAX - 1, -1, -1):
-                excess = least + self.rng.below_short(out_key, ago, out_span)
+                excess = excess_min + self.rng.below_short(out_key, ago, out_span)
                 excess += self.rng.below_short(back_key, ago, back_span)
                 total += excess
                 squares += excess * 1.0 * excess
